@@ -1,9 +1,9 @@
 """The outputs that Grail's operators guard: their script leaves, ids and addresses.
 
 A guarded output can be spent with the operators' group key. If their roster has no group key, the
-output has a quorum leaf instead, which a quorum of them can sign. The commitment leaf binds the
-address to a contract, and cannot be spent. An escrow output also has a recovery leaf, with which
-its owner can take it back. See docs/protocol.md, section 1.
+output has a quorum leaf instead, which needs the signatures of a quorum of operators. The
+commitment leaf binds the address to a contract, and cannot be spent. An escrow output also has a
+recovery leaf, with which its owner can take it back. See docs/protocol.md, section 1.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ MAX_TERMS = 8
 """Maximum number of terms of an escrow, which are integers that its owner commits to."""
 
 NO_TEXT = bytes(32)
-"""The value of `Roster.text` if the operators do not attest to each other."""
+"""`Roster.text` of a roster without a roster text: its operators check no attestations."""
 
 QUORUM = "quorum"
 COMMITMENT = "commitment"
@@ -46,10 +46,10 @@ RECOVERY = "recovery"
 class Roster:
     """The operators of an epoch: their keys, the quorum, and the internal key of their outputs.
 
-    The keys are sorted and distinct. `text` is the digest of the other parts of the roster: the
-    owners of the keys, and the builds that may run (`grail.roster.state`). It is zeros if the
-    operators do not attest to each other. The constructor raises `InvalidInput` for keys in the
-    wrong order and for values out of range (threat R3).
+    The keys are sorted and distinct. `text` is the digest of the roster text, which names the
+    owners of the keys and the accepted builds (`grail.roster.state`). `text` is all zeros if the
+    operators do not check each other's attestations. The constructor raises `InvalidInput` for keys
+    in the wrong order and for values out of range (threat R3).
     """
 
     epoch: int
@@ -65,15 +65,15 @@ class Roster:
             raise InvalidInput(f"roster: got {len(self.keys)} keys, expected 1 to {MAX_MEMBERS}")
         if any(one >= other for one, other in zip(self.keys, self.keys[1:], strict=False)):
             raise InvalidInput(
-                "roster: keys must be sorted by bytes, each there once",
-                hint="Roster.of() sorts them",
+                "roster: keys must be sorted by bytes, without duplicates",
+                hint="use Roster.of(), which sorts them",
             )
         if not 1 <= self.quorum <= len(self.keys):
             raise InvalidInput(
                 f"roster: quorum {self.quorum} of {len(self.keys)} keys, expected 1 to all"
             )
         if len(self.text) != len(NO_TEXT):
-            raise InvalidInput(f"roster: a digest of {len(self.text)} bytes, expected 32")
+            raise InvalidInput(f"roster: got a digest of {len(self.text)} bytes, expected 32")
         for key in (*self.keys, self.internal_key):
             native.xonly_check(key)
 
@@ -120,7 +120,7 @@ def escrow_id(
     if not 1 <= len(terms) <= MAX_TERMS:
         raise InvalidInput(f"escrow: got {len(terms)} terms, expected 1 to {MAX_TERMS}")
     if not all(type(term) is int and 0 <= term < 1 << 64 for term in terms):
-        raise InvalidInput("escrow: a term is no integer from 0 to 2^64 - 1")
+        raise InvalidInput("escrow: a term is not an integer from 0 to 2^64 - 1")
     return network.tagged(
         "grail/escrow",
         _sized("contract", contract, 64) + cs(owner_script) + cs(encode(list(terms))),
@@ -128,7 +128,7 @@ def escrow_id(
 
 
 def quorum_leaf(roster: Roster) -> bytes:
-    """The script leafQ: <k1> CHECKSIG <k2> CHECKSIGADD .. <kn> CHECKSIGADD <quorum> NUMEQUAL."""
+    """The quorum leaf: <k1> CHECKSIG <k2> CHECKSIGADD .. <kn> CHECKSIGADD <quorum> NUMEQUAL."""
     first, *rest = roster.keys
     parts = [push(first), bytes([Op.CHECKSIG])]
     for key in rest:
@@ -137,12 +137,12 @@ def quorum_leaf(roster: Roster) -> bytes:
 
 
 def commitment_leaf(commitment: bytes) -> bytes:
-    """The script leafG or leafE, which no witness can satisfy: OP_RETURN and the commitment."""
+    """The commitment leaf, which no witness can satisfy: OP_RETURN and a guard's or escrow's id."""
     return op_return(_sized("commitment", commitment, 32))
 
 
 def recovery_leaf(n: int, user_key: XOnlyKey) -> bytes:
-    """The script of the recovery leaf, leafR: <n> CSV DROP <user key> CHECKSIG.
+    """The script of the recovery leaf: <n> CSV DROP <user key> CHECKSIG.
 
     Raises `InvalidInput` unless 144 <= n <= 65535 and the key is on the curve (threat S20).
     """
@@ -160,7 +160,7 @@ def guard(roster: Roster, gid: bytes) -> TaprootOutput:
 
 
 def _guarded(roster: Roster, tree: Tree) -> TaprootOutput:
-    """Make an output with these leaves that the roster's quorum can spend."""
+    """Make an output that has these leaves, and that the roster's quorum can spend."""
     if not roster.has_group_key:
         tree = (TapScript(quorum_leaf(roster), QUORUM), tree)
     return taproot.output(roster.internal_key, tree)
@@ -185,7 +185,7 @@ def quorum_witness(
     if strangers:
         raise InvalidInput(f"quorum: key {min(strangers).hex()} is not in epoch {roster.epoch}")
     if any(len(signature) != 64 for signature in signatures.values()):
-        raise InvalidInput("quorum: a signature is not of 64 bytes")
+        raise InvalidInput("quorum: a signature does not have 64 bytes")
     signers = [key for key in roster.keys if key in signatures][: roster.quorum]
     if len(signers) < roster.quorum:
         raise InvalidInput(f"quorum: got {len(signers)} signatures, expected {roster.quorum}")

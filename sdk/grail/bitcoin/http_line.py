@@ -1,7 +1,7 @@
 """Sends JSON-RPC requests to a Bitcoin node over HTTP, and decodes the answers.
 
-The client authenticates with the cookie file of the node. It reads the file again when the node has
-restarted.
+The client authenticates with the cookie file of the node. The client reads the file again when the
+node has restarted.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class HttpLine:
         return read_answer(f"node {self.url}: {method}: the answer (HTTP {status})", raw)
 
     def _check(self, method: str, status: int, raw: bytes) -> None:
-        """Raise `Unavailable`, with the cause, if the HTTP status is an error of the connection."""
+        """Raise `Unavailable` if the node refuses access, is overloaded, or is shutting down."""
         where = f"node {self.url}: "
         if status == httpx.codes.UNAUTHORIZED:
             what = "name and password were" if self._given else "the cookie was"
@@ -84,7 +84,7 @@ class HttpLine:
         if status == httpx.codes.SERVICE_UNAVAILABLE:
             raise Unavailable(
                 f"{where}it is shutting down (503)",
-                hint="the end of its log says why: a full disk?",
+                hint="look for the reason at the end of the node's log; the disk may be full",
             )
 
     async def _post(self, method: str, body: bytes, patience: float | None) -> tuple[int, bytes]:
@@ -106,8 +106,8 @@ class HttpLine:
         except (OSError, UnicodeDecodeError) as exc:
             raise Unavailable(
                 f"node {self.url}: no cookie at {self.cookie}",
-                hint="is the node up? One with an rpcuser has no cookie: put name and password "
-                "into its URL, as http://USER:PASSWORD@127.0.0.1:8332",
+                hint="is the node up? A node with an rpcuser has no cookie: put name and "
+                "password into its URL, as http://USER:PASSWORD@127.0.0.1:8332",
             ) from exc
         if not colon:
             raise Unavailable(f"node {self.url}: {self.cookie} holds no cookie")
@@ -129,4 +129,4 @@ def read_answer(what: str, raw: bytes) -> object:
 
 
 def _no_constant(text: str) -> Any:
-    raise ValueError(f"{text} is no JSON number")
+    raise ValueError(f"{text} is not a JSON number")

@@ -48,7 +48,7 @@ class Network:
     """A Grail network: its chain, and the outpoint that input 0 of the deploy transaction spends.
 
     - `k`: the number of blocks after which a deposit counts, or a new roster takes over
-    - `staleness`: the number of blocks that an operator may lack when it signs
+    - `staleness`: how many blocks an operator's view of the chain may be behind when it signs
     """
 
     chain: Chain

@@ -63,7 +63,7 @@ class ChainInfo:
 
 @dataclass(frozen=True, slots=True)
 class HeaderInfo:
-    """`getblockheader`: a header. `confirmations` is -1 if it is not in the best chain."""
+    """`getblockheader`: a header. `confirmations` is -1 for a block off the best chain."""
 
     hash: BlockHash
     height: int
@@ -99,7 +99,7 @@ class Acceptance:
 
 @dataclass(frozen=True, slots=True)
 class MempoolEntry:
-    """`getmempoolentry`: an unconfirmed transaction. It counts among its own ancestors."""
+    """`getmempoolentry`: an unconfirmed transaction. The ancestor totals include it."""
 
     txid: Txid
     vsize: int
@@ -149,7 +149,7 @@ class Line(Protocol):
 
 
 class Node:
-    """A client for bitcoind. Methods that are named after a call of bitcoind make this call.
+    """A client for bitcoind. A method with the name of an RPC call makes that call.
 
     All methods raise `Unavailable` if the node cannot be reached, or does not send the whole answer
     within `timeout` seconds. They raise `NodeError` (with `.code`) if the node answers with an
@@ -166,7 +166,7 @@ class Node:
         transport: httpx.AsyncBaseTransport | None = None,
         line: Line | None = None,
     ) -> None:
-        """`url` may contain a name and a password. `line` takes the place of HTTP."""
+        """`url` may contain a name and a password. A given `line` is used instead of HTTP."""
         self.cookie = Path(cookie)
         self._ids = itertools.count(1)
         if line is None:
@@ -214,7 +214,7 @@ class Node:
         requests = [self._request(method, item) for item in params]
         replies = await self._line.ask(method, requests)
         if not isinstance(replies, list) or len(replies) != len(requests):
-            raise DecodeError(f"node {self.url}: {method}: not one answer for each call")
+            raise DecodeError(f"node {self.url}: {method}: expected one answer for each call")
         return [
             self._result(method, reply, request["id"])
             for reply, request in zip(replies, requests, strict=True)
@@ -237,7 +237,7 @@ class Node:
             text = str(error.get("message", ""))[:500]
             raise NodeError(f"{method}: {text}", code=code if isinstance(code, int) else 0)
         if error is not None or "result" not in reply:
-            raise DecodeError(f"node {self.url}: {method}: neither a result nor an error")
+            raise DecodeError(f"node {self.url}: {method}: got neither a result nor an error")
         return reply["result"]
 
     # ---- chain
@@ -333,7 +333,7 @@ class Node:
         return Fields("waitfornewblock", reply).block_hash("hash")
 
     async def invalidateblock(self, block: BlockHash) -> None:
-        """Make the node treat a block as invalid. Tests cause a reorganisation by this."""
+        """Make the node treat a block as invalid. Tests use this for reorganisations."""
         await self.call("invalidateblock", str(block))
 
     async def reconsiderblock(self, block: BlockHash) -> None:
@@ -359,19 +359,19 @@ class Node:
         )
 
     async def inclusion(self, txid: Txid, block: BlockHash) -> Inclusion:
-        """A proof that the block contains the transaction. Raises `InvalidInput` if it does not."""
+        """Prove that the block contains the transaction, or raise `InvalidInput`."""
         raws = await self.getblock_transactions(block)
         return prove_inclusion(block, [Tx.parse(raw).txid for raw in raws], txid, raws[0])
 
     async def sendrawtransaction(self, raw: bytes) -> Txid:
-        """Publish a transaction. `NodeError` -26 says why the mempool refuses it."""
+        """Publish a transaction. Raises `NodeError` (-26) with the mempool's reason to refuse."""
         return read_txid("sendrawtransaction", await self.call("sendrawtransaction", raw.hex()))
 
     async def testmempoolaccept(self, transactions: Sequence[bytes]) -> list[Acceptance]:
-        """Whether the mempool would accept these transactions, parents first."""
+        """Whether the mempool would accept these transactions. List parents before children."""
         reply = await self.call("testmempoolaccept", [raw.hex() for raw in transactions])
         if not isinstance(reply, list) or len(reply) != len(transactions):
-            raise DecodeError("testmempoolaccept: not one answer for each transaction")
+            raise DecodeError("testmempoolaccept: expected one answer for each transaction")
         return [_acceptance(Fields("testmempoolaccept", item)) for item in reply]
 
     async def submitpackage(self, transactions: Sequence[bytes]) -> list[Txid]:
@@ -417,7 +417,7 @@ class Node:
         """Whether a transaction is in the mempool, or is confirmed and has an unspent output.
 
         `most` limits the number of outputs that are looked up. An error of `submitpackage` does not
-        answer this question, since a node may refuse a package that it already has.
+        prove that the transaction is absent, since a node may refuse a package that it already has.
         """
         try:
             await self.getmempoolentry(tx.txid)
@@ -471,7 +471,7 @@ class Node:
 
 
 Rpc = Node
-"""The name of this class in `grail.bitcoin.rpc`, a module of earlier versions."""
+"""The name that `Node` had in earlier versions, in the module `grail.bitcoin.rpc`."""
 
 
 class BlockReader:

@@ -1,4 +1,4 @@
-"""Recognises errors of Bitcoin Core by their text, if they have no error code of their own.
+"""Recognises those errors of Bitcoin Core that have no error code of their own, by their text.
 
 Each text is listed with the versions that use it. `tests/devnet/test_node_words.py` makes a real
 node send each of these messages.
@@ -11,7 +11,7 @@ import re
 from grail.dataclasses import dataclass
 
 NO_ROOM = "no room"
-"""The chain of unconfirmed transactions is too long for another one."""
+"""The chain of unconfirmed transactions is too long to add another transaction."""
 
 TOO_LITTLE = "too little"
 """The fee is below the node's minimum. The message contains the fee, then the minimum."""
@@ -25,7 +25,7 @@ OVERLOADED = "overloaded"
 
 @dataclass(frozen=True, slots=True)
 class Wording:
-    """A text that Bitcoin Core uses for a meaning, from major version `first` to `last`."""
+    """The text by which Bitcoin Core reports an error, in major versions `first` to `last`."""
 
     meaning: str
     text: re.Pattern[str]
@@ -45,7 +45,7 @@ WORDINGS = (
 
 
 def says(said: object, meaning: str) -> bool:
-    """Whether a message, or an error that quotes a message, has this meaning."""
+    """Whether a message, or an error that quotes a message, reports the error `meaning`."""
     return any(w.text.search(str(said)) for w in WORDINGS if w.meaning == meaning)
 
 

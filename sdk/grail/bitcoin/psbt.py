@@ -52,7 +52,7 @@ class TapLeafScript:
 
 @dataclass(frozen=True, slots=True)
 class TapDerivation:
-    """How a wallet derives a key (PSBT_*_TAP_BIP32_DERIVATION), which Grail does not use."""
+    """How a wallet derives a key (PSBT_*_TAP_BIP32_DERIVATION). Grail does not use this field."""
 
     key: XOnlyKey
     origin: bytes
@@ -200,7 +200,7 @@ def transaction_size(raw: bytes) -> int:
     Returns 0 if there is no transaction, which is an error that `Psbt.parse` reports. Raises
     `Truncated` or `NotCanonical`.
     """
-    head = MAGIC + b"\x01\x00"  # the key is one byte, its type
+    head = MAGIC + b"\x01\x00"  # a key of length 1, with type 0: the unsigned transaction
     return Reader(raw[len(head) :], "PSBT").compact_size() if raw.startswith(head) else 0
 
 
@@ -281,11 +281,14 @@ class Psbt:
             )
         if outpoint.vout >= len(previous.outputs):
             raise Incorrect(
-                f"PSBT: input {index} spends {outpoint}, which has {len(previous.outputs)} outputs"
+                f"PSBT: input {index} spends {outpoint}, but that transaction has "
+                f"{len(previous.outputs)} outputs"
             )
         prevout = previous.outputs[outpoint.vout]
         if known.witness_utxo not in {None, prevout}:
-            raise Incorrect(f"PSBT: input {index} has a witness UTXO that is not {outpoint}")
+            raise Incorrect(
+                f"PSBT: input {index} has a witness UTXO that differs from output {outpoint}"
+            )
         return prevout
 
     def extract(self) -> Tx:

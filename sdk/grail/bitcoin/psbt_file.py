@@ -41,7 +41,7 @@ _UNFINISHED: Mapping[int, str] = {
     0x02: "a signature that is not final",
     0x04: "a script that is not final",
     0x05: "a script that is not final",
-    0x07: "an input of the old kind, whose signature is part of the txid",
+    0x07: "an input with a scriptSig, which is part of the txid",
     0x1B: "a round of MuSig2 that is under way",
     0x1C: "a round of MuSig2 that is under way",
 }
@@ -49,7 +49,7 @@ _UNFINISHED: Mapping[int, str] = {
 
 
 def read(data: str | bytes) -> Psbt:
-    """Read a PSBT from a file or a text. Raises `DecodeError`, which names an unsupported part."""
+    """Read a PSBT from a file or a text. Raises `DecodeError`, which names the fault."""
     raw = _bytes(data)
     if len(raw) > MAX_BYTES:
         raise TooLarge(f"PSBT: got {len(raw)} bytes, expected at most {MAX_BYTES}")
@@ -66,7 +66,9 @@ def read(data: str | bytes) -> Psbt:
         tx = Tx.parse(fields[_TX])
         inputs, outputs = len(tx.inputs), len(tx.outputs)
     if inputs * LEAST_INPUT + outputs * LEAST_OUTPUT > len(raw):
-        raise Truncated(f"PSBT: {len(raw)} bytes for {inputs} inputs and {outputs} outputs")
+        raise Truncated(
+            f"PSBT: {len(raw)} bytes are too few for {inputs} inputs and {outputs} outputs"
+        )
     maps = [whole, *(_input(reader, f"input {index}") for index in range(inputs))]
     # In version 2, this map contains the output's amount and script.
     maps += [_map(reader, f"output {index}", _UNSAID_OUT) for index in range(outputs)]
@@ -85,13 +87,13 @@ def _bytes(data: str | bytes) -> bytes:
     if not raw.startswith(MAGIC):
         raise DecodeError(
             f"PSBT: got {data[:20]!r}, expected a PSBT",
-            hint="one in base64 begins with cHNidP8, one in bytes with psbt",
+            hint="a PSBT in base64 begins with cHNidP8, and a binary PSBT with psbt",
         )
     return raw
 
 
 def _map(reader: Reader, what: str, unsaid: set[int]) -> list[Pair]:
-    """The fields of a map in their order, without the `unsaid` fields. Raises `DecodeError`."""
+    """Read the fields of a map, and drop those of the types in `unsaid`. Raises `DecodeError`."""
     found: list[Pair] = []
     seen: set[bytes] = set()
     while size := reader.compact_size():

@@ -38,7 +38,7 @@ _KEPT_OUT = {0x05, 0x07}
 
 @dataclass(frozen=True, slots=True)
 class _Map:
-    """The fields of a map: `new` has those of version 2, and `kept` those that are copied."""
+    """The fields of a map: `new` has those of version 2, `kept` those copied to version 0."""
 
     what: str
     new: Mapping[int, bytes]
@@ -105,7 +105,7 @@ def _read(reader: Reader, what: str, sizes: Mapping[int, int], kept: set[int], p
         last, field, data = key, key[0], key[1:]
         if field in sizes:
             if data or len(value) != (sizes[field] or len(value)):
-                raise DecodeError(f"PSBT: {what}: field {field:#04x} has another length")
+                raise DecodeError(f"PSBT: {what}: field {field:#04x} has the wrong length")
             new[field] = value
         elif field in kept:
             over.append((field, data, value))
@@ -141,9 +141,11 @@ def _locktime(whole: _Map, inputs: Iterable[_Map]) -> int:
     wanting = [known for known in inputs if {_TIME, _HEIGHT} & known.new.keys()]
     for known in wanting:
         if _TIME in known.new and known.number(_TIME) < TIMES_FROM:
-            raise DecodeError(f"PSBT: {known.what}: a time below {TIMES_FROM}")
+            raise DecodeError(
+                f"PSBT: {known.what}: got a time below {TIMES_FROM}, which is a height"
+            )
         if _HEIGHT in known.new and not 0 < known.number(_HEIGHT) < TIMES_FROM:
-            raise DecodeError(f"PSBT: {known.what}: expected a height from 1 below {TIMES_FROM}")
+            raise DecodeError(f"PSBT: {known.what}: expected a height from 1 to {TIMES_FROM - 1}")
     if not wanting:
         return whole.number(_FALLBACK) if _FALLBACK in whole.new else 0
     for kind in (_HEIGHT, _TIME):

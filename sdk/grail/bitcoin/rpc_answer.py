@@ -25,7 +25,7 @@ def parse_sats(value: object) -> Sats:
     try:
         amount = Decimal(value)
     except InvalidOperation as exc:
-        raise DecodeError(f"amount: {str(value)[:40]!r} is no decimal number") from exc
+        raise DecodeError(f"amount: {str(value)[:40]!r} is not a decimal number") from exc
     exponent = amount.as_tuple().exponent
     # With at most eight decimal places, and no more digits than MAX_MONEY has, the conversion is
     # exact.
@@ -128,7 +128,7 @@ class Fields:
         """An integer."""
         value = self.get(key)
         if isinstance(value, bool) or not isinstance(value, int):
-            raise DecodeError(f"{self._what}: {key!r} is no whole number")
+            raise DecodeError(f"{self._what}: {key!r} is not a whole number")
         return value
 
     def uint(self, key: str) -> builtins.int:

@@ -166,7 +166,7 @@ def is_witness_program(script: bytes) -> bool:
 
 
 def dust_limit(script: bytes) -> Sats:
-    """The minimum number of sats in an output with this script, below which nodes do not relay it.
+    """The fewest sats that an output with this script must hold, for nodes to relay it.
 
     This is GetDustThreshold of Bitcoin Core at the default rate: the fee for the output, and for an
     input that spends it. The limit is 0 for an `OP_RETURN`, which cannot be spent.

@@ -1,7 +1,7 @@
 """Computes the size of a transaction before it is signed, so that its fee can be exact.
 
-Placeholders take the place of the witnesses. All witnesses of a draft have a fixed length, since a
-Schnorr signature under sighash DEFAULT always has 64 bytes.
+Placeholders take the place of the witnesses. The length of each witness is known in advance, since
+a Schnorr signature under sighash DEFAULT always has 64 bytes.
 """
 
 from __future__ import annotations

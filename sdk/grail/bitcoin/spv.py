@@ -1,9 +1,9 @@
 """Checks the proof of work of headers after a pinned block, and Merkle proofs against them.
 
-An enclave sees the chain only as headers, so it checks them as a node does: each hash is below its
-target, the target follows the retarget rules from the pinned block, the time is above the median of
-the eleven headers before. No wall clock is read. A header's time is compared with those of other
-headers, and with `latest`, if the caller knows the date from elsewhere.
+An enclave sees the chain only as headers. It trusts the pinned block, which its configuration
+names, and checks each later header as a node does: the hash is below the target, the target follows
+the retarget rules, and the time is above the median of the eleven headers before. This module reads
+no clock. A caller that knows the date can pass an upper limit for the times, `latest`.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def target_from_bits(bits: int) -> int:
     size, mantissa = bits >> 24, bits & 0x007FFFFF
     target = mantissa << (8 * (size - 3)) if size > 3 else mantissa >> (8 * (3 - size))
     if bits & 0x00800000 or target == 0 or target >= 1 << 256:
-        raise Incorrect(f"header: bits {bits:08x} are no valid target")
+        raise Incorrect(f"header: bits {bits:08x} are not a valid target")
     return target
 
 
@@ -126,7 +126,7 @@ class Inclusion(Wired):
     """The proof that a transaction is in a block: its Merkle branch, and the coinbase's.
 
     The coinbase's branch fixes the tree's depth, so that an inner node cannot pass as a transaction
-    of 64 bytes. `branch` goes from the leaf up; `coinbase` is the raw coinbase transaction.
+    of 64 bytes. `branch` goes from the leaf up. `coinbase` is the raw coinbase transaction.
     """
 
     block: BlockHash
@@ -176,9 +176,11 @@ def merkle_root_of(leaf: bytes, index: int, branch: Sequence[bytes]) -> bytes:
     for sibling in branch:
         right = index & 1
         if right and sibling == node:
-            raise Incorrect("merkle: the position is the copy of a duplicated leaf")
+            raise Incorrect("merkle: the position is the second copy of a duplicated leaf")
         if not right and sibling != node and last:
-            raise Incorrect("merkle: a leaf that ends its level has a right neighbour above")
+            raise Incorrect(
+                "merkle: a node is the last of its level, but its ancestor has a right sibling"
+            )
         last = last or (not right and sibling == node)
         node = hash256(sibling + node) if right else hash256(node + sibling)
         index >>= 1
@@ -191,22 +193,26 @@ def check_inclusion(header: Header, tx: Tx, inclusion: Inclusion) -> None:
     The leaf is computed from the transaction's bytes, never taken from the sender.
     """
     if len(tx.serialize_unsigned()) == 64:
-        raise Incorrect("inclusion: a transaction of 64 bytes can be an inner node")
+        raise Incorrect(
+            "inclusion: a transaction of 64 bytes is refused: it could be an inner node"
+        )
     if len(inclusion.branch) != len(inclusion.coinbase_branch):
         raise Incorrect(
-            f"inclusion: depth {len(inclusion.branch)}, the coinbase has depth "
+            f"inclusion: the branch has depth {len(inclusion.branch)}, but the coinbase has depth "
             f"{len(inclusion.coinbase_branch)}"
         )
     coinbase = Tx.parse(inclusion.coinbase)
     if not is_coinbase(coinbase) or len(coinbase.serialize_unsigned()) == 64:
-        raise Incorrect("inclusion: its coinbase is no coinbase transaction")
+        raise Incorrect("inclusion: the given coinbase is not a coinbase transaction")
     if is_coinbase(tx) != (inclusion.index == 0):
-        raise Incorrect("inclusion: the coinbase, and only it, stands at index 0")
+        raise Incorrect("inclusion: the coinbase, and no other transaction, must be at index 0")
     leaf = bytes(tx.txid)
     if merkle_root_of(leaf, inclusion.index, inclusion.branch) != header.merkle_root:
-        raise Incorrect(f"inclusion: transaction {tx.txid} is not under block {header.hash}")
+        raise Incorrect(
+            f"inclusion: transaction {tx.txid} is not in the Merkle tree of block {header.hash}"
+        )
     if merkle_root_of(bytes(coinbase.txid), 0, inclusion.coinbase_branch) != header.merkle_root:
-        raise Incorrect(f"inclusion: the coinbase is not under block {header.hash}")
+        raise Incorrect(f"inclusion: the coinbase is not in the Merkle tree of block {header.hash}")
 
 
 def is_coinbase(tx: Tx) -> bool:
@@ -222,7 +228,7 @@ def is_coinbase(tx: Tx) -> bool:
 class _Node:
     """A header, with the data that the check of the next header needs.
 
-    `times` has the last eleven headers' times, this one's included; fewer near the pinned header.
+    `times` has the times of this header and the ten before it, or fewer near the pinned header.
     """
 
     header: Header
@@ -254,7 +260,8 @@ class HeaderChain:
             raise InvalidInput(
                 f"pinned header: height {height}, expected a multiple of "
                 f"{self.chain.retarget_interval}",
-                hint="pin the first block of a retarget period, so that targets can be followed",
+                hint="pin the first block of a retarget period, so that later targets can be "
+                "computed",
             )
         root = self.pinned.header.hash
         self._nodes = {root: _Node(self.pinned.header, height, 0, (self.pinned.header.time,))}
@@ -316,9 +323,9 @@ class HeaderChain:
     def extend(self, headers: Sequence[Header], latest: float = math.inf) -> Tip:
         """Add consecutive headers after a known one, all or none, and return the new tip.
 
-        `latest` is the latest time that a header may have, in seconds since 1970; a caller that
-        knows the time passes two hours from now. Known headers are skipped. Raises `Incorrect` if a
-        header breaks a rule, `TooLarge` for too many headers.
+        `latest` is the latest time that a header may have, in seconds since 1970. A caller that
+        knows the present time gives that time plus two hours. Known headers are skipped. Raises
+        `Incorrect` if a header breaks a rule, `TooLarge` for too many headers.
         """
         if len(headers) > MAX_HEADERS:
             raise TooLarge(f"headers: got {len(headers)}, expected at most {MAX_HEADERS}")
@@ -346,7 +353,7 @@ class HeaderChain:
     def add(self, checked: Checked) -> None:
         """Add headers that were checked here, or in another object with the same pinned header.
 
-        Raises `TooLarge` for too many beside the heaviest chain.
+        Raises `TooLarge` if side branches would have more than `MAX_STALE` headers.
         """
         stale = len(self._nodes) - len(self._best)
         heaviest = max(checked.values(), key=attrgetter("work"), default=None)
@@ -354,7 +361,7 @@ class HeaderChain:
             return
         wins = heaviest.work > self.tip.work
         if not wins and stale + len(checked) > MAX_STALE:
-            raise TooLarge(f"headers: {stale} are held beside the heaviest chain already")
+            raise TooLarge(f"headers: side branches already hold {stale} headers")
         self._nodes.update(checked)
         if wins:
             self._switch(heaviest)
@@ -368,7 +375,9 @@ class HeaderChain:
             raise Incorrect(f"header {block}: its parent {header.previous} is not known")
         height = parent.height + 1
         if height <= lowest:
-            raise Incorrect(f"header {block}: forks off more than {FORK_WINDOW} below the tip")
+            raise Incorrect(
+                f"header {block}: forks off more than {FORK_WINDOW} blocks below the tip"
+            )
         bits = self._bits_after(parent, fresh)
         if header.bits != bits:
             raise Incorrect(f"header {block}: bits {header.bits:08x}, expected {bits:08x}")

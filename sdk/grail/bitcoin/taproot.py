@@ -43,7 +43,7 @@ class Leaf:
     name: str = ""
 
     def witness(self, stack: Sequence[bytes]) -> tuple[bytes, ...]:
-        """The witness that runs this leaf with these arguments, bottom first."""
+        """The witness that runs this leaf. `stack` lists its arguments from the bottom up."""
         return (*stack, self.script, self.control_block)
 
 

@@ -65,7 +65,9 @@ class Tx:
         for spent in self.inputs:
             bits |= spent.sequence
         if not 0 <= bits <= 0xFFFFFFFF:
-            raise InvalidInput("transaction: a number of 32 bits is out of range")
+            raise InvalidInput(
+                "transaction: the version, the lock time or a sequence is out of range (32 bits)"
+            )
         for index, created in enumerate(self.outputs):
             if not 0 <= created.sats <= MAX_MONEY:
                 raise InvalidInput(
@@ -94,7 +96,7 @@ class Tx:
             tuple(TxOut(sats, script) for sats, script in outputs),
             locktime,
         )
-        # The crate has already computed these values, and has checked that `raw` is canonical.
+        # The Rust crate has already computed these values, and has checked that `raw` is canonical.
         tx.__dict__.update(txid=Txid(txid), weight=weight, _serialized=bytes(raw))
         return tx
 
@@ -205,7 +207,7 @@ def sighashes(
     for leaf_hash in leaf_hashes.values():
         if leaf_hash is not None and len(leaf_hash) != 32:
             raise InvalidInput(f"leaf hash: got {len(leaf_hash)} bytes, expected 32")
-    # Signatures do not cover witnesses, so these are not copied to the crate.
+    # Signatures do not cover witnesses, so the witnesses are not copied to Rust.
     raw, spends = tx.serialize_unsigned(), list(leaf_hashes.items())
     made = native.sighash_taproot(raw, _pairs(prevouts), spends, sighash_type)
     return dict(zip(leaf_hashes, made, strict=True))
@@ -228,14 +230,13 @@ def sign_key_path(
 ) -> Tx:
     """Sign one input by the key path, and return the new transaction.
 
-    `key` is the internal key (BIP 341).
-
-    Raises `InvalidInput` if the prevout is not the taproot output of this key and tree.
+    `key` is the internal key (BIP 341). Raises `InvalidInput` if the prevout is not the taproot
+    output of this key and tree.
     """
     digest = sighash(tx, prevouts, index, sighash_type)
     output_key = key.tweaked(tweak(key.public, merkle_root))
     if prevouts[index].script != p2tr(output_key.public):
-        raise InvalidInput(f"input {index}: spends no taproot output of key {key.public}")
+        raise InvalidInput(f"input {index}: does not spend a taproot output of key {key.public}")
     suffix = bytes([sighash_type]) if sighash_type else b""
     return tx.with_witness(index, (output_key.sign(digest) + suffix,))
 
@@ -246,7 +247,9 @@ def sign_key_paths(tx: Tx, prevouts: Sequence[TxOut], indexes: Collection[int], 
     script, inputs = p2tr(output_key.public), list(tx.inputs)
     for index, digest in sighashes(tx, prevouts, dict.fromkeys(indexes)).items():
         if prevouts[index].script != script:
-            raise InvalidInput(f"input {index}: spends no taproot output of key {key.public}")
+            raise InvalidInput(
+                f"input {index}: does not spend a taproot output of key {key.public}"
+            )
         inputs[index] = replace(inputs[index], witness=(output_key.sign(digest),))
     return replace(tx, inputs=tuple(inputs))
 
@@ -272,5 +275,5 @@ def verify_inputs(tx: Tx, prevouts: Sequence[TxOut], indexes: Sequence[int] | No
 def _verify_inputs(
     raw: bytes, prevouts: tuple[tuple[int, bytes], ...], which: tuple[int, ...]
 ) -> None:
-    """Verify the same inputs once: a wallet, its node and operators may run in one process."""
+    """Cached, because a wallet, a node and operators in one process verify the same inputs."""
     native.verify_inputs(raw, prevouts, which)

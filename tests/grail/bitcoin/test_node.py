@@ -162,8 +162,8 @@ REFUSALS = [
     (403, "", "getblockcount is not allowed", "-rpcwhitelist"),
     (500, "Work queue depth exceeded", "too many requests", "-rpcworkqueue"),  # Core up to 0.21
     (503, "Work queue depth exceeded", "too many requests", "-rpcworkqueue"),
-    (503, "<html>Service Unavailable</html>", "it is shutting down", "a full disk?"),
-    (503, "", "it is shutting down", "the end of its log"),
+    (503, "<html>Service Unavailable</html>", "it is shutting down", "the disk may be full"),
+    (503, "", "it is shutting down", "the end of the node's log"),
 ]
 
 
@@ -210,7 +210,7 @@ def test_no_cookie_means_no_node(tmp_path) -> None:
     client = Node("http://node.test:1", tmp_path / "nothing")
     with pytest.raises(Unavailable, match="no cookie") as caught:
         ask(client, "getblockcount")
-    assert caught.value.hint.startswith("is the node up? One with an rpcuser has no cookie")
+    assert caught.value.hint.startswith("is the node up? A node with an rpcuser has no cookie")
 
 
 def test_the_cookie_is_in_no_error_and_no_repr(tmp_path) -> None:

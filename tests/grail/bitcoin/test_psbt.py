@@ -217,8 +217,8 @@ def test_prevouts_come_from_the_previous_transactions_alone():
     refused = {
         "lacks its previous transaction": psbt.with_input(0, non_witness_utxo=None),
         "got transaction": psbt.with_input(0, non_witness_utxo=other),
-        "witness UTXO that is not": psbt.with_input(0, witness_utxo=TxOut(9_999, b"\x51")),
-        "which has 1 outputs": psbt_of_missing_output(),
+        "witness UTXO that differs from": psbt.with_input(0, witness_utxo=TxOut(9_999, b"\x51")),
+        "that transaction has 1 outputs": psbt_of_missing_output(),
     }
     for text, bad in refused.items():
         with pytest.raises(Incorrect, match=re.escape(text)):
@@ -232,7 +232,7 @@ def test_S2_an_amount_that_the_previous_transaction_does_not_pay():
     psbt = funded()
     paid = psbt.prevouts()[0]
     lie = psbt.with_input(0, witness_utxo=replace(paid, sats=paid.sats + 1))
-    with pytest.raises(Incorrect, match="input 0 has a witness UTXO that is not"):
+    with pytest.raises(Incorrect, match="input 0 has a witness UTXO that differs from"):
         Psbt.parse(lie.serialize()).prevouts()
 
 

@@ -76,7 +76,7 @@ def test_what_says_nothing_of_the_transaction_is_left_out(case: str) -> None:
 LOST = {
     "a signature that is not final": (b"\x02" + bytes(33), b"x"),
     "a script that is not final": (b"\x04", b"x"),
-    "of the old kind": (b"\x07", b"x"),
+    "with a scriptSig": (b"\x07", b"x"),
     "a part of the transaction only": (b"\x03", le(0x83)),
     "round of MuSig2 that is under way": (b"\x1b" + bytes(66), bytes(66)),
     "field 0x40 is not allowed": (b"\x40", b"x"),
@@ -107,7 +107,7 @@ def test_what_is_no_psbt_is_named() -> None:
 
 def test_S28_more_inputs_than_there_are_bytes() -> None:
     whole = fields(PSBT)[0] | {b"\x04": b"\xff" * 9}
-    with pytest.raises(Truncated, match="bytes for 18446744073709551615 inputs"):
+    with pytest.raises(Truncated, match="bytes are too few for 18446744073709551615 inputs"):
         psbt_file.read(write(whole, [], []) + bytes(1_000))
 
 

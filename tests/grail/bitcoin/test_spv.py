@@ -281,7 +281,7 @@ def test_S14_equal_siblings_inside_the_tree() -> None:
     txids = [payment(n).txid for n in range(2)]
     inner = spv.hash256(bytes(txids[0]) * 2)
     right = spv.hash256(bytes(txids[1]) * 2)
-    with pytest.raises(Incorrect, match="ends its level"):
+    with pytest.raises(Incorrect, match="the last of its level"):
         spv.merkle_root_of(bytes(txids[0]), 0, (bytes(txids[0]), right))
     assert spv.merkle_root_of(bytes(txids[0]), 0, (bytes(txids[0]), inner)) is not None
 
@@ -340,7 +340,7 @@ def test_S13_a_leaf_as_an_inner_node() -> None:
     branch = (bytes(32), bytes(first.txid))
     assert spv.merkle_root_of(bytes(never.txid), 2, branch) == root
     proof = Inclusion(header.hash, 2, branch, first.serialize_unsigned(), (bytes(leaf),))
-    with pytest.raises(Incorrect, match="depth 2, the coinbase has depth 1"):
+    with pytest.raises(Incorrect, match="depth 2, but the coinbase has depth 1"):
         known.confirmed(never, proof)
 
 
@@ -352,7 +352,7 @@ def test_S13_depth_must_be_the_coinbases() -> None:
     with pytest.raises(Incorrect, match="coinbase"):
         known.confirmed(tx, not_coinbase)
     foreign = replace(proof, coinbase=coinbase(9).serialize_unsigned())
-    with pytest.raises(Incorrect, match="coinbase is not under"):
+    with pytest.raises(Incorrect, match="coinbase is not in the Merkle tree"):
         known.confirmed(tx, foreign)
 
 
@@ -362,7 +362,7 @@ def test_S15_proofs_of_two_deposits_swapped() -> None:
     one, two = payment(1), payment(2)
     block = chain.mine(one, two)
     known = followed(chain)
-    with pytest.raises(Incorrect, match="not under block"):
+    with pytest.raises(Incorrect, match="not in the Merkle tree of block"):
         known.confirmed(one, block.prove(two.txid))
     with pytest.raises(Incorrect, match="duplicated"):
         known.confirmed(two, replace(block.prove(two.txid), index=1))

@@ -283,9 +283,9 @@ def test_key_path_with_and_without_a_tree():
         verify_spend(tx.serialize(), prevouts)
         with pytest.raises(SpendInvalid):
             verify_spend(tx.serialize(), [*prevouts[:1], TxOut(5001, output.script_pubkey)])
-        with pytest.raises(InvalidInput, match="no taproot output of key"):
+        with pytest.raises(InvalidInput, match="not spend a taproot output of key"):
             sign_key_path(tx, prevouts, 0, KeyPair(b"\x08" * 32), merkle_root=root)
-        with pytest.raises(InvalidInput, match="no taproot output of key"):
+        with pytest.raises(InvalidInput, match="not spend a taproot output of key"):
             sign_key_path(tx, prevouts, 0, KEY, merkle_root=b"\x09" * 32)
 
 
