@@ -69,7 +69,7 @@ class Signature:
     def pack(self) -> bytes:
         """Encode the signature as 64 bytes: R8, then S, little-endian. Raises `InvalidInput`."""
         if not 0 <= self.s < ORDER:
-            raise InvalidInput("EdDSA signature: S is not below the order")
+            raise InvalidInput("EdDSA signature: S is not below the order of the subgroup")
         return self.r8.pack() + self.s.to_bytes(32, "little")
 
     @classmethod
@@ -79,12 +79,12 @@ class Signature:
             raise DecodeError(f"EdDSA signature: got {len(raw)} bytes, expected 64")
         s = int.from_bytes(raw[32:], "little")
         if s >= ORDER:
-            raise NotCanonical("EdDSA signature: S is not below the order")
+            raise NotCanonical("EdDSA signature: S is not below the order of the subgroup")
         return cls(Point.unpack(raw[:32]), s)
 
 
 class SigningKey:
-    """A secret key of 32 bytes, and its public key. No text form shows the secret."""
+    """A secret key of 32 bytes, and its public key. `str` and `repr` hide the secret."""
 
     __slots__ = ("_secret", "public")
 
@@ -104,7 +104,7 @@ class SigningKey:
         raise TypeError("a secret key is never pickled")
 
     def sign(self, message: int) -> Signature:
-        """Sign one field element, always with the same result. Raises `InvalidInput`."""
+        """Sign one field element deterministically. Raises `InvalidInput`."""
         x, y, s = native.eddsa_sign(self._secret, message)
         return Signature(Point(x, y), s)
 

@@ -7,8 +7,8 @@ ESSR means "encrypt the sender, sign the receiver":
 - The signature covers the receiver's key. So a receiver cannot pass a message on as if the sender
   had written it to somebody else.
 
-Only the signature proves the sender. A thief who has the receiver's key can read messages to this
-receiver, but cannot forge any (threats P10, P11, P12).
+Only the signature proves who the sender is. So a thief who has the receiver's secret key can read
+messages to this receiver, but cannot forge messages (threats P10, P11, P12).
 
     ciphertext = HPKE(receiver, info = canonical CBOR [purpose, network, subject],
                       canonical CBOR [sender, message])
@@ -46,7 +46,7 @@ _SUITE: Final = Suite(KEM.X25519, KDF.HKDF_SHA256, AEAD.CHACHA20_POLY1305)
 
 @dataclass(frozen=True, slots=True)
 class Purpose:
-    """What a message is for. The receiver can open a message only with the sender's `Purpose`."""
+    """What a message is for. Opening it needs the same `Purpose` that the sender used."""
 
     name: str
     network: bytes
@@ -60,7 +60,7 @@ class Purpose:
 
 @dataclass(frozen=True, slots=True)
 class Sealed(Wired):
-    """A sealed message. `receiver` is an X25519 key, `sender` is a Schnorr key."""
+    """An encrypted and signed message. `receiver` is an X25519 key, `sender` a Schnorr key."""
 
     receiver: Annotated[bytes, Size(KEY_BYTES)]
     sender: XOnlyKey
@@ -85,13 +85,14 @@ class Sealed(Wired):
 def check_key(receiver: bytes) -> None:
     """Raise `InvalidInput` unless messages can be sealed to this X25519 key.
 
-    Points of small order are refused, because everybody knows the secret that they lead to.
+    Points of small order are refused, because everybody can compute the shared secret for them.
     """
     try:
         X25519PrivateKey.generate().exchange(X25519PublicKey.from_public_bytes(receiver))
     except ValueError as exc:
         raise InvalidInput(
-            f"key to seal to: {len(receiver)} bytes, expected {KEY_BYTES} of a point of large order"
+            f"key to seal to: got {len(receiver)} bytes, expected {KEY_BYTES} bytes that encode a "
+            "point of large order"
         ) from exc
 
 
@@ -106,7 +107,7 @@ def seal(message: bytes, sender: KeyPair, receiver: bytes, purpose: Purpose) -> 
 
 
 class ReceivingKey:
-    """A secret X25519 key that opens sealed messages. No text form shows the secret.
+    """A secret X25519 key that opens sealed messages. `str` and `repr` hide the secret.
 
     The secret must have 32 bytes, otherwise the constructor raises `InvalidInput`.
     """
@@ -144,8 +145,8 @@ class ReceivingKey:
             raise Incorrect("sealed message: it does not open with this key") from exc
         if sender != sealed.sender:
             raise Incorrect(
-                "sealed message: who signed it did not write it",
-                hint="somebody took another's message for his own",
+                "sealed message: its signer is not the sender who encrypted it",
+                hint="discard the message: the signer copied it from another sender",
             )
         return message
 

@@ -5,8 +5,8 @@ The scheme is that of RFC 9591, with signatures that follow BIP 340.
 To generate a key, each member runs:
 
     dealing = Dealing(seat, members, quorum)
-    dealing.first                        goes to all other members
-    dealing.deal(firsts, session)        returns one sealed packet for each other member
+    dealing.first                        the "first package", which goes to all other members
+    dealing.deal(firsts, session)        returns one encrypted packet for each other member
     dealing.finish(packets)              returns this member's Share
 
 To sign for a taproot output of the group's key, at least `quorum` members run:
@@ -26,8 +26,8 @@ present members deal their shares, and each new member computes a share of its o
 
 Data can be encrypted to the group's key. A quorum of members together can decrypt it:
 
-    key.shared(group.key)                the sender computes this secret with a new key
-    share.part(key.public, context)      returns one member's part, with a proof
+    key.shared(group.key)                the sender computes this secret from a new key pair, `key`
+    share.part(key.public, context)      returns one member's part of the secret, with a proof
     check_part(group, seat, key.public, context, part)
     joined(group, parts)                 returns the sender's secret
 
@@ -59,11 +59,11 @@ RawGroup = tuple[int, bytes, BySeat]
 """The quorum, the x-only key and the verifying shares of a group."""
 
 MAX_MEMBERS: Final = 64
-"""Maximum number of members in a group that is parsed from bytes. Voting rosters have the same
-limit."""
+"""Maximum number of members in a group that is parsed from bytes. Rosters whose operators vote have
+the same limit."""
 
 _checked = partial(native.mapped, InvalidInput)
-"""Turns the crate's exceptions into those of `grail.errors`."""
+"""Turns the Rust crate's exceptions into those of `grail.errors`."""
 
 _SHARE: Final = 33
 """Number of bytes in a compressed point. A verifying share is one point, a commitment is two."""
@@ -73,7 +73,8 @@ _SHARE: Final = 33
 class GroupKey:
     """The public data of a group. `key` is the internal key of its taproot outputs.
 
-    Raises `InvalidInput` unless the verifying shares match this key and quorum.
+    `shares` has the verifying shares: the public key of each member's secret share. Raises
+    `InvalidInput` unless they match this key and quorum.
     """
 
     quorum: int
@@ -114,7 +115,7 @@ class GroupKey:
         reader.end()
         seats = [seat for seat, _ in shares]
         if seats != sorted(set(seats)):
-            raise NotCanonical("group key: its seats do not rise")
+            raise NotCanonical("group key: its seats are not sorted, or a seat appears twice")
         return GroupKey(quorum, key, dict(shares))
 
 
@@ -128,7 +129,7 @@ def _check_group(quorum: int, key: bytes, shares: tuple[tuple[Identifier, bytes]
 class Nonces:
     """Secret nonces for one signature, kept in the Rust crate.
 
-    `commitments` is for other signers.
+    `commitments` are the public points of the nonces, which go to the other signers.
     """
 
     __slots__ = ("commitments", "handle")
@@ -142,7 +143,7 @@ class Nonces:
 
 
 class Dealing:
-    """One member's part in the generation of a key. `first` is for all other members."""
+    """One member's state while a key is generated. Send `first` to all other members."""
 
     __slots__ = ("_dealing", "first")
 
@@ -152,7 +153,7 @@ class Dealing:
         self.first = self._dealing.first()
 
     def deal(self, firsts: BySeat, session: bytes) -> dict[Identifier, bytes]:
-        """Return one sealed packet for each other member. Can be called only once.
+        """Return one encrypted packet for each other member. Can be called only once.
 
         Raises `PartInvalid` if a member's first package is invalid. In this case, nothing is dealt.
         Raises `InvalidInput` for other invalid arguments.
@@ -174,7 +175,7 @@ class Dealing:
 
 
 class Share:
-    """One member's share of a group's key. No text form shows it, and it cannot be pickled."""
+    """One member's share of a group's key. `repr` hides the secret, and pickling is refused."""
 
     __slots__ = ("_share", "group", "seat")
 
@@ -198,7 +199,7 @@ class Share:
             return cls(_native.FrostShare.restored(seat, secret, group.fields()))
 
     def secret(self) -> bytes:
-        """The secret number in the share. Only the enclave's sealed records may contain it."""
+        """The secret number in the share. Store it only in the enclave's encrypted records."""
         return bytes(self._share.secret())
 
     def __repr__(self) -> str:
@@ -212,18 +213,19 @@ class Share:
 
         All new members get the same message. `firsts` are the new members' `first` messages. After
         resharing, any `quorum` new members can sign with the key, so the caller must have checked
-        that they are entitled to it. The old shares stay valid. Raises `PartInvalid` or
-        `InvalidInput`.
+        that these members are entitled to the key. The old shares stay valid. Raises `PartInvalid`
+        or `InvalidInput`.
         """
         with _checked():
             return self._share.deal(firsts, quorum, session)
 
     def part(self, key: XOnlyKey, context: bytes) -> bytes:
-        """Return this member's part, with a proof, for opening data that was sealed with `key`.
+        """Return this member's part of a sender's Diffie-Hellman secret, with a proof.
 
-        The caller must first make sure, by a signature, that whoever asks knows the secret of
-        `key`. The part is then no new information: it can also be computed from that secret and
-        this member's public verifying share. Raises `InvalidInput` if `key` is not on the curve.
+        `key` is the sender's public key. The caller must first verify a signature which proves that
+        the request comes from somebody who knows the secret of `key`. The part then reveals nothing
+        new, because it can also be computed from that secret and this member's verifying share.
+        Raises `InvalidInput` if `key` is not on the curve.
         """
         with _checked():
             return self._share.part(bytes(key), context)
@@ -240,7 +242,7 @@ class Share:
         digest: bytes,
         merkle_root: bytes,
     ) -> bytes:
-        """Return this member's signature share of 32 bytes. `merkle_root` is empty for no tree.
+        """Return this member's signature share of 32 bytes. `merkle_root` may be empty.
 
         The nonces are deleted even if this method raises, because using them twice would reveal the
         share of the key. Raises `PartInvalid` for malformed commitments. Raises `InvalidInput` for
@@ -251,7 +253,7 @@ class Share:
 
 
 class Resharing:
-    """One new member's part in a resharing of the group's key. `first` is for all dealers."""
+    """One new member's state while the group's key is reshared. Send `first` to all dealers."""
 
     __slots__ = ("_resharing", "first")
 
@@ -272,13 +274,13 @@ class Resharing:
 
         All new members must use the messages of the same dealers, otherwise their shares cannot be
         combined. Raises `PartInvalid` for an invalid message. Raises `InvalidInput` for other
-        invalid arguments, such as fewer dealers than their quorum.
+        invalid arguments, such as fewer dealers than the old quorum.
         """
         with _checked():
             return Share(self._resharing.finish(dealings, session))
 
     def __reduce__(self) -> str:
-        raise TypeError("a key that shares are sealed to is never pickled")
+        raise TypeError("the key that decrypts dealt shares is never pickled")
 
 
 def are_commitments(value: bytes) -> bool:
@@ -314,7 +316,7 @@ def check_part(
 
 
 def joined(group: GroupKey, parts: BySeat) -> bytes:
-    """Combine verified parts into the secret that opens the sealed data.
+    """Combine verified parts into the secret that decrypts the sender's data.
 
     The secret is the x coordinate of a point. Raises `InvalidInput` for fewer parts than the
     quorum.

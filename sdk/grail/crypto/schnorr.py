@@ -1,7 +1,7 @@
 """BIP 340: tagged hashes, keys and signatures. libsecp256k1 does the arithmetic.
 
-What is signed is H(tag, network id || message), and each type of message has a tag of its own. So a
-signature is valid only for one type of message and one network.
+The project signs digests of the form H(tag, network id || message), and each type of message has a
+tag of its own. So a signature is valid only for one type of message and one network.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def tagged_hash(tag: str, message: bytes) -> bytes:
 
 
 class KeyPair:
-    """A secret key and its x-only public key. No text form shows the secret."""
+    """A secret key and its x-only public key. `str` and `repr` hide the secret."""
 
     __slots__ = ("_secret", "public")
 
@@ -60,8 +60,8 @@ class KeyPair:
     def tweaked(self, tweak: bytes) -> KeyPair:
         """Return the key pair of the output key P + tweak*G (BIP 341, `taproot_tweak_seckey`).
 
-        Raises `InvalidInput` if the tweak is not below the order of the curve. For a hash, the
-        probability of this is 2^-128.
+        Raises `InvalidInput` if the tweak is not below the order of the curve. If the tweak is a
+        hash, the probability of this is 2^-128.
         """
         pair = KeyPair.__new__(KeyPair)
         pair._keep(self._secret.tweaked(tweak))  # noqa: SLF001 - the same class
@@ -73,7 +73,7 @@ class KeyPair:
 
 
 def tweaked_key(key: XOnlyKey, tweak: bytes) -> XOnlyKey:
-    """Return the public key P + tweak*G, with the even y for P (BIP 341). Raises `InvalidInput`."""
+    """Return the public key P + tweak*G, where P has an even y (BIP 341). Raises `InvalidInput`."""
     return XOnlyKey(native.xonly_tweaked(key, tweak))
 
 
@@ -81,8 +81,9 @@ def tweaked_key(key: XOnlyKey, tweak: bytes) -> XOnlyKey:
 def verify(key: XOnlyKey, digest: bytes, signature: bytes) -> None:
     """Raise `SignatureInvalid` unless the signature is valid for this key and digest (BIP 340).
 
-    Valid signatures are cached, because each message on the way to a group signature contains the
-    same votes. Raises `InvalidInput` if the key or the digest does not have 32 bytes.
+    Valid signatures are cached, because the operators' signed votes are repeated in every message
+    that leads to a group signature. Raises `InvalidInput` if the key or the digest does not have 32
+    bytes.
     """
     for what, value in (("x-only key", key), ("digest", digest)):
         if len(value) != 32:

@@ -32,7 +32,7 @@ def signed(sealed: Sealed, by: KeyPair, about: Purpose = ABOUT) -> Sealed:
 def test_P10_a_message_that_another_signs_as_his() -> None:
     stolen = signed(seal(b"pay me", ALICE, BOB.public, ABOUT), MALLORY)
     stolen.check(ABOUT)  # the signature itself is good
-    with pytest.raises(Incorrect, match="did not write it"):
+    with pytest.raises(Incorrect, match="is not the sender who encrypted it"):
         BOB.open(stolen, ABOUT)
 
 
