@@ -1,8 +1,8 @@
 """Verifies an attestation document, without comparing its values with a policy.
 
-The checks run in order of cost (threat A18): size and form, the pinned root, the document's
-signature, and then the signatures of the certificates. Nothing is returned or cached until all
-checks have passed (threat A20).
+The cheapest checks run first (threat A18): size and form, the pinned (trusted) root certificate,
+the document's signature, and then the signatures of the certificates. Nothing is returned or cached
+until all checks have passed (threat A20).
 """
 
 from __future__ import annotations
@@ -108,7 +108,8 @@ def attested(raw: bytes, root: Root, *, allow_debug: bool = False) -> Attested:
             "PCR0, PCR1 or PCR2 is zero: in debug mode the enclave's console can be read",
             got="zeros",
             expected="a measurement",
-            hint="start the enclave without --debug-mode; --allow-debug shows the document",
+            hint="start the enclave without --debug-mode, or pass --allow-debug to see the "
+            "document anyway",
         )
     said = {each.name: getattr(document, each.name) for each in fields(document)}
     return Attested(**said, chain=names, root=root, debug=debug)

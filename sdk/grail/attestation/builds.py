@@ -1,11 +1,12 @@
-"""Reads the measurement of an enclave build from a file.
+"""Reads the measurement of an enclave build, that is its PCRs, from a file.
 
 Three kinds of files have a measurement:
 
 - `grail-enclave.eif`: an image file for AWS Nitro. Its PCRs are computed from its contents.
 - `grail-enclave.json`: the PCRs of an image file, as `make eif` and `nitro-cli describe-eif` write
   them.
-- `measurement.json`: the PCRs of a devnet's enclaves. Processes and containers have the same PCRs.
+- `measurement.json`: the PCRs of a devnet's enclaves. They are the same whether the enclaves run as
+  processes or in containers.
 """
 
 from __future__ import annotations
@@ -52,5 +53,5 @@ def _listed(raw: bytes) -> dict[int, bytes]:
     except (ValueError, AttributeError, TypeError, RecursionError) as exc:
         raise InvalidInput(
             "got neither an image file nor PCRs",
-            hint="make eif writes both; a devnet's folder has measurement.json",
+            hint="give a file that `make eif` wrote, or measurement.json from a devnet's folder",
         ) from exc

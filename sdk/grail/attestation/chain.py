@@ -1,4 +1,4 @@
-"""Verifies the certificates of a document, from the pinned root down to the key that signed it.
+"""Verifies the certificates of an attestation document, from the pinned root down to the leaf.
 
 The checks follow RFC 5280, section 6.1, for one kind of chain: P-384 keys, ECDSA with SHA-384, no
 policies and no name constraints. All certificates must be valid at the time that the document
@@ -25,13 +25,13 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtensionOID, SignatureAlgorithmOID
 
-from grail.attestation.root import AWS, AWS_ROOT, Root  # noqa: F401 -- programs find them here
+from grail.attestation.root import AWS, AWS_ROOT, Root  # noqa: F401 -- re-exported
 from grail.dataclasses import dataclass
 from grail.errors import AttestationInvalid
 
 MAX_AUTHORITIES: Final = 256
-"""Maximum number of authorities whose verified signatures are cached: four for each of 64
-operators."""
+"""Maximum number of certificate authorities whose verified signatures are cached: four for each of
+64 operators."""
 
 Extension = TypeVar("Extension", bound=x509.ExtensionType)
 
@@ -60,7 +60,7 @@ wrong length, which is harmless."""
 
 
 class ChainLink:
-    """One parsed certificate. Error messages call it `place`."""
+    """One parsed certificate. `place` is its name in error messages, such as "leaf"."""
 
     def __init__(self, der: bytes, place: str) -> None:
         try:
@@ -72,11 +72,16 @@ class ChainLink:
             serial = self.certificate.serial_number
         except _UNREADABLE as exc:
             raise AttestationInvalid(
-                "CertificateForm", f"{place}: {type(exc).__name__}", expected="an X.509 certificate"
+                "CertificateForm",
+                f"{place} cannot be parsed: {type(exc).__name__}",
+                expected="an X.509 certificate",
             ) from exc
         if serial <= 0:  # RFC 5280, section 4.1.2.2; the library only warns
             raise AttestationInvalid(
-                "CertificateForm", f"{place}: its serial number", got=str(serial), expected="over 0"
+                "CertificateForm",
+                f"{place}: its serial number is not positive",
+                got=str(serial),
+                expected="over 0",
             )
         self.place = place
 
@@ -96,7 +101,7 @@ class ChainLink:
         if not first <= time <= last:
             raise AttestationInvalid(
                 "CertificateTime",
-                f"{self.place} ({self.name}) is not valid when the document was made",
+                f"{self.place} ({self.name}) was not valid when the document was made",
                 got=f"{time:%Y-%m-%d %H:%M:%S}",
                 expected=f"{first:%Y-%m-%d %H:%M:%S} to {last:%Y-%m-%d %H:%M:%S} UTC",
             )
@@ -104,7 +109,7 @@ class ChainLink:
             if extension.critical and extension.oid not in _READ:
                 raise AttestationInvalid(
                     "CertificateExtension",
-                    f"{self.place}: a critical extension that is unknown here",
+                    f"{self.place}: it has an unknown critical extension",
                     got=extension.oid.dotted_string,
                 )
         self._check_constraints(signs, below)
@@ -116,14 +121,15 @@ class ChainLink:
         if is_authority != signs or found is None:
             raise AttestationInvalid(
                 "CertificateAuthority",
-                f"{self.place} ({self.name}): whether it may sign certificates",
+                f"{self.place} ({self.name}): its basic constraints do not fit its place in the "
+                "chain",
                 got="no basic constraints" if found is None else f"CA {is_authority}",
                 expected=f"CA {signs}",
             )
         if signs and found.path_length is not None and found.path_length < below:
             raise AttestationInvalid(
                 "PathLength",
-                f"{self.place} ({self.name}): authorities below it",
+                f"{self.place} ({self.name}): too many authorities are below it",
                 got=str(below),
                 expected=f"at most {found.path_length}",
             )
@@ -139,9 +145,9 @@ class ChainLink:
         if not good:
             raise AttestationInvalid(
                 "KeyUsage",
-                f"{self.place} ({self.name})",
-                got="none stated" if found is None else "another",
-                expected="signs certificates" if signs else "signs documents, no certificates",
+                f"{self.place} ({self.name}): its key usage is wrong",
+                got="no key usage" if found is None else "another usage",
+                expected="signing certificates" if signs else "signing documents only",
             )
 
     def _extension(self, kind: type[Extension]) -> Extension | None:
@@ -162,7 +168,8 @@ class ChainLink:
                 f"{self.place} was not issued by {issuer.place}",
                 got=self.issuer.rfc4514_string()[:120],
                 expected=issuer.subject.rfc4514_string()[:120],
-                hint="the bundle goes from the root down, each issued by the one before it",
+                hint="order the bundle from the root down, so that each certificate follows its "
+                "issuer",
             )
         if self.subject == self.issuer:
             # RFC 5280 does not count self-issued certificates in path lengths. Genuine chains have
@@ -174,7 +181,7 @@ class ChainLink:
         if algorithm != SignatureAlgorithmOID.ECDSA_WITH_SHA384:
             raise AttestationInvalid(
                 "CertificateAlgorithm",
-                f"{self.place}: its signature algorithm",
+                f"{self.place}: its signature algorithm is not ECDSA with SHA-384",
                 got=algorithm.dotted_string,
                 expected=SignatureAlgorithmOID.ECDSA_WITH_SHA384.dotted_string,
             )
@@ -188,7 +195,7 @@ class ChainLink:
         ):
             raise AttestationInvalid(
                 "ChainOrder",
-                f"{self.place} names another key than that of {issuer.place}",
+                f"{self.place} names an issuer key that is not the key of {issuer.place}",
                 got=named.key_identifier.hex(),
                 expected=subject.digest.hex(),
             )
@@ -228,13 +235,18 @@ def _key(certificate: x509.Certificate, place: str) -> ec.EllipticCurvePublicKey
     key = certificate.public_key()
     if not isinstance(key, ec.EllipticCurvePublicKey) or not isinstance(key.curve, ec.SECP384R1):
         raise AttestationInvalid(
-            "CertificateKey", f"{place}: its key", got=type(key).__name__, expected="P-384"
+            "CertificateKey",
+            f"{place}: its key has the wrong type",
+            got=type(key).__name__,
+            expected="P-384",
         )
     # Keys with explicit curve parameters are encoded differently, so they are refused here.
     named = key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     if named not in certificate.tbs_certificate_bytes:
         raise AttestationInvalid(
-            "CertificateKey", f"{place}: its key", expected="the named curve P-384"
+            "CertificateKey",
+            f"{place}: its key has the wrong encoding",
+            expected="the named curve P-384",
         )
     return key
 
@@ -256,7 +268,8 @@ class Chain:
                 "the bundle does not begin with the pinned root",
                 got=found.hex(),
                 expected=root.sha256.hex(),
-                hint="give the root of the network that made the document; names prove nothing",
+                hint="give the root of the network that made the document; a matching name is not "
+                "enough",
             )
         return cls((*cabundle, certificate), ChainLink(certificate, "leaf"))
 

@@ -4,18 +4,21 @@ The enclave does not know the exact time. It knows a span of time that contains 
 sources determine this span:
 
 - Readings: a security module states the time in an attestation document, which it signs for a nonce
-  of this enclave. The enclave notes the time of its own monotonic clock twice: when it draws the
-  nonce, and when the answer arrives. The module read its clock between these two moments. If the
-  host delays the answer, the span of this reading only becomes wider.
+  of this enclave. The enclave notes the time of its own monotonic clock twice: when it generates
+  the nonce, and when the answer arrives. The module read its clock between these two moments. If
+  the host delays the answer, the span of this reading only becomes wider.
 - The chain: the median time past of the best header is at most two hours ahead of the present.
 - The monotonic clock: it measures the time that has passed since each reading.
 
-Up to f of the n members may send false readings. So the span begins at the (f+1)-th highest lower
-end of all readings, and ends at the (f+1)-th lowest upper end. If the present were outside this
-span, more than f readings would be false.
+Up to f of the n members may send false readings. Each reading gives an earliest and a latest
+possible time. The enclave discards the f highest of the earliest times, and its span begins at the
+highest one that remains. Likewise it discards the f lowest of the latest times, and its span ends
+at the lowest one that remains. If the present were outside this span, more than f readings would be
+false.
 
-With fewer than 2f+1 readings, the enclave uses only the reading of its own module. If it has no
-such reading, it accepts every date. docs/time.md derives how far a host can shift the span.
+With fewer than 2f+1 readings, the enclave uses only the reading of its own module. If that reading
+is missing too, only the chain limits the date. docs/time.md derives how far a host can shift the
+span.
 """
 
 from __future__ import annotations
@@ -60,8 +63,8 @@ class Span:
 class Reading:
     """The `time` that a security module stated for a nonce, in seconds since 1970.
 
-    `asked` and `answered` are times of this enclave's monotonic clock: when it drew the nonce, and
-    when the answer arrived.
+    `asked` and `answered` are times of this enclave's monotonic clock: when it generated the nonce,
+    and when the answer arrived.
     """
 
     time: float
@@ -95,10 +98,11 @@ class Clock:
         self._members, self._liars = frozenset(members), liars
 
     def note(self, key: XOnlyKey, reading: Reading) -> None:
-        """Store the reading of a verified document. It replaces the last reading of the same key.
+        """Store the reading of a verified document. It replaces the last reading of that operator.
 
-        If a new reading of this enclave's own module contradicts the last one, the monotonic clock
-        stood still, or the module's clock was changed. All earlier readings are then deleted.
+        If a new reading of this enclave's own module contradicts the last one, then either the
+        monotonic clock stood still, or the module's clock was changed. All earlier readings are
+        then deleted.
         """
         before = self._readings.get(key) if key == self._own else None
         if before is not None and not _meet(
@@ -155,7 +159,7 @@ class Clock:
             )
         if found.low > known.high:
             raise AttestationInvalid(
-                "TimeAhead", "the document is from after the present", **_outside(reading, known)
+                "TimeAhead", "the document is dated in the future", **_outside(reading, known)
             )
 
     @property
@@ -172,8 +176,8 @@ def _outside(reading: Reading, known: Span) -> dict[str, str]:
     return {
         "got": _date(reading.time),
         "expected": str(known),
-        "hint": "a quorum of security modules says so; if this machine's clock is wrong, start the "
-        "enclave on another instance",
+        "hint": "the expected time comes from the members' security modules; if this machine's "
+        "clock is wrong, start the enclave on another instance",
     }
 
 

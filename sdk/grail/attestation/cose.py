@@ -1,8 +1,8 @@
-"""Reads COSE_Sign1 messages as Nitro's security modules write them (RFC 9052, section 4.2).
+"""Reads the signed envelope of an attestation document: COSE_Sign1 (RFC 9052, section 4.2).
 
-A message must be untagged, and signed with ES384. The signature is verified over the payload as it
-was received. The signature does not cover the unprotected header, which a forger could change. So
-this header must be empty.
+As Nitro's security modules write it, a message must have no CBOR tag, and be signed with ES384. The
+signature is verified over the payload as it was received. The signature does not cover the
+unprotected header, which a forger could change. So this header must be empty.
 """
 
 from __future__ import annotations
@@ -52,27 +52,31 @@ class Signed:
                 "the message is tagged, expected the array alone",
                 got=f"first byte {raw[0]:02x}",
                 expected="84",
-                hint="pass on the module's answer as it is",
+                hint="pass on the security module's answer unchanged",
             )
         message = value_of(raw, "message")
         if not isinstance(message, list) or len(message) != 4:
-            raise AttestationInvalid("CoseShape", "expected an array of four", got=_kind(message))
+            raise AttestationInvalid(
+                "CoseShape", "expected an array of four items", got=_kind(message)
+            )
         protected, unprotected, payload, signature = message
         if not isinstance(protected, bytes) or not isinstance(unprotected, dict):
             raise AttestationInvalid(
-                "CoseShape", "expected headers of bytes and a map", got=_kind(protected)
+                "CoseShape",
+                "the protected header must be a byte string, and the unprotected header a map",
+                got=_kind(protected),
             )
         if unprotected:
             raise AttestationInvalid(
                 "CoseUnprotected",
-                "the unsigned header is not empty",
+                "the unprotected header is not empty",
                 got=f"{len(unprotected)} entries",
                 expected="none",
             )
         if protected != PROTECTED:
             raise AttestationInvalid(
                 "CoseAlgorithm",
-                "the protected header is not ES384 alone",
+                "the protected header must name the algorithm ES384 and nothing else",
                 got=protected[:16].hex(),
                 expected=PROTECTED.hex(),
             )
@@ -81,7 +85,9 @@ class Signed:
                 "CosePayload", "the payload is not in the message", got=_kind(payload)
             )
         if not isinstance(signature, bytes):
-            raise AttestationInvalid("CoseSignature", "no bytes", got=_kind(signature))
+            raise AttestationInvalid(
+                "CoseSignature", "the signature is not a byte string", got=_kind(signature)
+            )
         return cls(payload, signature)
 
     def check(self, key: ec.EllipticCurvePublicKey) -> None:
@@ -93,7 +99,8 @@ class Signed:
             raise AttestationInvalid(
                 "SignatureWrong",
                 "the certificate's key did not sign these bytes",
-                hint="the document was changed on its way, or its certificate is another's",
+                hint="the document was changed on its way, or its certificate belongs to another "
+                "enclave",
             ) from exc
 
 
@@ -105,7 +112,10 @@ def asn1(signature: bytes) -> bytes:
     """
     if len(signature) != 2 * SCALAR:
         raise AttestationInvalid(
-            "CoseSignature", "not r and s", got=f"{len(signature)} bytes", expected="96"
+            "CoseSignature",
+            "the signature has the wrong length",
+            got=f"{len(signature)} bytes",
+            expected="96",
         )
     r, s = (int.from_bytes(half, "big") for half in (signature[:SCALAR], signature[SCALAR:]))
     for name, value in (("r", r), ("s", s)):

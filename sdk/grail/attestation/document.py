@@ -1,6 +1,6 @@
 """Parses the nine fields of an attestation document.
 
-The payload is a map of definite length. Since 2026, AWS also sends maps of indefinite length. All
+The document's payload is a CBOR map. Its length is definite, or since 2026 also indefinite. All
 values in the map must have definite lengths. The size limits are those of the security module
 (aws-nitro-enclaves-nsm-api, docs/attestation_process.md, 3.2.2).
 """
@@ -72,27 +72,37 @@ class Document:
         fields = value_of(_definite(payload), "payload")
         if not isinstance(fields, dict):
             raise AttestationInvalid(
-                "FieldType", "payload", got=type(fields).__name__, expected="a map"
+                "FieldType",
+                "the payload has the wrong type",
+                got=type(fields).__name__,
+                expected="a map",
             )
         for name in fields:
             if name not in (*NEEDED, *OPTIONAL):
-                raise AttestationInvalid("FieldUnknown", f"the payload has {str(name)[:40]!r}")
+                raise AttestationInvalid(
+                    "FieldUnknown", f"the payload has the unknown field {str(name)[:40]!r}"
+                )
         for name in NEEDED:
             if fields.get(name) is None:
-                raise AttestationInvalid("FieldMissing", name, got="nothing")
+                raise AttestationInvalid("FieldMissing", f"{name} is missing", got="nothing")
         if fields["digest"] != DIGEST:
             raise AttestationInvalid(
-                "FieldDigest", "digest", got=str(fields["digest"])[:40], expected=DIGEST
+                "FieldDigest",
+                "digest names the wrong hash function",
+                got=str(fields["digest"])[:40],
+                expected=DIGEST,
             )
         module_id, timestamp = fields["module_id"], fields["timestamp"]
         if not isinstance(module_id, str) or not 0 < len(module_id) <= MAX_MODULE_ID:
-            raise AttestationInvalid("FieldType", "module_id", expected="a short text")
+            raise AttestationInvalid("FieldType", "module_id is invalid", expected="a short text")
         if type(timestamp) is not int or not 0 < timestamp < MAX_TIMESTAMP:
-            raise AttestationInvalid("FieldType", "timestamp", expected="milliseconds since 1970")
+            raise AttestationInvalid(
+                "FieldType", "timestamp is invalid", expected="milliseconds since 1970"
+            )
         bundle = fields["cabundle"]
         if not isinstance(bundle, list) or not 0 < len(bundle) <= MAX_BUNDLE:
             raise AttestationInvalid(
-                "FieldType", "cabundle", expected=f"1 to {MAX_BUNDLE} certificates"
+                "FieldType", "cabundle is invalid", expected=f"1 to {MAX_BUNDLE} certificates"
             )
         return cls(
             module_id,
@@ -109,7 +119,7 @@ def _definite(payload: bytes) -> bytes:
     if payload[:1] != _INDEFINITE_MAP:
         return payload
     if payload[-1:] != _BREAK:
-        raise AttestationInvalid("CborTruncated", "payload: no break at its end")
+        raise AttestationInvalid("CborTruncated", "payload: its map lacks the closing break byte")
     # A map of indefinite length does not state its number of entries. AWS always writes all nine
     # entries, with null for the empty ones. So read the map as one of nine entries. A map with
     # fewer entries is then refused as truncated, and a map with more entries for its trailing
@@ -120,14 +130,18 @@ def _definite(payload: bytes) -> bytes:
 
 def _pcrs(value: Any) -> Mapping[int, bytes]:
     if not isinstance(value, dict) or not 0 < len(value) <= MAX_PCRS:
-        raise AttestationInvalid("FieldType", "pcrs", expected=f"a map of 1 to {MAX_PCRS}")
+        raise AttestationInvalid(
+            "FieldType", "pcrs is invalid", expected=f"a map of 1 to {MAX_PCRS} PCRs"
+        )
     for index, pcr in value.items():
         if type(index) is not int or not 0 <= index < MAX_PCRS:
-            raise AttestationInvalid("FieldType", "pcrs", expected=f"an index below {MAX_PCRS}")
+            raise AttestationInvalid(
+                "FieldType", "pcrs has an invalid index", expected=f"an index below {MAX_PCRS}"
+            )
         if not isinstance(pcr, bytes) or len(pcr) != PCR_BYTES:
             got = f"{len(pcr)} bytes" if isinstance(pcr, bytes) else type(pcr).__name__
             raise AttestationInvalid(
-                "PcrSize", f"PCR{index}", got=got, expected=f"{PCR_BYTES} bytes"
+                "PcrSize", f"PCR{index} is invalid", got=got, expected=f"{PCR_BYTES} bytes"
             )
     return MappingProxyType(value)
 
@@ -138,9 +152,14 @@ def _optional(name: str, value: Any) -> bytes | None:
 
 def _bytes(name: str, value: Any, least: int, most: int) -> bytes:
     if not isinstance(value, bytes):
-        raise AttestationInvalid("FieldType", name, got=type(value).__name__, expected="bytes")
+        raise AttestationInvalid(
+            "FieldType", f"{name} has the wrong type", got=type(value).__name__, expected="bytes"
+        )
     if not least <= len(value) <= most:
         raise AttestationInvalid(
-            "FieldSize", name, got=f"{len(value)} bytes", expected=f"{least} to {most}"
+            "FieldSize",
+            f"{name} has the wrong size",
+            got=f"{len(value)} bytes",
+            expected=f"{least} to {most}",
         )
     return value

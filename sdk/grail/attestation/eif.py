@@ -66,14 +66,18 @@ def sections(raw: Raw) -> tuple[Section, ...]:
     for offset, size in zip(tables[:count], tables[MOST : MOST + count], strict=False):
         begin = offset + SECTION.size
         if offset != at or begin + size > len(raw):
-            raise DecodeError(f"image file: section {len(found)} is not where the last one ends")
+            raise DecodeError(
+                f"image file: section {len(found)} does not begin where the previous one ends"
+            )
         kind, _, length = SECTION.unpack_from(raw, offset)
         if length != size:
-            raise DecodeError(f"image file: section {len(found)} has two lengths")
+            raise DecodeError(
+                f"image file: section {len(found)} has a different length in the file's header"
+            )
         at = begin + size
         found.append(Section(kind, raw[begin:at]))
     if at != len(raw) or len(found) != count:
-        raise DecodeError("image file: bytes that are in no section")
+        raise DecodeError("image file: it has bytes that are in no section")
     return tuple(found)
 
 

@@ -54,5 +54,5 @@ def value_of(raw: bytes, what: str) -> Any:
     except DecodeError as exc:
         rule = next(rule for kind, rule in _RULES if isinstance(exc, kind))
         raise AttestationInvalid(
-            rule, f"{what}: {exc}", hint="pass on the module's answer as it is"
+            rule, f"{what}: {exc}", hint="pass on the security module's answer unchanged"
         ) from exc

@@ -1,9 +1,9 @@
 """Writes requests to a security module, and reads its answers.
 
 The bytes are the same as those of AWS's own library (aws-nitro-enclaves-nsm-api, src/api/mod.rs). A
-request without fields is a text: the name of the request. Any other request is a map from this name
-to a map of the fields, in the library's order. An answer has the same form, or is {"Error": code}.
-AWS's device and the emulated module of a devnet use the same messages.
+request without fields is a CBOR text with the request's name. Any other request is a map from this
+name to a map of the fields, in the library's order. An answer has the same form, or is {"Error":
+code}. AWS's device and the emulated module of a devnet use the same messages.
 """
 
 from __future__ import annotations
@@ -62,9 +62,8 @@ def attestation(nonce: bytes | None, public_key: bytes | None, user_data: bytes 
 def answer(raw: bytes, name: str) -> Mapping[str, Any]:
     """Return the fields of the answer to the request `name`.
 
-    The result is empty if there are no fields.
-
-    Raises `Unavailable` with the module's error, or `DecodeError` for any other answer.
+    The result is empty if there are no fields. Raises `Unavailable` if the module reports an error,
+    and `DecodeError` if the answer is malformed or belongs to another request.
     """
     value = decode_any_form(raw, max_bytes=MAX_ANSWER, max_depth=MAX_DEPTH)
     if value == name:
@@ -74,11 +73,11 @@ def answer(raw: bytes, name: str) -> Mapping[str, Any]:
         if found == "Error" and isinstance(fields, str):
             raise Unavailable(
                 f"security module: {name}: {fields if fields in ERRORS else 'an unknown error'}",
-                hint="InvalidArgument and InputTooLarge are the request's fault",
+                hint="if the error is InvalidArgument or InputTooLarge, correct the request",
             )
         if found == name and isinstance(fields, dict):
             return fields
-    raise DecodeError(f"security module: this is no answer to {name}")
+    raise DecodeError(f"security module: this is not an answer to {name}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +102,7 @@ def description(fields: Mapping[str, Any]) -> Description:
     major, minor, patch = (number(fields, name) for name in _VERSION)
     locked = fields.get("locked_pcrs")
     if not isinstance(locked, list) or any(type(index) is not int for index in locked):
-        raise DecodeError("security module: locked_pcrs is no list of numbers")
+        raise DecodeError("security module: locked_pcrs is not a list of numbers")
     return Description(
         text(fields, "module_id"),
         (major, minor, patch),
@@ -117,7 +116,7 @@ def number(fields: Mapping[str, Any], name: str) -> int:
     """Return a field that must be a number. Raises `DecodeError`."""
     value = fields.get(name)
     if type(value) is not int:
-        raise DecodeError(f"security module: {name} is no number")
+        raise DecodeError(f"security module: {name} is not a number")
     return value
 
 
@@ -125,7 +124,7 @@ def text(fields: Mapping[str, Any], name: str) -> str:
     """Return a field that must be text. Raises `DecodeError`."""
     value = fields.get(name)
     if not isinstance(value, str):
-        raise DecodeError(f"security module: {name} is no text")
+        raise DecodeError(f"security module: {name} is not a text")
     return value
 
 
@@ -133,5 +132,5 @@ def octets(fields: Mapping[str, Any], name: str) -> bytes:
     """Return a field that must be bytes, and not empty. Raises `DecodeError`."""
     value = fields.get(name)
     if not isinstance(value, bytes) or not value:
-        raise DecodeError(f"security module: {name} is no bytes")
+        raise DecodeError(f"security module: {name} is empty or not a byte string")
     return value

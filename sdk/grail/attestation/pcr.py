@@ -1,7 +1,8 @@
 """Computes the value of a PCR that was zero and has been extended once.
 
-AWS's tools compute PCR0 to PCR2 of an image file in this way. If an enclave extends one of its own
-PCRs with the same data, that PCR gets the same value.
+To extend a PCR is to replace its value by SHA384(old value || input). AWS's tools compute PCR0 to
+PCR2 of an image file in this way. If an enclave extends one of its own PCRs with the same data,
+that PCR gets the same value.
 """
 
 from __future__ import annotations

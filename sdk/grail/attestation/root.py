@@ -1,7 +1,7 @@
 """The root of a certificate chain, which a verifier identifies by its SHA-256.
 
-This module does not import `grail.attestation.chain`, whose library takes 50 ms of CPU to load. So
-programs that verify no attestation start faster.
+This module does not import `grail.attestation.chain`, which loads `cryptography` in 50 ms of CPU.
+So programs that verify no attestation start faster.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Root:
             (found,) = x509.load_pem_x509_certificates(text)
         except ValueError as exc:
             raise InvalidInput(
-                "root: not one certificate in PEM",
+                "root: expected exactly one certificate in PEM",
                 hint="give the file that begins with -----BEGIN CERTIFICATE-----",
             ) from exc
         return cls.of(found)

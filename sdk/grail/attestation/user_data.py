@@ -1,14 +1,15 @@
-"""The commitment to an operator's key, configuration and network in a document's `user_data`.
+"""Binds an attestation document to an operator's key, configuration and network, by `user_data`.
 
     user_data = H("grail/attestation/operator/1",
                   NET || configuration digest || Schnorr key || cs(public_key))
 
 docs/protocol.md, sections 0 and 1, define H, NET and cs. `public_key` is the document's field, or
-empty if the field is null. It is the enclave's key for encrypted messages and handshakes.
+empty if the field is null. That field holds the enclave's key for encrypted messages and
+handshakes.
 
-If an earlier process generated the Schnorr key, the tag is "grail/attestation/restored/1". The tag
-states the purpose of the document. So a document for another purpose, such as a call of a key
-service, never passes for an operator's document (threats A5, A6 and A13).
+If the enclave restored its Schnorr key after a restart, the tag is "grail/attestation/restored/1".
+The tag states the purpose of the document. So a document for another purpose, such as a call of a
+key service, never passes for an operator's document (threats A5, A6 and A13).
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ RESTORED: Final = "grail/attestation/restored/1"
 class Claim:
     """An operator's Schnorr key, the digest of its configuration, and the id of its network.
 
-    `restored` says that an earlier process generated the key.
+    `restored` says that the enclave did not generate the key, but restored it after a restart.
     """
 
     network: bytes
@@ -42,7 +43,7 @@ class Claim:
 
     def __post_init__(self) -> None:
         if len(self.network) != 32 or len(self.configuration) != 32:
-            raise InvalidInput("claim: network id and configuration digest have 32 bytes")
+            raise InvalidInput("claim: network id and configuration digest must have 32 bytes each")
 
     def user_data(self, public_key: bytes | None) -> bytes:
         """Return the 32 bytes of `user_data` for a document with this `public_key`."""
@@ -77,5 +78,6 @@ class Claim:
                 "user_data commits to another key, configuration or network",
                 got=attested.user_data[:32].hex(),
                 expected=expected.hex(),
-                hint="the document is another operator's, or its configuration differs",
+                hint="the document belongs to another operator, or the operator's configuration "
+                "differs",
             )

@@ -1,7 +1,7 @@
 """Verifies attestation documents by a policy, which names the accepted builds.
 
-Each document must answer a nonce that is valid only once. Documents of AWS hardware and of devnets
-are verified by the same code, with different pinned roots.
+Each document must answer a nonce, that is, contain it. A nonce is valid only once. Documents of AWS
+hardware and of devnets are verified by the same code, with different pinned roots.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ NONCE_BYTES: Final = 32
 NONCE_SECONDS: Final = 60.0
 """Number of seconds for which a nonce is valid. A security module answers within milliseconds."""
 MAX_NONCES: Final = 1_024
-"""Maximum number of unused nonces. A new nonce then replaces the oldest one, so requests for nonces
-cannot fill the memory."""
+"""Maximum number of unused nonces. At this limit, a new nonce replaces the oldest one, so requests
+for nonces cannot fill the memory."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,18 +79,18 @@ class Policy:
         got, expected = pcrs.get(index), self.measurements[0].pcrs[index]
         raise AttestationInvalid(
             "PcrUnaccepted",
-            f"PCR{index} is that of no accepted image ({len(self.measurements)} accepted)",
+            f"PCR{index} matches no accepted image ({len(self.measurements)} accepted)",
             got="absent" if got is None else got.hex(),
             expected=expected.hex(),
-            hint="another image runs there, or the policy is of another version",
+            hint="the enclave runs another image, or the policy was written for another version",
         )
 
 
 def answered(raw: bytes, nonce: bytes, policy: Policy) -> Attested:
     """Verify a document, which must answer this nonce and come from an accepted build.
 
-    The caller must know that the nonce is fresh. So the caller must have drawn the nonce itself, or
-    must have computed it as a hash of a value that it drew. Raises `AttestationInvalid`.
+    The caller must know that the nonce is fresh. So the caller must have generated the nonce at
+    random, or have hashed it from a random value of its own. Raises `AttestationInvalid`.
     """
     found = attested(raw, policy.root)
     policy.check(found.pcrs)
@@ -145,7 +145,7 @@ class Verifier:
         if drawn is None:
             raise AttestationInvalid(
                 "NonceReplayed",
-                "this verifier did not draw the nonce, or it was used already",
+                "this verifier did not generate the nonce, or the nonce was used already",
                 hint="ask for a nonce and have a new document made for it",
             )
         age = self._clock() - drawn
@@ -162,12 +162,12 @@ class Verifier:
 def _answers(found: Attested, nonce: bytes) -> None:
     if found.nonce is None:
         raise AttestationInvalid(
-            "NonceMissing", "the document answers no nonce", got="null", expected=nonce.hex()
+            "NonceMissing", "the document contains no nonce", got="null", expected=nonce.hex()
         )
     if not secrets.compare_digest(found.nonce, nonce):
         raise AttestationInvalid(
             "NonceWrong",
-            "the document answers another nonce",
+            "the document contains another nonce",
             got=found.nonce[:32].hex(),
             expected=nonce.hex(),
             hint="the document is old, or was made for another verifier",
