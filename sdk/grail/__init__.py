@@ -6,10 +6,10 @@
     alice, bob = net.wallet("alice"), net.wallet("bob")
     alice.pay(50_000, bob)
 
-`grail.connect()` does the same with a network of real processes, which `grail devnet up` starts.
+`grail.connect()` opens a network of real processes instead, which `grail devnet up` starts.
 
-Names are imported on first use. So a program that needs one part, such as an operator's enclave,
-loads no other part.
+The names of this package are imported on first use. So a program such as an operator's enclave
+loads only the modules that it needs.
 """
 
 from __future__ import annotations

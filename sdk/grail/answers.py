@@ -5,8 +5,8 @@ user does not know of the payment, and makes the same call again. This second ca
 record of the first payment. So a record is closed last: after the call has returned, or after the
 command has written its output.
 
-Ctrl-C can interrupt the caller's thread between any two steps. So this thread only sets a flag. The
-functions that close the records run at the next access to them.
+Ctrl-C can interrupt the caller's thread between any two steps. So that thread only sets a flag in
+the call's `Answer`. The records are closed later, by `settle`.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ T = TypeVar("T")
 Step = Callable[[], object]
 
 REPEATED = (
-    "The same call again returns its receipt and pays nothing more: for 144 blocks (a day), or for "
-    "ever where it has a key (once=, --once)"
+    "The same call again returns its receipt and pays nothing more. This holds for 144 blocks (a "
+    "day), or for ever if the call has a key (once=, --once)"
 )
 """The hint for a payment whose result did not reach the user."""
 
@@ -41,8 +41,8 @@ class Answer:
     - `heard`: the caller has received the result
     - `missed`: the call has failed
     - `paid`: the txids that the call has published
-    - `begun`: the transactions that may complete even if the call is stopped. It maps their txids
-      to a text for the user.
+    - `begun`: the transactions that may complete even if the call is stopped. Each txid maps to a
+      message for the user.
     - `pays`: whether the call can make payments
 
     The caller's thread sets `heard` or `missed` as its last step.
@@ -59,7 +59,7 @@ class Answer:
         self._at_end: list[Step] = []
 
     def sent(self, txid: str) -> None:
-        """Record a published transaction. Later errors of the call mention it."""
+        """Record a published transaction. Later errors of the call mention its txid."""
         if txid not in self.paid:
             self.paid.append(txid)
 
@@ -116,7 +116,7 @@ def owed() -> Answer | None:
 
 
 def answered(call: Callable[P, T]) -> Callable[P, T]:
-    """Decorate a function that may pay. When it returns, its caller has received the result.
+    """Decorate a function that may pay. Its result counts as received when it returns.
 
     The function returns directly after `heard` is set, so Ctrl-C cannot interrupt it in between.
     """
@@ -140,7 +140,7 @@ def answered(call: Callable[P, T]) -> Callable[P, T]:
 
 
 def if_stopped() -> str:
-    """`Answer.if_stopped` of the running call. If no call is running, that of the last call."""
+    """`Answer.if_stopped` of the running call, or of the last call if none is running."""
     answer = _OWED.get()
     return "" if answer is None else answer.if_stopped
 
@@ -153,7 +153,7 @@ def paid() -> list[str]:
 
 @contextmanager
 def owing(answer: Answer) -> Iterator[Answer]:
-    """Record the payments that are made inside the `with` block in this `Answer`."""
+    """Use this `Answer` to record the payments that are made inside the `with` block."""
     before = _OWED.set(answer)
     try:
         yield answer
@@ -183,8 +183,8 @@ def answering() -> Iterator[Answer]:
 def begin(begun: dict[str, str]) -> None:
     """Record the transactions that may complete from now on, even if the running call is stopped.
 
-    `begun` maps their txids to texts for the user. It replaces what earlier attempts of the same
-    call have recorded.
+    `begun` maps their txids to messages for the user. It replaces the transactions that earlier
+    attempts of the same call have recorded.
     """
     answer = _OWED.get()
     if answer is not None:
@@ -209,7 +209,7 @@ def beginning(txid: str, if_stopped: str) -> Iterator[None]:
 
 
 def sent(txid: str) -> None:
-    """Record a published transaction. Later errors of the running call mention it."""
+    """Record a published transaction. Later errors of the running call mention its txid."""
     answer = _OWED.get()
     if answer is not None:
         answer.sent(txid)
@@ -218,9 +218,8 @@ def sent(txid: str) -> None:
 def once_heard(txid: str, step: Step) -> None:
     """Register a function that closes the record of a payment.
 
-    It runs after the caller has the result.
-
-    If no call is running, the function runs at once. If the call is interrupted, it never runs.
+    The function runs after the caller has the result, or at once if no call is running. If the call
+    is interrupted, the function never runs.
     """
     answer = _OWED.get()
     if answer is None:
@@ -230,7 +229,7 @@ def once_heard(txid: str, step: Step) -> None:
 
 
 def at_end(step: Step) -> None:
-    """Register a function for the end of the running call. Without a call, it runs at once."""
+    """Run a function at the end of the running call, or at once if no call is running."""
     answer = _OWED.get()
     if answer is None:
         step()
@@ -243,8 +242,8 @@ def pays(
 ) -> Callable[P, Coroutine[Any, Any, T]]:
     """Decorate a coroutine function that pays. Its errors mention payments that were already sent.
 
-    `Portal.call` recognises such functions, and tells a user who stops the call whether it has
-    paid.
+    `Portal.call` recognises such functions, and tells a user who stops the call whether anything
+    was paid.
     """
 
     @wraps(method)

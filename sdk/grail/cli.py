@@ -1,4 +1,4 @@
-"""The `grail` command. It collects the verbs from several modules, and prints errors in one line.
+"""The `grail` command. It collects the verbs (subcommands), and prints errors in one line.
 
 The SDK's verbs are in the modules of `grail.commands`. The verbs for devnets are in a separate
 package, which need not be installed.
@@ -39,8 +39,8 @@ from grail.errors import GrailError
 from grail.user_input import advice
 
 DEVNET = "grail_devnet.cli"
-"""The module with the verbs for devnets. Its name is fixed, since a search for it among all
-installed packages would take as long as printing the help."""
+"""The module with the verbs for devnets. It is named here, since a search of all installed packages
+for it would double the time to print the help."""
 
 ORDER = (
     "notebooks", "init", "devnet", "address", "balance", "wallet", "pay", "deposit", "peg-in",
@@ -114,11 +114,11 @@ def parts() -> Iterator[typer.Typer]:
 
 
 def only(app: typer.Typer, words: Sequence[str]) -> typer.Typer:
-    """A copy of the command in which only the verb in `words` has its options.
+    """A copy of the command in which only the verb that `words` name has its options.
 
-    This halves the time to start, since reading the options of all verbs takes long. The other
-    verbs of the same group have a name and a help text, for the list of verbs. Verbs of other
-    groups are left out.
+    `words` are the command's arguments. The copy halves the time to start, since typer is slow to
+    read the options of all verbs. The other verbs of the same group keep only their name and help
+    text, for the list of verbs. Verbs of other groups are left out.
     """
     word, *more = words or [""]
     short = copy(app)
@@ -168,7 +168,7 @@ def main() -> None:
         except typer.Abort:  # the user pressed Ctrl-D at a prompt
             code = STOPPED
         except GrailError as exc:
-            exc.hint = exc.hint or f"all about it: {asked(app, words)} --help"
+            exc.hint = exc.hint or f"for details, run: {asked(app, words)} --help"
             raise
         if code == STOPPED:
             raise KeyboardInterrupt  # typer returns this code after Ctrl-C
@@ -204,12 +204,12 @@ def say_usage(exc: TyperException) -> int:
         shown = (
             example.replace("Example: ", "for example ") + "; " if "Example: " in example else ""
         )
-        note(f"  hint: {written}{shown}all about it: {path} --help")
+        note(f"  hint: {written}{shown}for details, run: {path} --help")
     return exc.exit_code
 
 
 def _whole(said: str) -> tuple[str, str]:
-    """Replace typer's message about an invalid integer. Also returns a hint with the right form."""
+    """Reword typer's message about an invalid integer. Returns the message and a hint."""
     found = NO_NUMBER.search(said)
     if found is None:
         return said, ""

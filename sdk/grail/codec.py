@@ -2,9 +2,8 @@
 
 The CBOR encoding is that of RFC 8949, section 4.2.1: shortest forms, definite lengths, map keys
 sorted by the bytes of their encodings, and no duplicate keys. The project writes only canonical
-CBOR. When it reads any other encoding, it raises `NotCanonical`. The library `cbor2` does the
-encoding and decoding. This module allows only integers, bytes, text, arrays, maps, true, false and
-null.
+CBOR. For any other encoding, `decode` raises `NotCanonical`. The library `cbor2` does the encoding
+and decoding. This module allows only integers, bytes, text, arrays, maps, true, false and null.
 """
 
 from __future__ import annotations
@@ -31,25 +30,25 @@ MAX_DEPTH = 32
 """Maximum depth of nested values. A spell, the deepest object of the protocol, needs 8."""
 
 MAX_BYTES = 4_000_000
-"""Maximum number of bytes. Nothing on the chain is larger, since this is a block's weight."""
+"""Maximum number of bytes. Nothing on the chain is larger: this is a block's weight limit."""
 
 MAX_ITEMS = 131_072
-"""Maximum number of items in a frame, a reply or a signing request, at all depths together. The
-evidence for a transaction with the maximum number of inputs has 100,000 items: a few hashes and
-numbers for each input."""
+"""Maximum number of items in a frame, a reply or a signing request, at all depths together. A
+signing request for a transaction with the maximum number of inputs has 100,000 items: a few hashes
+and numbers of evidence for each input."""
 
 MAX_KEY = 1 << 53
 """Integers as map keys must be below this limit (`free_keys` of `decode`). Python's hash of an
 integer is the integer modulo 2^61 - 1. With larger integers, an attacker could give all keys of a
-map the same hash."""
+map the same hash, which makes a dict very slow."""
 
 MAX_KEY_ITEMS = 3
 """Maximum number of items in an array that is a map key. An app's key has three: tag, identity and
-vk. All empty strings have the same hash, so an attacker could use longer arrays of them as keys
-with equal hashes."""
+vk. The empty text and the empty bytes have the same hash. So with longer arrays of these two, an
+attacker could make many keys with equal hashes."""
 
 MAX_INTEGER = 1_024
-"""Maximum number of bytes of an integer. Python can still print such an integer."""
+"""Maximum number of bytes of an integer. Python refuses to print much larger integers."""
 
 _BIGNUM, _WORD = 2, 1 << 64
 """The CBOR tag of integers with more than 64 bits, and the smallest such integer."""
@@ -116,7 +115,7 @@ def _ordered(value: Mapping[Any, Any], depth: int, any_order: bool) -> dict[Any,
 def _key(value: Any) -> Any:
     """Convert arrays in map keys to tuples, since keys have to be hashable."""
     if isinstance(value, dict):
-        raise InvalidInput("CBOR: a map inside a map's key")
+        raise InvalidInput("CBOR: a map's key contains a map")
     return tuple(_key(item) for item in value) if isinstance(value, list) else value
 
 
@@ -134,8 +133,9 @@ def decode(
     - `max_items`: the maximum number of values at all depths together. It is checked before any
       object is created, since an empty array takes one byte in `raw` and a hundred bytes in memory.
     - `free_keys`: also allows small integers and short arrays as map keys, for spells and bundles.
-      All keys are checked before any map is created. Without it, map keys are text or bytes. Python
-      uses a secret to hash these, so an attacker cannot create keys with equal hashes.
+      All keys are checked before any map is created. Without `free_keys`, map keys are text or
+      bytes. Python hashes these types with a secret, so an attacker cannot create keys with equal
+      hashes.
     - `any_order`: map keys need not be sorted, for formats of other projects
 
     Raises `Truncated`, `TrailingBytes`, `TooDeep`, `TooLarge`, `NotCanonical` (`Indefinite` for a
@@ -202,7 +202,7 @@ def _loaded(
 
 
 def _check_count(raw: bytes, most: int) -> None:
-    """Raise `TooLarge` if there are more items than `most`. Malformed input is accepted here."""
+    """Raise `TooLarge` if there are more items than `most`. Other faults are not detected here."""
     at, size = 0, len(raw)
     for _ in range(most):
         if at >= size:
@@ -246,7 +246,7 @@ def _check_keys(raw: bytes, max_depth: int) -> None:
             if argument > 27:
                 indefinite = argument == 31 and major < _TAG
                 refusal = Indefinite if indefinite else DecodeError
-                raise refusal(f"CBOR: additional information {argument}")
+                raise refusal(f"CBOR: the additional information {argument} is not allowed")
             width = 1 << (argument - 24)
             argument = int.from_bytes(raw[at : at + width], "big")
             at += width
@@ -254,14 +254,19 @@ def _check_keys(raw: bytes, max_depth: int) -> None:
             at += argument
         elif major in _CONTAINERS:
             if key and (major == _MAP or in_key or argument > MAX_KEY_ITEMS):
-                raise DecodeError(f"CBOR: a map's key that is no array of {MAX_KEY_ITEMS} strings")
+                raise DecodeError(
+                    "CBOR: a map's key must not be a map, a nested array, or an array of more "
+                    f"than {MAX_KEY_ITEMS} items"
+                )
             if len(open_) >= max_depth:
                 raise TooDeep(f"CBOR: nested deeper than {max_depth}")
             open_.append((left, is_map, in_key))
             is_map, in_key = major == _MAP, key
             left = 2 * argument if is_map else argument
         elif key and (major != _UNSIGNED or in_key or argument >= MAX_KEY):
-            raise DecodeError("CBOR: a map's key, expected a number below 2^53, bytes or text")
+            raise DecodeError(
+                "CBOR: a map's key is invalid, expected a number below 2^53, bytes or text"
+            )
         elif major == _TAG:
             left += 1  # the tag is followed by its value
         if at > size:
@@ -286,19 +291,20 @@ def _named(exc: Exception) -> DecodeError:
 
 
 def _refuse(*_tagged: object) -> NoReturn:
-    raise DecodeError("CBOR: tags are refused, but for large numbers")
+    raise DecodeError("CBOR: tags are refused, except the tag of large integers")
 
 
 def _bignum(digits: object, _immutable: object) -> int:
     if not isinstance(digits, bytes):
-        raise DecodeError("CBOR: a bignum that holds no bytes")
+        raise DecodeError("CBOR: the content of a bignum is not a byte string")
     if len(digits) > MAX_INTEGER:
         raise TooLarge(f"CBOR: an integer of {len(digits)} bytes, expected at most {MAX_INTEGER}")
     return int.from_bytes(digits, "big")
 
 
 # The tags that the library would interpret: dates, fractions, patterns, addresses, and shared
-# references. With the last, 200 bytes can cause half a minute of work. A test tries all tags.
+# references. With shared references, 200 bytes can cause half a minute of work. A test tries all
+# tags.
 _ACTED_ON = (0, 1, 3, 4, 5, 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004)
 _TAGS: dict[int, Callable[[Any, bool], Any]] = {
     **dict.fromkeys((*_ACTED_ON, 43000, 55799), _refuse),
@@ -327,7 +333,7 @@ def cs(data: bytes) -> bytes:
 
 
 class Reader:
-    """Reads a binary format piece by piece. Raises `Truncated` if it ends too early."""
+    """Reads a binary format piece by piece. Raises `Truncated` if the bytes end too early."""
 
     def __init__(self, raw: bytes, what: str) -> None:
         self._raw = raw
@@ -355,7 +361,9 @@ class Reader:
         size = {0xFD: 2, 0xFE: 4, 0xFF: 8}[first]
         value = self.uint(size)
         if len(compact_size(value)) != 1 + size:
-            raise NotCanonical(f"{self._what}: compact size {value} in {1 + size} bytes")
+            raise NotCanonical(
+                f"{self._what}: compact size {value} is not in its shortest form ({1 + size} bytes)"
+            )
         return value
 
     def end(self) -> None:

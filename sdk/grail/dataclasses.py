@@ -4,8 +4,9 @@ A program that opens a network loads approximately 300 frozen classes. For each 
 standard library compiles six functions. This module compiles only `__init__`, and only when it is
 first used. The other five functions are closures over the names of the fields.
 
-The classes are ordinary dataclasses otherwise. The standard library's `fields`, `replace` and
-`asdict` accept them, and either kind of class can inherit from the other.
+In all other respects, the classes are ordinary dataclasses. The standard library's `fields`,
+`replace` and `asdict` accept them, and they can inherit from the standard library's dataclasses,
+and vice versa.
 """
 
 from __future__ import annotations
@@ -36,9 +37,9 @@ else:
 
 
 def _frozen(cls: type, *, slots: bool = False, eq: bool = True, **others: bool) -> Any:
-    cls.__doc__ = cls.__doc__ or cls.__name__  # else it becomes the signature
-    # The standard library refuses to mix frozen classes with others. So it is told that this class
-    # is frozen only if a parent is, and the class is marked as frozen afterwards.
+    cls.__doc__ = cls.__doc__ or cls.__name__  # or `dataclass` would compute a docstring
+    # The standard library refuses a class that is not frozen if its parent is frozen. So pass
+    # `frozen=True` only in that case, and mark the class as frozen afterwards.
     below = any(_parameters(each) and _parameters(each).frozen for each in cls.__mro__[1:])
     made: Any = dataclasses.dataclass(
         cls, init=False, repr=False, eq=False, frozen=below, slots=slots
@@ -99,7 +100,7 @@ def _compiled(cls: type, own: tuple[Field[Any], ...]) -> FunctionType:
             value = f"{value} if {name} is NEW else {name}" if default == "NEW" else name
         if each.init or default:  # otherwise `__post_init__` sets the field
             slot = getattr(cls, name, None)
-            if isinstance(slot, MemberDescriptorType):  # a third faster than by name
+            if isinstance(slot, MemberDescriptorType):  # a third faster than `__setattr__`
                 known[f"put_{name}"] = slot.__set__
                 body.append(f"put_{name}(self, {value})")
             else:
@@ -110,7 +111,7 @@ def _compiled(cls: type, own: tuple[Field[Any], ...]) -> FunctionType:
     lines = "".join(f"  {line}\n" for line in body or ["pass"])
     text = f"def make({', '.join(known)}):\n def __init__({signature}):\n{lines} return __init__"
     found: dict[str, Any] = {}
-    exec(text, vars(sys.modules[cls.__module__]), found)  # noqa: S102 -- as the standard library
+    exec(text, vars(sys.modules[cls.__module__]), found)  # noqa: S102 -- `dataclasses` does so
     made: FunctionType = found["make"](**known)
     made.__qualname__ = f"{cls.__qualname__}.__init__"
     made.__annotations__ = {e.name: e.type for e in own if e.init} | {"return": None}

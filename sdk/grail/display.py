@@ -17,10 +17,10 @@ T = TypeVar("T")
 
 
 class Id(str):
-    """A txid or an outpoint. A notebook may show only its beginning, but copies all of it.
+    """A txid or an outpoint. A notebook may shorten it, but a click selects the whole id.
 
-    Addresses and ids of apps are never shortened, since a different one could have the same
-    beginning.
+    Addresses and ids of apps are never shortened, since a different address or app could begin with
+    the same characters.
     """
 
     __slots__ = ()
@@ -35,10 +35,10 @@ class Html(str):
 Cell = str | int | None
 
 SHORT = 12
-"""Maximum number of characters of a text that is never wrapped in a notebook's table."""
+"""A text of up to this many characters is never wrapped in a notebook's table."""
 
 LONGEST = 70
-"""Maximum number of characters in a column that is not the last one, such as an outpoint."""
+"""Maximum width of each column except the last, in characters. An outpoint fits."""
 
 LINE = 80
 """Maximum number of characters in a line of a terminal."""
@@ -113,9 +113,8 @@ STYLE = Html(
     ".grail svg[width]{height:auto}"
     "</style>"
 )
-"""The style sheet that is part of each result, since it may be the only result on its page. If the
-user has not trusted a notebook from somebody else, the notebook shows results without it, as plain
-tables."""
+"""The style sheet. Each result includes it, since the result may be the only one on its page. A
+notebook that the user has not marked as trusted drops the style sheet, and shows plain tables."""
 
 CUT = (
     "display:inline-block;max-width:100px;overflow:hidden;text-overflow:ellipsis;"
@@ -160,7 +159,7 @@ def markup(text: str) -> Html:
 
 
 def picture(width: int, height: int, label: str, *parts: Html) -> Html:
-    """An SVG picture. Without the style sheet, a note takes its place."""
+    """An SVG picture. If the style sheet is missing, a note replaces the picture."""
     drawn = tag(
         "svg",
         *parts,
@@ -188,7 +187,8 @@ def unit(what: str) -> str:
 def amount(number: int, what: str = "sats") -> str:
     """Format an amount, such as 50,000 sats, 50,000 sats of zkBTC, or 700 TOK.
 
-    All amounts are integers. "50,000 zkBTC" would look like an amount in bitcoins.
+    All amounts are integers. The unit of zkBTC is "sats of zkBTC", since "50,000 zkBTC" would look
+    like 50,000 bitcoins.
     """
     return f"{number:,} {unit(what)}"
 
@@ -295,8 +295,8 @@ class Shown:
     """A result that shows itself as a table, or in a notebook also as a picture.
 
     A result can be awaited, and returns itself, because people write `await` before any call in a
-    notebook. If this raised an error, the payment would already be made, and they would repeat it
-    by running the cell again.
+    notebook. If that `await` raised an error, the call would already have paid, and they would pay
+    twice by running the cell again.
     """
 
     def __await__(self) -> Generator[None, None, Self]:
@@ -323,7 +323,7 @@ class Shown:
         return Html("")
 
     def _told(self) -> Sequence[Sequence[Cell]]:
-        """Additional rows that replace the picture where there is none."""
+        """Additional rows with the picture's content, for output that has no picture."""
         return ()
 
     def __str__(self) -> str:

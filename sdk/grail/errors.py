@@ -75,16 +75,16 @@ class TooLarge(DecodeError):
 
 
 class TooNew(DecodeError):
-    """A newer version of the project has written the data, in a format that is unknown here."""
+    """A newer version of the project wrote the data, in a format that this version cannot read."""
 
     @classmethod
     def check(cls, what: object, found: object, known: int | str) -> None:
-        """Raise `TooNew` if the number at the end of `found` is higher than in `known`."""
+        """Raise `TooNew` if the format `found` ends in a higher version number than `known`."""
         number, newest = (str(each).rpartition("/")[2] for each in (found, known))
         if number.isdecimal() and len(number) < 10 and int(number) > int(newest):
             raise cls(
                 f"{what}: made by a newer version of Grail Pro (format {found}, not {known})",
-                hint="use that version for it; nothing was changed or deleted",
+                hint="use the newer version; nothing was changed or deleted",
             )
 
 
@@ -101,11 +101,11 @@ class Indefinite(NotCanonical):
 
 
 class InsufficientFunds(InvalidInput):
-    """The wallet's plain coins are worth less than the amount that is needed."""
+    """The wallet's plain coins (those without charms) are worth less than the amount needed."""
 
 
 class WouldBurn(InvalidInput):
-    """The transaction would destroy charms, which the caller did not request."""
+    """The transaction would destroy charms, although the caller did not ask to burn them."""
 
 
 class Incorrect(GrailError):
@@ -166,7 +166,7 @@ class Unsatisfied(GrailError):
     """The values of a circuit do not satisfy a constraint.
 
     `file` and `line` are the place in the app's code that created the constraint. `values` are the
-    numbers in it.
+    numbers in the constraint.
     """
 
     def __init__(
@@ -187,7 +187,7 @@ class Unsatisfied(GrailError):
 class Refused(GrailError):
     """An operator refused a request.
 
-    `operator` is its key or name, and `rule` the reason's name.
+    `operator` is the operator's key or name. `rule` names the rule that the request broke.
     """
 
     def __init__(
@@ -242,7 +242,7 @@ class Unavailable(GrailError):
 
 
 class ChainFull(Unavailable):
-    """A chain of unconfirmed transactions is full. The next block makes room for more."""
+    """A chain of unconfirmed transactions has reached its limit. The next block makes room."""
 
 
 class CoinsTaken(Unavailable):
@@ -266,4 +266,4 @@ class SourceUnfit(Unavailable):
 
 
 class StoreTaken(Unavailable):
-    """Another enclave of the same operator has opened the store, so this enclave has to stop."""
+    """Another enclave of the same operator has opened its stored records, so this one must stop."""

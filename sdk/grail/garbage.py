@@ -21,7 +21,7 @@ def all_stays() -> Iterator[None]:
     try:
         yield
     finally:
-        if not gc.get_freeze_count():  # otherwise the program uses `gc.freeze` itself
+        if not gc.get_freeze_count():  # do not undo the program's own `gc.freeze`
             gc.freeze()
             gc.unfreeze()  # moves all objects to the oldest generation
         if searching:

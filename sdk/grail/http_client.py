@@ -1,8 +1,8 @@
 """The HTTP client for nodes and operators. It limits the time and the size of each answer.
 
-The client of httpx checks all of its open connections for each request, which takes 2 ms of CPU,
-and a swap makes approximately a hundred requests. The connections in this module take a third of
-that. h11 reads and writes the protocol.
+The client of httpx checks all of its open connections for each request, which takes 2 ms of CPU. A
+swap makes approximately a hundred requests. So this module manages its own connections, which take
+a third of that time. The library h11 reads and writes HTTP.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ IDLE_SECONDS: Final = 5.0
 
 PIECE: Final = 1 << 16
 
-_url = functools.lru_cache(httpx.URL)  # to read a URL takes as long as the rest of a request
+_url = functools.lru_cache(httpx.URL)  # parsing a URL takes as long as the rest of a request
 
 
 def trusted_by(urls: Iterable[str]) -> ssl.SSLContext:
@@ -45,7 +45,7 @@ def trusted_by(urls: Iterable[str]) -> ssl.SSLContext:
 def _roots() -> ssl.SSLContext:
     """The root certificates of `certifi`. Loading them takes approximately 30 ms of CPU.
 
-    Certificates that are named in the environment are ignored.
+    Certificates that environment variables name are ignored.
     """
     return httpx.create_ssl_context(trust_env=False)
 
@@ -91,7 +91,7 @@ class Connection(httpx.AsyncByteStream):
         return event
 
     async def aclose(self) -> None:
-        """Keep the connection for the next request. Close it if the answer was not read."""
+        """Keep the connection for the next request. Close it if the answer was not fully read."""
         if self._protocol.our_state is self._protocol.their_state is h11.DONE:
             self._protocol.start_next_cycle()
             self._since = time.monotonic()
@@ -146,8 +146,8 @@ class Connections(httpx.AsyncBaseTransport):
 class HttpClient:
     """A client for the servers at `urls`. It follows no redirects and stores no cookies.
 
-    It does not use the environment's proxy, which must not see the tokens for servers on this
-    machine.
+    It ignores proxies that environment variables name, because a proxy must not see the access
+    tokens of servers on this machine.
     """
 
     def __init__(

@@ -1,6 +1,6 @@
 """Finds modules by their old names, so that programs for earlier versions still run.
 
-Python calls `find` for each module of `grail` and `grail_devnet` that it does not find itself.
+When Python cannot find a module of `grail` or `grail_devnet`, it calls `find`.
 """
 
 from __future__ import annotations
@@ -96,7 +96,8 @@ MOVED = {
 """Maps each old name of a module to its current name."""
 
 EMPTY = ("grail.bridge", "grail.exchange", "grail.operators")
-"""Packages that contain only old names."""
+"""Packages that no longer exist. They are imported as empty, so that their old modules are
+found."""
 
 
 class _Loader(Loader):
@@ -111,7 +112,7 @@ class _Loader(Loader):
 
 
 def find(name: str) -> ModuleSpec | None:
-    """How to load a module that has this old name, or None if it is not an old name."""
+    """The import spec for an old module name, or None if `name` is not an old name."""
     if name not in MOVED and name not in EMPTY:
         return None
     return ModuleSpec(name, _Loader(), is_package=name in EMPTY)
@@ -120,7 +121,8 @@ def find(name: str) -> ModuleSpec | None:
 def names_of(*modules: str, **renamed: str) -> Callable[[str], object]:
     """Make a `__getattr__` function for a package that was a module in earlier versions.
 
-    It finds old names in `modules`. `renamed` maps names that have changed to the current ones.
+    The function looks for each requested name in `modules`. `renamed` maps names that have changed
+    to the current ones.
     """
 
     def get(name: str) -> object:

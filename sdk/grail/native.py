@@ -43,9 +43,8 @@ _DECODE: dict[str, type[DecodeError]] = {
 def mapped(other: type[InvalidInput] = DecodeError) -> Iterator[None]:
     """Convert exceptions of the crate to errors of this project.
 
-    A plain `ValueError` becomes `other`.
-
-    The order of the clauses matters, since the crate's own exceptions are subclasses of ValueError.
+    A plain `ValueError` becomes `other`. The order of the `except` clauses matters, since the
+    crate's own exceptions are subclasses of ValueError.
     """
     try:
         yield
@@ -111,7 +110,7 @@ sighash_p2wpkh = plain(_native.sighash_p2wpkh)
 """The signature hash of BIP 143 for P2WPKH. Raises `InvalidInput`."""
 
 taproot_output = plain(_native.taproot_output)
-"""Returns output key, parity and Merkle root, and for each leaf its hash and control block.
+"""Returns the output key, its parity, the Merkle root, and each leaf's hash and control block.
 
 Leaves are given as (depth, version, script). Raises `InvalidInput`.
 """
@@ -171,7 +170,7 @@ class SigningKey:
             return self._key.sign(digest, random)
 
     def shared(self, key: bytes) -> bytes:
-        """The x coordinate of this secret times a public key. Raises `InvalidInput`."""
+        """The x coordinate of the point secret * `key` (Diffie-Hellman). Raises `InvalidInput`."""
         with mapped(InvalidInput):
             return self._key.shared(key)
 
@@ -238,10 +237,10 @@ def poseidon_constants(t: int) -> tuple[int, int, tuple[int, ...], tuple[int, ..
 def poseidon_functions(t: int) -> list[tuple[int, ...]]:
     """Poseidon's partial rounds as linear functions, for a state of `t` elements.
 
-    They are functions of the t S-box outputs of the full round before them, then of one S-box
-    output for each partial round so far. First comes the function for each round's S-box input,
-    then those for the t elements after all rounds. The last number of each is its constant. Raises
-    `InvalidInput`.
+    Each function is a list of coefficients, followed by a constant. Its variables are the t S-box
+    outputs of the preceding full round, and then one S-box output for each partial round so far.
+    The first functions give the S-box input of each partial round. The last t functions give the
+    state after all partial rounds. Raises `InvalidInput`.
     """
     with mapped(InvalidInput):
         return [_integers(raw) for raw in _native.poseidon_functions(t)]
@@ -323,7 +322,7 @@ class R1csInfo:
 
     @property
     def publics(self) -> int:
-        """The number of a proof's public inputs: the circuit's public outputs, then its inputs."""
+        """The number of a proof's public inputs: the circuit's public outputs and inputs."""
         return self.public_outputs + self.public_inputs
 
 
@@ -335,11 +334,11 @@ def r1cs_info(r1cs: bytes) -> R1csInfo:
 
 @dataclass(frozen=True, slots=True)
 class PtauInfo:
-    """Powers of tau, for circuits with up to 2^power constraints.
+    """A `.ptau` file (powers of tau): a trusted setup for circuits of up to 2^power constraints.
 
     - `ceremony_power`: the power of the original ceremony, from which these points were taken
     - `contributions`: the number of contributions, which are not verified
-    - `prepared`: whether the file has the points that phase 2 needs
+    - `prepared`: whether the file has the points for phase 2, the setup of a single circuit
     """
 
     power: int
@@ -369,7 +368,7 @@ def program_run(program: bytes, inputs: Sequence[int]) -> bytes:
 
 @dataclass(frozen=True, repr=False)
 class Wires(Sequence[int]):
-    """The wires of a witness as integers, which are converted only when they are read."""
+    """The wires (values) of a witness. Each is converted to an integer only when it is read."""
 
     _raw: bytes
 
@@ -407,7 +406,7 @@ def groth16_verify(vk: bytes, publics: Sequence[int], proof: bytes) -> None:
     _check_proof(vk, tuple(scalars(publics)), proof)
 
 
-@lru_cache(maxsize=256)  # only valid proofs are cached, since errors are not
+@lru_cache(maxsize=256)  # `lru_cache` stores no exceptions, so only valid proofs are cached
 def _check_proof(vk: bytes, publics: tuple[bytes, ...], proof: bytes) -> None:
     """Verify each proof only once, since it arrives several times with its transaction."""
     with mapped(InvalidInput):
@@ -415,10 +414,10 @@ def _check_proof(vk: bytes, publics: tuple[bytes, ...], proof: bytes) -> None:
 
 
 def gnark_verify(vk: bytes, publics: Sequence[bytes], proof: bytes) -> None:
-    """Verify a proof of 256 bytes that gnark has made. The key is in gnark's format, too.
+    """Verify a proof of 256 bytes from the prover gnark. The key is in gnark's format, too.
 
-    Each public input has 32 big-endian bytes, as in SP1. Values from r on are refused. Raises
-    `ProofInvalid` or `InvalidInput`.
+    Each public input has 32 big-endian bytes, as in the proof system SP1. Values of r or more are
+    refused. Raises `ProofInvalid` or `InvalidInput`.
     """
     with mapped(InvalidInput):
         _native.gnark_verify(vk, list(publics), proof)
@@ -447,7 +446,7 @@ def prove_wtns(pk: bytes, r1cs: bytes, wtns: bytes) -> tuple[bytes, tuple[int, .
 
 
 class Circuit:
-    """A circuit with its witness program. The data stays in Rust."""
+    """A circuit with the program that computes its witness. The data stays in Rust."""
 
     def __init__(self, r1cs: bytes, program: bytes) -> None:
         with mapped(InvalidInput):
@@ -486,7 +485,7 @@ class Prover:
 
 
 class Simulator:
-    """Makes proofs quickly, with the secrets of a development setup, which stay in Rust."""
+    """Makes valid proofs quickly from the secrets of a development setup. These stay in Rust."""
 
     def __init__(self, r1cs: bytes, vk: bytes, program: bytes, seed: bytes) -> None:
         with mapped(InvalidInput):
@@ -551,7 +550,7 @@ def proof_from_points(coordinates: Sequence[int]) -> bytes:
 
 def _coordinates(values: Sequence[int]) -> list[bytes]:
     if not all(0 <= value < 1 << 256 for value in values):
-        raise DecodeError("coordinate: expected 256 bits")
+        raise DecodeError("coordinate: expected an integer from 0 to 2^256 - 1")
     return [value.to_bytes(32, "big") for value in values]
 
 
@@ -571,7 +570,7 @@ class NoiseSession:
     """One end of an encrypted link (Noise_XX_25519_ChaChaPoly_SHA256).
 
     Each session creates a new static key, which stays in Rust. Both ends need the same prologue.
-    Messages have to arrive complete and in order. Any other message ends the session.
+    A message that arrives incomplete or out of order ends the session.
     """
 
     def __init__(self, *, initiator: bool, prologue: bytes) -> None:
@@ -592,5 +591,5 @@ class NoiseSession:
         """The keys of both ends. Raises `InvalidInput` before the handshake is complete."""
         own, remote, transcript = self._session.ends()
         if not transcript:
-            raise InvalidInput("link: the handshake is not through")
+            raise InvalidInput("link: the handshake is not complete")
         return Ends(bytes(own), bytes(remote), bytes(transcript))

@@ -1,7 +1,7 @@
-"""The file that describes a running network: its node, its operators, and the token for its hosts.
+"""The file that describes a running network: its node, its operators, and their access token.
 
 A devnet writes this file into its own folder, which is in the user's state folder and has mode
-0700. `connect` reads it there. It never reads a file from the current folder (threat D22).
+0700. `connect` reads the file there, and never from the current folder (threat D22).
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
 
 
 ENDED = (0, -1)
-"""The value of `manager` for a network whose manager has ended. No process has these numbers."""
+"""`NetworkFile.manager` if the process that ran the network has ended. It matches no process."""
 
 ELSEWHERE = (0, 0)
-"""The value of `manager` for a network that no process on this machine manages."""
+"""`NetworkFile.manager` for a network that runs on other machines."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class NetworkFile:
       the quorum, the first header and zkBTC's vk
     - `operators`: sorted by their keys
     - `manager`: the id and the start time of the process that runs the network
-    - `token`: needed for requests to the operators' hosts
+    - `token`: the access token for requests to the operators' hosts
     """
 
     name: str
@@ -107,7 +107,7 @@ class NetworkFile:
         return re.sub(r"\boperator (\d+)\b", named, text)
 
     def save(self) -> None:
-        """Write the file into the network's folder. Only the user can read it."""
+        """Write the file into the network's folder. Only the user can read the file."""
         body = {
             "format": FORMAT,
             "name": self.name,
@@ -140,7 +140,8 @@ def check_name(name: str) -> None:
     """Raise `InvalidInput` unless this name is allowed for a devnet."""
     if not NAME.fullmatch(name):
         raise InvalidInput(
-            f"devnet name: got {name[:40]!r}", hint="use 1 to 32 of a-z, 0-9, dash and underscore"
+            f"devnet name: got {name[:40]!r}",
+            hint="use 1 to 32 characters: a-z, 0-9, dash and underscore",
         )
 
 
@@ -212,8 +213,8 @@ def _after(name: str) -> str:
     """The hint for a network that is not running, but whose folder still exists."""
     which = "" if name == "default" else f" --name {name}"
     return (
-        f"{name!r} has ended: grail devnet start{which} goes on with it, grail devnet "
-        f"salvage{which} with its chain and wallets alone; grail devnet down{which} deletes it"
+        f"{name!r} has ended: grail devnet start{which} resumes it; grail devnet salvage{which} "
+        f"keeps only its chain and wallets; grail devnet down{which} deletes it"
     )
 
 
@@ -238,9 +239,8 @@ def _files() -> tuple[list[NetworkFile], list[TooNew]]:
 def start_time(pid: int) -> int | None:
     """The start time of a process in clock ticks since boot.
 
-    None if the process has ended or is a zombie.
-
-    On macOS, the result is 0 for every running process.
+    None if the process has ended or is a zombie. On macOS, the result is 0 for every running
+    process.
     """
     if sys.platform != "linux":
         return 0 if pid > 0 and _lives(pid) else None
@@ -266,7 +266,7 @@ def _lives(pid: int) -> bool:
 def place_of(folder: Path) -> int:
     """The inode of a folder, by which a copy of the folder is recognised.
 
-    The file in a copied folder names the same processes as the original.
+    The inode is needed because the file in a copied folder names the processes of the original.
     """
     return folder.stat().st_ino
 

@@ -1,6 +1,8 @@
-"""Adapts the SDK to notebooks: short errors, networks that end when their cell runs again, notes.
+"""Adapts the SDK to notebooks.
 
-`grail` calls `prepare` when it is first used. Outside of notebooks, `prepare` does nothing.
+Errors are shown without a traceback, and notes for the user appear below the cell. When a cell runs
+again, the networks of its previous run are closed. `grail` calls `prepare` when it is first used.
+Outside of notebooks, `prepare` does nothing.
 """
 
 from __future__ import annotations
@@ -100,9 +102,8 @@ def started(network: Closable) -> None:
 def _cell() -> tuple[str, int]:
     """The id of the running cell, and the number of this run.
 
-    A cell without an id has its text instead.
-
-    Outside of notebooks, the result is `("", 0)`.
+    If the cell has no id, its source code is used as the id. Outside of notebooks, the result is
+    `("", 0)`.
     """
     running = shell()
     if running is None or not hasattr(running, "get_parent"):

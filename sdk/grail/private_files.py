@@ -1,7 +1,7 @@
 """Writes private files safely, and finds the user's folders for state and caches.
 
-A folder may have been prepared by another user of the machine. So symbolic links, folders of other
-owners, and folders that others can enter are refused (threat D8).
+Another user of the machine may have created a folder in advance, to get at the files. So symbolic
+links, folders of other owners, and folders that others can enter are refused (threat D8).
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ def check_private(path: Path) -> None:
 def read_private(path: Path, *, secret: bool = False) -> bytes | None:
     """The bytes of a file, or None if the file does not exist. Raises `InvalidInput`.
 
-    With `secret`, which is for keys, symbolic links are refused, and files that other users could
+    Set `secret` for keys. Symbolic links are then refused, and so are files that other users could
     have read.
     """
 
@@ -108,10 +108,9 @@ def read_private(path: Path, *, secret: bool = False) -> bytes | None:
 def write_private(path: Path, data: bytes, *, lasting: bool = False) -> None:
     """Write a file with mode 0600.
 
-    It has its old or its new content, even if the process is killed.
-
-    With `lasting`, the new content also survives a loss of power. Raises `Unavailable` if the file
-    cannot be written. The old content is then unchanged.
+    Even if the process is killed, the file has either its old or its new content. With `lasting`,
+    the new content also survives a loss of power. Raises `Unavailable` if the file cannot be
+    written. The old content is then unchanged.
     """
     try:
         with _written_beside(path, data, lasting=lasting) as beside:
@@ -139,7 +138,7 @@ def create_private(path: Path, data: bytes) -> None:
 
 @contextlib.contextmanager
 def _written_beside(path: Path, data: bytes, *, lasting: bool = False) -> Iterator[Path]:
-    """Write the data to a temporary file next to `path`. It is deleted after the `with` block."""
+    """Write the data to a temporary file next to `path`, which exists during the `with` block."""
     beside, handle = _half(path)
     try:
         with os.fdopen(handle, "wb") as file:
@@ -160,7 +159,7 @@ def _half(path: Path) -> tuple[Path, int]:
             fcntl.flock(handle, fcntl.LOCK_EX)
         if os.fstat(handle).st_nlink:
             return beside, handle
-        os.close(handle)  # another container has deleted the file before the lock
+        os.close(handle)  # `sweep` in another container deleted the file before it was locked
 
 
 def _sync_folder(folder: Path) -> None:
@@ -175,8 +174,8 @@ def _sync_folder(folder: Path) -> None:
 def sweep(folder: Path) -> None:
     """Delete temporary files whose writers were killed.
 
-    A writer that is still running holds a lock on its file. The process id in the file's name does
-    not show whether the writer is running, since it may run in another container.
+    A writer that is still running holds a lock on its file. The process id in the file's name is
+    not enough, since the process of a writer in another container is not visible here.
     """
     for path in folder.glob(".*"):
         found = HALF.fullmatch(path.name)

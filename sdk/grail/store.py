@@ -31,13 +31,13 @@ WALLETS = "wallets"
 """The folder of the wallets' keys, and of other files that belong to one wallet."""
 
 UNFINISHED = "unfinished"
-"""The folder of requests that operators may have voted for."""
+"""The folder of requests that are not finished, and that operators may have voted for."""
 
 SENT = "sent"
 """The folder of published transactions."""
 
 ONCE = "once"
-"""The folder of payments that have a key of the user (`once=`)."""
+"""The folder of payments for which the user gave an idempotency key (`once=`)."""
 
 ASKED = "asked"
 """The folder of the operators' answers to the latest requests."""
@@ -58,7 +58,7 @@ class Store(Protocol):
     def read(self, name: str, *, secret: bool = False) -> bytes | None:
         """The bytes of a file, or None if the file does not exist.
 
-        With `secret`, which is for keys, files that other users could have read are refused.
+        Set `secret` for keys. Files that other users could have read are then refused.
         """
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:
@@ -69,7 +69,7 @@ class Store(Protocol):
         """
 
     def create(self, name: str, data: bytes) -> None:
-        """Write a new, lasting file. Raises `FileExistsError` if the file exists."""
+        """Write a new file that survives a loss of power. Raises `FileExistsError`."""
 
     def remove(self, name: str) -> None:
         """Delete a file if it exists."""
@@ -84,7 +84,7 @@ class Store(Protocol):
         """
 
     def shown(self, name: str) -> str:
-        """The place of a file, for error messages."""
+        """The location of a file, for error messages."""
 
 
 class DiskStore:
@@ -139,8 +139,8 @@ class DiskStore:
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
         """See `Store.locked`."""
-        # The lock is on a subfolder, because the manager of a devnet holds a lock on the network's
-        # folder while it is running.
+        # The lock is on a subfolder, because the process that runs a devnet holds a lock on the
+        # network's folder all the time.
         folder = self._folder / WALLETS
         try:
             handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)

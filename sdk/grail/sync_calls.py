@@ -38,16 +38,17 @@ T = TypeVar("T")
 P = ParamSpec("P")
 
 STOPPING_SECONDS = 5.0
-"""Maximum number of seconds that Ctrl-C waits for the end of a call, such as a proof."""
+"""After Ctrl-C, the caller waits at most this many seconds for the call (such as a proof) to
+end."""
 
 
 ENDING_SECONDS = 60.0
 """Maximum number of seconds that a new call waits for the end of an interrupted call."""
 
 SETTLING_SECONDS = (0.002, 0.5)
-"""The event loop closes a call's payment records this many seconds after the call. There are two
-attempts, since the caller may not have received the result at the first one. Other programs see the
-records too, so they should not stay open."""
+"""The event loop closes a call's payment records (`grail.answers`) this many seconds after the
+call. It tries twice, since the caller may not have the result yet at the first attempt. The records
+should not stay open, because other programs read them too."""
 
 
 class Portal:
@@ -59,7 +60,7 @@ class Portal:
         self._loop: _Loop = portal.start_task(_Loop.serve)[1]
         self._process = os.getpid()
         # When Python exits, it stops daemon threads before it collects garbage. `finalize` closes
-        # the portal before that.
+        # the portal earlier, while its thread still runs.
         self._close: weakref.finalize[..., Portal] = weakref.finalize(
             self, _shut, manager, portal, self._process
         )
@@ -93,13 +94,17 @@ class Portal:
         `Unavailable` if the caller runs in the portal's own thread, where it would wait for itself.
         """
         if get_ident() == self._loop.thread:
-            raise Unavailable("a plain call was made inside another one", hint="await it there")
+            raise Unavailable(
+                "a blocking call was made inside another one",
+                hint="await the async version of the call instead",
+            )
         if not self.alive:
             raise Unavailable("the connection is closed", hint="connect again")
         if os.getpid() != self._process:
             raise Unavailable(
                 "this process was forked from the one that opened the network",
-                hint="open the network here too: grail.connect(); or a new one: grail.local()",
+                hint="call grail.connect() in this process too, or start a new network with "
+                "grail.local()",
             )
         answer = answers.owed()
         assert answer is not None
@@ -130,7 +135,7 @@ class Portal:
 class _Loop:
     """The part of an event loop that other threads use.
 
-    Other threads hold no lock while they wait. Otherwise Ctrl-C could leave the lock closed, and
+    Other threads hold no lock while they wait. Otherwise Ctrl-C could leave the lock held, and
     every later call would hang.
     """
 
@@ -226,7 +231,7 @@ class _Running(Generic[T]):
         try:
             raise error
         finally:
-            del error  # the error's traceback refers to this variable
+            del error  # avoids a reference cycle through the error's traceback
 
     def cancel(self) -> None:
         """Cancel the call. This method runs in the thread of the event loop."""
@@ -284,13 +289,13 @@ def blocking(
         try:
             signature(method).bind(face.inner, *args, **kwargs)
         except TypeError as exc:
-            hint = f"such as {example}" if example else ""
+            hint = f"write a call such as {example}" if example else ""
             raise WrongArguments(f"{call.__name__}: {exc}", hint=hint) from None
         try:
             return face.portal.call(method, face.inner, *args, **kwargs)
         except GrailError as exc:
             if isinstance(exc, WrongArguments) and example:
-                exc.hint = f"{exc.hint}; such as {example}"
+                exc.hint = f"{exc.hint}; write a call such as {example}"
             face._explain(exc)  # noqa: SLF001 -- a class of this module
             raise
 
@@ -309,12 +314,12 @@ def _nothing() -> None:
 def _shut(
     manager: AbstractContextManager[BlockingPortal], portal: BlockingPortal, process: int
 ) -> None:
-    """Cancel the running calls, and end the thread, which does not exist in a forked process."""
+    """Cancel the running calls, and end the thread. A forked process has no such thread."""
     if os.getpid() != process:
         # Otherwise this process would wait at its end for the event loop of its parent process.
-        portal._event_loop_thread_id = None  # noqa: SLF001 -- "it does not run"
+        portal._event_loop_thread_id = None  # noqa: SLF001 -- marks the loop as stopped
         return
-    with contextlib.suppress(RuntimeError):  # it has already stopped
+    with contextlib.suppress(RuntimeError):  # the portal has already stopped
         portal.call(portal.stop, True)
     manager.__exit__(None, None, None)
     answers.settle()

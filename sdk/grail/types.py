@@ -21,7 +21,7 @@ _HEX_DIGITS = frozenset("0123456789abcdefABCDEF")
 class Fixed(bytes):
     """Bytes with a fixed length, `SIZE`."""
 
-    __slots__ = ()  # without attributes of its own, the garbage collector need not follow it
+    __slots__ = ()  # the garbage collector need not track objects without attributes
 
     SIZE = 32
     NAME = "value"
@@ -40,7 +40,7 @@ class Fixed(bytes):
 
     @classmethod
     def from_hex(cls, text: str) -> Self:
-        """Read a value from its text. Raises `InvalidInput`."""
+        """Read a value from hexadecimal text. Raises `InvalidInput`."""
         return cls(_unhex(text, cls.NAME))
 
 
@@ -76,7 +76,7 @@ class BlockHash(Txid):
 
 
 class XOnlyKey(Fixed):
-    """An x-only public key of 32 bytes (BIP 340). It may be a value that is not on the curve."""
+    """An x-only public key of 32 bytes (BIP 340). It is not checked to be on the curve."""
 
     __slots__ = ()
 

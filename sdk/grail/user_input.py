@@ -28,8 +28,8 @@ COIN = 100_000_000
 """The number of sats in a bitcoin."""
 
 MOST_COINS = 1_000
-"""If sats are expected, and the user gives a fraction up to this number, the user probably meant
-BTC. The hint then converts the number."""
+"""A user who gives a fractional number of sats up to this limit probably meant BTC. The hint then
+converts the number to sats."""
 
 SLIPPAGE = 50
 """By default, a trade may be this much worse than its quote, in hundredths of a percent."""
@@ -45,14 +45,14 @@ _UNSEEN = dict.fromkeys(map(ord, "\ufeff\u200b\u200c\u200d\u2060\u00ad\u200e\u20
 _INVISIBLE = ("FILLER", "VARIATION SELECTOR", "GRAPHEME JOINER", "VOWEL INHERENT")
 """Parts of the Unicode names of invisible characters that Python allows in identifiers."""
 _EAST_ASIAN = {"LATIN", "CJK", "HIRAGANA", "KATAKANA", "HANGUL", "BOPOMOFO"}
-"""Alphabets that are used together in one word. Their letters do not look alike."""
+"""Alphabets that may be mixed in one word. Their letters do not look alike."""
 
 
 class _Given(reprlib.Repr):
     """A short version of `repr` for error messages.
 
-    The `repr` of a result is a table, for which a wallet would ask the network. So only the title
-    of a result is shown.
+    The `repr` of a `Shown` object is a table, and a wallet would query the network to fill its
+    table. So only the title of such an object is used.
     """
 
     def __init__(self) -> None:
@@ -101,15 +101,15 @@ def limit(number: object, unit: str = "sats") -> int | None:
 def at_least(number: object, unit: str) -> int | None:
     """Check the minimum number of units that a user accepts in a trade.
 
-    Returns None for None and 0, and then the limit follows from the quote. With a limit of 0,
-    another user could change the price just before the trade, so that this user gets nothing. A
-    fraction, as in `0.99 * quote.taken`, is rounded up.
+    Returns None for None and for 0. The caller then derives the minimum from the quote. A minimum
+    of 0 is never used, because another user could change the price just before the trade, so that
+    this user gets nothing. A fraction, as in `0.99 * quote.taken`, is rounded up.
     """
     if isinstance(number, float) and math.isfinite(number):
         if 0 < number <= 1:  # a minimum of one unit would allow any price
             raise InvalidInput(
                 f"got {number} as the least, expected a number of {unit}",
-                hint=f"not a part of what you pay: least=int({number} * quote)",
+                hint=f"give a number of {unit}, not a ratio: least=int({number} * quote)",
             )
         number = math.ceil(number)
     found = limit(number, unit)
@@ -122,7 +122,8 @@ def both_at_least(numbers: object, unit: str) -> tuple[int | None, int | None]:
         return None, None
     if not isinstance(numbers, Sequence) or len(numbers) != 2:
         raise InvalidInput(
-            f"got {as_given(numbers)}, expected two numbers of {unit}", hint="least=(1000, 5000)"
+            f"got {as_given(numbers)}, expected two numbers of {unit}",
+            hint="write it as least=(1000, 5000)",
         )
     return at_least(numbers[0], unit), at_least(numbers[1], unit)
 
@@ -175,7 +176,8 @@ def outpoint(text: str) -> OutPoint:
     found, vout = _coin(text, "TXID:VOUT")
     if vout is None:
         raise InvalidInput(
-            f"got the txid {found} alone, expected TXID:VOUT", hint=f"such as {found}:0"
+            f"got the txid {found} alone, expected TXID:VOUT",
+            hint=f"add the output's index, such as {found}:0",
         )
     return OutPoint(found, vout)
 
@@ -194,7 +196,8 @@ def address(text: str) -> str:
     """Read an address, or the address in a `bitcoin:` link (BIP 21).
 
     An amount in the link is ignored, since the caller decides how much to pay. Raises
-    `InvalidInput` if the link has a `req-` parameter, which BIP 21 does not allow to ignore.
+    `InvalidInput` if the link has a `req-` parameter, because BIP 21 forbids ignoring such
+    parameters.
     """
     found = joined(text)
     if found[:8].lower() != "bitcoin:":
@@ -218,9 +221,9 @@ def class_name(name: str) -> str:
     if name.isascii() and name.isidentifier():
         return name
     raise InvalidInput(
-        f"the class of this app is called {name[:SHOWN]!a}, which can look like another's name"
+        f"the class of this app is called {name[:SHOWN]!a}, which can look like another app's name"
         f"{foreign(name)}",
-        hint="call it by letters from A to Z, digits and underscores",
+        hint="use only letters from A to Z, digits and underscores in the name",
     )
 
 
@@ -254,13 +257,13 @@ def check_alphabet(name: str) -> None:
             alphabet = called.partition(" ")[0]
             if any(part in called for part in _INVISIBLE):
                 raise InvalidInput(
-                    f"{name!a} has an invisible character: {called}", hint="write it without that"
+                    f"{name!a} has an invisible character: {called}", hint="remove that character"
                 )
             if char.isalpha():
                 if first and {first, alphabet} != {first} and not {first, alphabet} <= _EAST_ASIAN:
                     raise InvalidInput(
-                        f"{name!a} can look like another name: {char!a} is {called}, and others of "
-                        f"its letters are {first}",
+                        f"{name!a} can look like another name: {char!a} is {called}, but other "
+                        f"letters of the word are {first}",
                         hint="write each word in one alphabet",
                     )
                 first = first or alphabet
@@ -272,7 +275,7 @@ def at_a_glance(name: str) -> str:
 
 
 def nearest(name: str, known: Iterable[str]) -> str:
-    """Ask whether the user meant the most similar known name. Empty if no name is similar."""
+    """The hint "did you mean ...?" with the most similar known name, or "" if none is similar."""
     import difflib
 
     by_lower = {each.lower(): each for each in known}
@@ -294,7 +297,7 @@ def saved_text(raw: bytes) -> str:
         return raw.decode(json.detect_encoding(raw))
     except UnicodeDecodeError as exc:
         raise InvalidInput(
-            f"got bytes that are no text ({raw[:8].hex(' ')} ...), expected UTF-8 or UTF-16",
+            f"got bytes that are not text ({raw[:8].hex(' ')} ...), expected UTF-8 or UTF-16",
             hint="is it the right file?",
         ) from exc
 
@@ -309,7 +312,7 @@ def saved_hex(raw: bytes) -> bytes:
 
 
 def saved_base64(text: str) -> bytes:
-    """Decode base64, also of several lines, for URLs or without padding. Raises `InvalidInput`."""
+    """Decode base64, which may be wrapped, URL-safe or unpadded. Raises `InvalidInput`."""
     text = joined(text).replace("-", "+").replace("_", "/").rstrip("=")
     try:
         return binascii.a2b_base64(text + "=" * (-len(text) % 4), strict_mode=True)

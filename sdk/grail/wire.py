@@ -2,14 +2,15 @@
 
     type of a field      in CBOR
     int                  an integer. Annotated[int, Bits(32)]: from 0 to 2^32 - 1
-    bytes, str           the same. Annotated[bytes, Size(64)]: exactly 64; Most(64): at most 64
-    bool, X | None       the same
+    bytes, str           a string. Annotated[bytes, Size(64)]: exactly 64; Most(64): at most 64
+    bool                 true or false
+    X | None             X, or null
     XOnlyKey, Txid, ..   their bytes
     tuple[X, Y]          an array of these two
     tuple[X, ...]        an array of any length. Annotated[tuple[X, ...], Most(64)]: at most 64
                          items; Rising(64): also at least one item, sorted and without duplicates
-    class with `parse`   the bytes that its `serialize` writes
-    other dataclass      an array of its fields, in their order; for a `Named`, a map of them
+    class with `parse`   the bytes that its method `serialize` returns
+    other dataclass      an array of its fields in their order, or a map for a subclass of `Named`
     Any                  anything, which the receiver has to check
 
 Values are never converted. A value of another type or out of bounds raises `DecodeError`.
@@ -139,19 +140,18 @@ def named(made: Any) -> dict[str, Any]:
 
 
 def answered(answer: Callable[..., Any], body: Any, name: str) -> Any:
-    """Call a function with the arguments in the body of a frame.
+    """Call a function with the arguments in a request, and return the result, ready for CBOR.
 
-    Returns the result, ready for CBOR.
-
-    The function's parameters define the format of the body. It is null for a function without
-    parameters, the value for one parameter, and an array for several. Parameters with defaults are
-    not part of the body. Raises `DecodeError`.
+    `body` is the decoded content of the request (a frame to an enclave). The function's parameters
+    define its format. The body is null for a function without parameters, the value for one
+    parameter, and an array for several. Parameters with defaults are not part of the body. Raises
+    `DecodeError`.
     """
     return written(answer(*asked(answer, body, name)))
 
 
 def asked(answer: Any, body: Any, name: str) -> Sequence[Any]:
-    """Read the arguments for a function from the body of a frame. Raises `DecodeError`."""
+    """Read the arguments for a function from the body of a request. Raises `DecodeError`."""
     function = getattr(answer, "func", answer)  # the function in a `functools.partial`
     found: Sequence[Any] = _arguments(getattr(function, "__func__", function))(body, name)
     return found
@@ -258,7 +258,7 @@ def _items(kind: Any, bound: Bound) -> Reader:
             bound.check(_listed(value, name), name)
         made = tuple([item(each, name) for each in _listed(value, name)])
         if isinstance(bound, Rising) and not (made and all(a < b for a, b in pairwise(made))):
-            raise DecodeError(f"{name} are not strictly rising, or none is there")
+            raise DecodeError(f"{name} must be sorted, without duplicates, and not empty")
         return made
 
     return every

@@ -153,14 +153,14 @@ def test_verbs_are_listed_in_the_order_of_the_main_job() -> None:
 @pytest.mark.parametrize(
     ("arguments", "said", "hint"),
     [
-        (["foo"], "No such command 'foo'.", "all about it: grail --help"),
-        (["pool", "foo"], "No such command 'foo'.", "all about it: grail pool --help"),
+        (["foo"], "No such command 'foo'.", "for details, run: grail --help"),
+        (["pool", "foo"], "No such command 'foo'.", "for details, run: grail pool --help"),
         (
             ["swap"],
             "Missing argument 'POOL'.",
             (
                 "for example grail swap POOL zkBTC 10000 --wallet alice; "
-                "all about it: grail swap --help"
+                "for details, run: grail swap --help"
             ),
         ),
     ],

@@ -177,5 +177,5 @@ def test_a_forgotten_argument_is_named_with_an_example() -> None:
         for call in (spoken.say, lambda: spoken.say("hello", quiet=True)):
             with pytest.raises(WrongArguments, match=r"say: .*'(words|quiet)'") as found:
                 call()
-            assert found.value.hint == 'such as talker.say("hello")'
+            assert found.value.hint == 'write a call such as talker.say("hello")'
             assert isinstance(found.value, TypeError), "as Python's own error is"

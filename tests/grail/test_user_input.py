@@ -148,7 +148,7 @@ def test_a_text_file_is_read_however_it_was_saved(kind: str) -> None:
 
 
 def test_what_is_no_text_or_no_hexadecimal_is_named() -> None:
-    with pytest.raises(InvalidInput, match="bytes that are no text"):
+    with pytest.raises(InvalidInput, match="bytes that are not text"):
         saved_text(b"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR")
     for raw in (b"xyz", b"012", b"00 zz"):
         with pytest.raises(InvalidInput, match="expected hexadecimal digits"):

@@ -1,6 +1,6 @@
-"""The verbs of the `grail` command. Each module has the verbs of one subject.
+"""The verbs (subcommands) of the `grail` command. Each module has the verbs of one subject.
 
-The object `verbs` of a module contains its verbs. If the object has a name, they are a group, such
-as `grail zk`. At the top, the modules import only typer and modules that load quickly. All other
-imports are inside the verbs, so that `--help` is quick.
+The object `verbs` of a module contains its verbs. If the object has a name, its verbs form a group,
+such as `grail zk`. At the top, the modules import only typer and modules that load quickly. All
+other imports are inside the verbs, so that `--help` is quick.
 """

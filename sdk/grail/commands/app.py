@@ -20,7 +20,9 @@ if TYPE_CHECKING:
     from grail.connection.async_app import AppAction, Preview
     from grail.connection.connection import Connection
 
-AppName = Annotated[str, typer.Argument(metavar="APP", help="The app's name here, or identity/vk.")]
+AppName = Annotated[
+    str, typer.Argument(metavar="APP", help="The app's name on this machine, or identity/vk.")
+]
 Source = Annotated[
     str,
     typer.Argument(
@@ -106,7 +108,7 @@ def use(
         if preview:
             seen = found.preview(user, asked, *values, **named)
             show(seen, as_json=as_json)
-            # a program cannot answer a question, so it reads the preview and calls again
+            # A script cannot confirm. It reads the preview, and then runs without --preview.
             if as_json or not sys.stdin.isatty() or not typer.confirm("Send it?", err=True):
                 if not as_json:
                     typer.echo("nothing was sent", err=True)
@@ -165,7 +167,7 @@ def _number(text: str) -> int:
     try:
         return int(text, 16)
     except ValueError as exc:
-        raise InvalidInput(f"{text[:80]!r} is no hexadecimal number") from exc
+        raise InvalidInput(f"{text[:80]!r} is not a hexadecimal number") from exc
 
 
 def _json(path: Path) -> Mapping[str, Any]:

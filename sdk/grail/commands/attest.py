@@ -40,7 +40,9 @@ def verify(
     ],
     build: Annotated[
         list[Path] | None,
-        typer.Option("--build", metavar="FILE", help="An accepted build: a file as for `measure`."),
+        typer.Option(
+            "--build", metavar="FILE", help="An accepted build: a file that `measure` reads."
+        ),
     ] = None,
     allow_debug: Annotated[
         bool,
@@ -52,10 +54,10 @@ def verify(
 ) -> None:
     """Verify an attestation document, and show its content.
 
-    The certificates have to be valid at the document's own time. Exit code 1 means that the
-    document is invalid; the message names the failed check. With --build, which can be repeated,
-    the document has to come from one of these builds. The other values are only shown: compare
-    user_data with the keys that you expect.
+    The certificates have to be valid at the time that the document states. Exit code 1 means that
+    the document is invalid; the message names the failed check. With --build, which can be
+    repeated, the document has to come from one of these builds. The other values are only shown:
+    compare user_data with the keys that you expect.
     """
     from grail.attestation.attested import attested
     from grail.attestation.builds import read_build
@@ -96,9 +98,8 @@ def measure(
 def _document(raw: bytes) -> bytes:
     """The bytes of an attestation document.
 
-    The file may also contain them as hexadecimal or base64.
-
-    Any other content is a wrong argument, not an invalid document, and raises `InvalidInput`.
+    The file may also contain them as hexadecimal or base64. Any other content raises
+    `InvalidInput`: the user gave the wrong file, which is not the same as an invalid document.
     """
     if not raw.startswith(BEGINNINGS):
         try:
@@ -109,7 +110,7 @@ def _document(raw: bytes) -> bytes:
             raw = b""
     if not raw.startswith(BEGINNINGS):
         raise InvalidInput(
-            "this is no attestation document",
+            "this is not an attestation document",
             hint="give the security module's answer as it is, or in base64 or hexadecimal",
         )
     return raw

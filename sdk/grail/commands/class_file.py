@@ -28,7 +28,10 @@ def loaded(which: str) -> type[PooledApp]:
 
     where, colon, name = which.rpartition(":")
     if not colon or not where:
-        raise InvalidInput(f"got {which[:80]!r}, expected FILE:CLASS", hint="such as jar.py:Jar")
+        raise InvalidInput(
+            f"got {which[:80]!r}, expected FILE:CLASS",
+            hint="give a file and a class, such as jar.py:Jar",
+        )
     try:
         with prints_apart():
             module = _of_file(Path(where)) if where.endswith(".py") else _of_name(where)
@@ -55,7 +58,7 @@ def _of_file(path: Path) -> ModuleType:
         raise InvalidInput(f"{path}: no such file", hint="give the path of a Python file")
     _find_beside(path.resolve().parent)
     taken = path.stem in sys.modules or path.stem in sys.stdlib_module_names
-    name = f"_app_{path.stem}" if taken else path.stem  # a file may be named types.py
+    name = f"_app_{path.stem}" if taken else path.stem  # types.py must not hide `types`
     spec = importlib.util.spec_from_file_location(name, path)
     assert spec is not None
     assert spec.loader is not None
@@ -73,8 +76,8 @@ def _of_name(name: str) -> ModuleType:
 def _find_beside(folder: Path) -> None:
     """Let Python find the modules in a folder before installed packages.
 
-    The standard library still comes first. The SDK imports some of its modules later, and a file in
-    the folder may have the same name as one of them.
+    The standard library still comes first. The SDK imports some standard modules later, and a file
+    of the same name in the folder must not hide them.
     """
     if str(folder) not in sys.path:
         ends = (at for at, place in enumerate(sys.path) if place.endswith("-packages"))

@@ -22,14 +22,17 @@ verbs = typer.Typer()
 def fate(txid: Which, *, network: Network = None, as_json: Json = False) -> None:
     """Show the state of a transaction that this machine sent.
 
-    The state is confirmed, waiting, dropped (it is sent again), overtaken, lost or replaced. The
-    exit code is 0 for each of them.
+    The state is confirmed, waiting, dropped (it is sent again), overtaken (an unconfirmed
+    transaction spends the same coin), lost (a confirmed one does) or replaced (by the same payment
+    with another fee). The exit code is 0 for each state.
     """
     with opened(network) as net:
         try:
             found = net.fate(txid)
         except InvalidInput as exc:
-            exc.hint = exc.hint or "give a whole txid, of a transaction that was sent from here"
+            exc.hint = (
+                exc.hint or "give the whole txid of a transaction that was sent from this machine"
+            )
             raise
     show(found, as_json=as_json)
 

@@ -15,7 +15,7 @@ from grail.commands.terminal import LOCAL, Json, emit
 from grail.errors import InvalidInput
 
 LONGEST = 40
-"""Maximum number of characters in the name of an app, which is also the name of files."""
+"""Maximum number of characters in the name of an app, which is also used in file names."""
 
 Name = Annotated[
     str, typer.Argument(metavar="NAME", help="The app's name: small letters, digits and _.")
@@ -38,7 +38,7 @@ def init(name: Name, *, as_json: Json = False) -> None:
 
 
 def check_name(name: str) -> None:
-    """Raise `InvalidInput`, with a better name as hint, unless a new module can have this name."""
+    """Raise `InvalidInput` unless a new module can have this name. The hint suggests a name."""
     fits = re.fullmatch(r"[a-z][a-z0-9_]*", name) and len(name) <= LONGEST
     if not fits:
         said = f"got {name!r:.60}, expected small letters a to z, digits and _, at most {LONGEST}"
@@ -70,7 +70,7 @@ def _better(name: str) -> str:
 
 
 def write_project(folder: Path, name: str) -> list[str]:
-    """Write the project in `grail/starter` with another name. Returns the files' paths."""
+    """Copy the template `grail/starter` to a folder, and rename its app. Returns the paths."""
     from importlib.resources import files
 
     written = {}

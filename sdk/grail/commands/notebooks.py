@@ -17,7 +17,7 @@ from grail.commands.terminal import LOCAL, Json, emit
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The new folder for the notebooks.")]
 
 LINK = re.compile(r"\[([^]\n]*)\]\(\.\./[^)\n]*\)")
-"""A link to another file of the repository, which does not exist where a notebook was copied to."""
+"""A link to another file of the repository. Such a link would be broken in a copied notebook."""
 
 
 verbs = typer.Typer()
@@ -25,7 +25,7 @@ verbs = typer.Typer()
 
 @verbs.command(epilog=example("notebooks", LOCAL))
 def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> None:
-    """Write the notebooks that teach the network, to run and change.
+    """Write the teaching notebooks into a new folder.
 
     The first notebook needs no knowledge of Bitcoin. JupyterLab opens them: pip install jupyterlab
     matplotlib pandas.

@@ -31,11 +31,11 @@ Once = Annotated[
     ),
 ]
 Token = Annotated[
-    str, typer.Argument(metavar="TOKEN", help="The token's name here, or t/identity/vk.")
+    str, typer.Argument(metavar="TOKEN", help="The token's name on this machine, or t/identity/vk.")
 ]
 Units = Annotated[int, typer.Argument(min=1, metavar="UNITS", help="A whole number of units.")]
 PoolName = Annotated[
-    str, typer.Argument(metavar="POOL", help="The pool's name here, or identity/vk.")
+    str, typer.Argument(metavar="POOL", help="The pool's name on this machine, or identity/vk.")
 ]
 
 
@@ -50,7 +50,7 @@ class Result(Protocol):
 def opened(network: str | None) -> Iterator[Connection]:
     """Connect to the running network, and close the connection at the end of the `with` block.
 
-    Error messages show the names of tokens on this machine in place of their ids.
+    In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
     from grail import connect  # this import pauses the garbage collector while modules load
 
@@ -78,6 +78,6 @@ def amounts(text: str) -> tuple[str, int]:
     if not colon or not units.isdecimal():
         meant = f"{token}:{advice(units).removeprefix('write ')}" if APART.fullmatch(units) else ""
         raise InvalidInput(
-            f"got {text[:60]!r}, expected TOKEN:UNITS", hint=f"such as {meant or 'zkBTC:50000'}"
+            f"got {text[:60]!r}, expected TOKEN:UNITS", hint=f"write it as {meant or 'zkBTC:50000'}"
         )
     return token, int(units)

@@ -18,7 +18,7 @@ def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
         other = taken.setdefault(_place(path), path)
         if other is not path:
             raise InvalidInput(
-                f"got {path} for two files, of which one would be written over the other",
+                f"got {path} for two files, so one would overwrite the other",
                 hint="give each file a name of its own; nothing was written",
             )
 
@@ -41,7 +41,9 @@ def write_all(texts: Mapping[Path, str]) -> None:
                 else:
                     path.write_text(text)
             except OSError as exc:
-                raise InvalidInput(f"{path}: {exc.strerror}", hint="choose where to write") from exc
+                raise InvalidInput(
+                    f"{path}: {exc.strerror}", hint="choose another path for the output"
+                ) from exc
         for beside, target in ready.items():
             beside.replace(target)
 

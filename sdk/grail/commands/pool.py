@@ -33,9 +33,7 @@ MostSecond = Annotated[
 ]
 Shares = Annotated[int, typer.Argument(min=1, metavar="SHARES", help="Shares of the pool.")]
 
-verbs = typer.Typer(
-    name="pool", help="Pools of two tokens, constant product.", no_args_is_help=True
-)
+verbs = typer.Typer(name="pool", help="Constant-product pools of two tokens.", no_args_is_help=True)
 
 
 @verbs.command(epilog=example("pool create zkBTC:100000 TOK:400000 -w alice --name POOL"))

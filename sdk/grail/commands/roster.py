@@ -14,9 +14,10 @@ verbs = typer.Typer()
 def roster(*, network: Network = None, as_json: Json = False) -> None:
     """Show the operators, and whether they agree with each other.
 
-    For each operator it shows the build (PCR0), when it was attested, when the others last heard
-    from it, and whether it agrees with them; also owner, account and zone if several seats share
-    them. Times are the median of the others' reports. An operator that is down is listed too.
+    For each operator it shows the build (PCR0), the time of its attestation, when the other
+    operators last heard from it, and whether it agrees with them. Owner, account and zone are shown
+    if several operators have the same one. Times are the median of the others' reports. An operator
+    that is down is listed too.
     """
     with opened(network) as net:
         found = net.roster

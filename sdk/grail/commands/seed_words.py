@@ -28,14 +28,15 @@ def backup(*, wallet: WalletName, network: Network = None, as_json: Json = False
     with opened(network) as net:
         found = net.existing(wallet).backup(_asked_for())
     show(found, as_json=as_json)
-    note("a second passkey helps when this one is lost: run this command again to make one")
+    note("in case this passkey is lost, run this command again to make a second one")
 
 
 @verbs.command(epilog=example("wallet words --wallet alice", READING))
 def words(*, wallet: WalletName, network: Network = None, as_json: Json = False) -> None:
     """Show the twelve words of a wallet, to write them down.
 
-    With these words, other wallet programs find its plain coins too (BIP 39 and BIP 86).
+    With these words, other wallet programs also find the wallet's coins without charms (BIP 39 and
+    BIP 86).
     """
     with opened(network) as net:
         found = net.existing(wallet)
@@ -57,8 +58,8 @@ def restore(
     """Restore a wallet from its words, or with a passkey.
 
     The words are typed at a prompt, or read from stdin. Coins, tokens, deposits and orders are
-    found on the chain, but not the names of tokens. Payments with --once on another machine are not
-    known here: the same --once KEY would pay again.
+    found on the chain, but not the names of tokens. This machine does not know the payments made
+    with --once on another machine: the same --once KEY would pay again.
     """
     with opened(network) as net:
         if passkey:

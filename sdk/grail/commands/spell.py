@@ -1,4 +1,7 @@
-"""`grail spell ...`: shows spells of Grail and of Charms, and verifies their proofs."""
+"""`grail spell ...`: shows spells, and verifies their proofs.
+
+It also reads the spells of Charms, another project whose layout Grail follows (docs/charms.md).
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,10 @@ verbs = typer.Typer(name="spell", help="What transactions do to charms.", no_arg
 KeyFolder = Annotated[
     Path | None,
     typer.Option(
-        "--keys", metavar="FOLDER", help="The folder with SP1's Groth16 keys, for a FILE."
+        "--keys",
+        metavar="FOLDER",
+        help="The folder with the Groth16 keys of SP1, the proof system of Charms. Used for a "
+        "FILE.",
     ),
 ]
 Height = Annotated[
@@ -56,9 +62,9 @@ def show_spell(
     """Show the spell of a transaction.
 
     This shows apps, outputs, proofs, and the verdict of the rules. For a FILE there is no verdict,
-    since the rules need the chain. The proof of a spell of Charms itself is checked too: it is
-    valid, invalid or absent; unchecked if this machine does not know its key or version; refused if
-    its version was retired before the block of TXID.
+    since the rules need the chain. For a spell of the Charms project, the proof is checked too, and
+    is shown as valid, invalid or absent. It is shown as unchecked if this machine does not know its
+    key or version, and as refused if its version was retired before the block of TXID.
     """
     if is_txid(which):
         with opened(network) as net:
@@ -92,8 +98,8 @@ def verify(
     tx = _transaction(file)
     if not is_of_charms(tx) and read_spell(tx).spell is not None:
         raise InvalidInput(
-            f"{file}: its spell is one of this network, not of Charms itself",
-            hint="the rules judge it by its history: grail spell show TXID",
+            f"{file}: its spell belongs to a Grail network, not to the Charms project",
+            hint="such a spell is checked against the chain; run: grail spell show TXID",
         )
     found = proof.read(tx)
     if found is None:

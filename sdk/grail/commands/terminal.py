@@ -1,7 +1,7 @@
 """Prints the results of the commands: JSON for programs, text for people, and errors in one line.
 
-A text may come from the chain or from an app's author. So control characters are escaped, which
-could otherwise change what the terminal shows (threat D21).
+A text may come from the chain or from an app's author. Its control characters could change what the
+terminal shows, so they are escaped (threat D21).
 """
 
 from __future__ import annotations
@@ -94,8 +94,8 @@ def unwritten(error: OSError) -> Unavailable:
         return Unavailable(why, hint="make room on the disk, or write it elsewhere")
     txids = ", ".join(paid)
     return Unavailable(
-        f"done, txid {txids}; only {why}",
-        hint=f"it is paid. {answers.REPEATED}. What became of it: grail fate {paid[-1]}",
+        f"done, txid {txids}; but {why}",
+        hint=f"it is paid. {answers.REPEATED}. To see its state, run: grail fate {paid[-1]}",
     )
 
 
@@ -131,8 +131,8 @@ def prepare_output() -> None:
     """Prepare stdout and stderr for the command.
 
     Characters that the terminal cannot show are escaped. If an output is closed (`>&-`), /dev/null
-    takes its place. Otherwise the first connection would get its file descriptor, and the output
-    would be sent there.
+    takes its place. Otherwise the first network connection would get the free file descriptor, and
+    the output would be sent over that connection.
     """
     while (nowhere := os.open(os.devnull, os.O_RDWR)) <= 2:
         pass
@@ -201,8 +201,8 @@ def errors_in_one_line() -> Iterator[None]:
         else:
             note(
                 "  hint: if the command was to pay something, the same command again pays it "
-                "once: for 144 blocks (a day), or for ever with --once KEY. `grail give-up` makes "
-                "sure that nothing is paid"
+                "once, not twice. This holds for 144 blocks (a day), or for ever with --once KEY. "
+                "To make sure that nothing is paid, run `grail give-up`"
             )
         sys.exit(STOPPED)
     except BrokenPipeError:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from grail.types import OutPoint
 
 Sats = Annotated[int, typer.Argument(min=1, metavar="SATS", help="Whole sats.")]
-To = Annotated[str, typer.Argument(metavar="TO", help="An address, or the name of a wallet here.")]
+To = Annotated[str, typer.Argument(metavar="TO", help="An address, or a local wallet's name.")]
 Which = Annotated[
     str | None,
     typer.Option("--deposit", metavar="TXID:VOUT", help="The deposit, if several are waiting."),
@@ -67,7 +67,7 @@ def address(*, wallet: WalletName, network: Network = None, as_json: Json = Fals
         value = {"wallet": found.name, "address": found.address}
     emit(value, as_json=as_json, text=value["address"])
     if fresh and not as_json:
-        note(f"write down its words, which bring it back: grail wallet words --wallet {wallet}")
+        note(f"write down the words that restore this wallet: grail wallet words --wallet {wallet}")
 
 
 @verbs.command(epilog=example("balance --json", READING))
@@ -133,7 +133,7 @@ def merge(
     """
     with opened(network) as net:
         found = net.existing(wallet).merge(token, fee_limit=fee_limit, once=once)
-    text = "\n".join(str(receipt) for receipt in found) or "there is nothing to put together"
+    text = "\n".join(str(receipt) for receipt in found) or "there are no coins to merge"
     emit([receipt.as_dict() for receipt in found], as_json=as_json, text=text)
 
 
@@ -332,8 +332,8 @@ def issue(
 def retry(*, wallet: WalletName, network: Network = None, as_json: Json = False) -> None:
     """Finish interrupted calls.
 
-    Calls that too few operators signed are finished too. This completes the same transactions, so
-    nothing is paid twice. To cancel the calls, use give-up.
+    Calls that too few operators signed are finished too. Each call completes its original
+    transaction, so nothing is paid twice. To cancel the calls, use give-up.
     """
     with opened(network) as net:
         found = net.existing(wallet).retry()
@@ -345,8 +345,8 @@ def retry(*, wallet: WalletName, network: Network = None, as_json: Json = False)
 def give_up(*, wallet: WalletName, network: Network = None, as_json: Json = False) -> None:
     """Cancel interrupted calls, so that they are never paid.
 
-    A coin of each call's transaction is paid back to the wallet. Once that payment is in a block,
-    the call is cancelled for good.
+    For each call, a coin that its transaction would spend is paid back to the wallet. Once that
+    payment is in a block, the call is cancelled for good.
     """
     with opened(network) as net:
         found = net.existing(wallet).give_up()
@@ -375,9 +375,9 @@ def raise_fee(
 ) -> None:
     """Raise the fee of a transaction that waits for a block.
 
-    A child transaction spends an output to this wallet, and pays for both transactions. If there is
-    no such output, a replacement with less change is sent. With APP, this raises the fee of this
-    wallet's newest use of the app, and of all uses before it.
+    A child transaction spends an output to this wallet, and pays for both transactions. If the
+    transaction has no output to this wallet, a replacement with less change is sent. With APP, this
+    raises the fee of this wallet's newest use of the app, and of all uses before it.
     """
     by: Literal["replacement"] | None = "replacement" if replace else None
     with opened(network) as net:
@@ -397,9 +397,13 @@ def _waiting(user: Wallet, which: str | None) -> PendingDeposit:
     listed = ", ".join(str(d.coin.outpoint) for d in waiting)
     if not waiting:
         raise InvalidInput(
-            f"no deposit of wallet {user.name!r} waits",
+            f"no deposit of wallet {user.name!r} is waiting",
             hint=f"make one: grail deposit SATS --wallet {user.name}",
         )
     if not chosen:
-        raise InvalidInput(f"no deposit {(which or '')[:80]!r} waits", hint=f"waiting: {listed}")
-    raise InvalidInput(f"{len(chosen)} deposits wait: {listed}", hint="name one with --deposit")
+        raise InvalidInput(
+            f"no deposit {(which or '')[:80]!r} is waiting", hint=f"waiting: {listed}"
+        )
+    raise InvalidInput(
+        f"{len(chosen)} deposits are waiting: {listed}", hint="name one with --deposit"
+    )

@@ -16,12 +16,13 @@ from grail.commands.terminal import LOCAL, Json, emit
 from grail.errors import GrailError, InvalidInput, ProofInvalid
 
 MAX_TEXT = 1 << 26
-"""Maximum number of bytes in a JSON file, as in `grail.zk.snarkjs`, which loads slowly."""
+"""Maximum number of bytes in a JSON file. Repeats the limit of `grail.zk.snarkjs`, a slow
+import."""
 
 MAX_FILE = 4 << 30
 """Maximum number of bytes in the file of a circuit, a witness or a proving key."""
 
-CHECK = "which constraint breaks: grail zk check --r1cs R --wtns W"
+CHECK = "to find the constraint that fails, run: grail zk check --r1cs R --wtns W"
 
 T = TypeVar("T")
 
@@ -118,7 +119,7 @@ def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
         raise Unsatisfied(
             f"{wtns}: constraint {broken} of {r1cs} does not hold",
             values={"constraint": broken},
-            hint="compute the witness again, by the program that was made with this circuit",
+            hint="compute the witness again with the program that was made with this circuit",
         )
     emit(
         {"satisfied": True, "constraints": info.constraints},
@@ -131,7 +132,7 @@ def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
     "key", epilog=example("zk key --zkey circuit.zkey --out verification_key.json", LOCAL)
 )
 def write_key(zkey: ZkeyFile, out: KeyOut, *, as_json: Json = False) -> None:
-    """Write the verifying key of a proving key, as snarkjs reads it."""
+    """Extract the verifying key from a proving key, in the format of snarkjs."""
     from grail.zk import snarkjs
 
     check_apart([zkey], [out])
@@ -157,8 +158,8 @@ def show_file(
 ) -> None:
     """Check a file of circom or snarkjs, and show its sizes.
 
-    FILE is a whole .r1cs, .wtns, .zkey or .ptau file. The values of a witness are not shown. Powers
-    of tau are checked to come from one secret.
+    FILE is a whole .r1cs, .wtns, .zkey or .ptau file. The values of a witness are not shown. For
+    powers of tau, the command checks that all points come from the same secret.
     """
     shown = _content(file, MAX_FILE, _describe)
     lines = [f"{name:16} {value}" for name, value in shown.items()]

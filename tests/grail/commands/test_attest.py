@@ -156,7 +156,7 @@ def test_a_wrong_file_is_no_failed_evidence(
     file.write_bytes(content)
     code, out, err = verify(file, *aws)
     assert (code, out) == (2, "")
-    assert f"{file}: this is no attestation document" in err
+    assert f"{file}: this is not an attestation document" in err
 
 
 def test_A2_a_document_of_another_build_is_refused(tmp_path: Path, verify) -> None:

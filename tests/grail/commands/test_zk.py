@@ -215,7 +215,7 @@ def test_one_file_for_two_things_is_refused_before_anything_is_written(
     (here / "link.json").symlink_to("witness.wtns")
     (here / "hard.json").hardlink_to("circuit.zkey")
     before = {path.name: path.read_bytes() for path in here.iterdir() if path.is_file()}
-    assert "would be written over the other" in str(fails(line))
+    assert "would overwrite the other" in str(fails(line))
     assert before == {path.name: path.read_bytes() for path in here.iterdir() if path.is_file()}
 
 
@@ -273,4 +273,4 @@ def test_the_command_itself_exits_with_these_codes() -> None:
     assert (none.returncode, none.stdout) == (2, "")
     said, hint = none.stderr.splitlines()
     assert said.startswith("grail: witness.wtns: ")
-    assert hint == "  hint: all about it: grail zk prove --help"
+    assert hint == "  hint: for details, run: grail zk prove --help"
