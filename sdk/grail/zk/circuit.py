@@ -1,9 +1,13 @@
 """Turns Python code into constraints by running it on symbolic values.
 
-While an app's method runs, every operation on provable values is recorded twice: as rank-1
-constraints, and as steps of the witness program, which computes each wire from the inputs. Both
-depend only on the code, never on a value, a clock or a hash seed. So a circuit is the same on every
-machine (threat Z20).
+A wire is one variable of a circuit. A `Field` is a linear combination of wires. A gadget is a
+function that adds constraints, such as a range check.
+
+While an app's method runs, every operation on symbolic values is recorded twice: as rank-1
+constraints (a * b = c), and as steps of the witness program. That program computes each wire from
+the inputs, and keeps its results in registers. Both records depend only on the code, never on a
+value, a clock or a hash seed. So a circuit is the same on every machine (threat Z20 in
+docs/threats.md).
 """
 
 from __future__ import annotations
@@ -24,7 +28,7 @@ _ZERO: Mapping[int, int] = {}
 
 @dataclass(frozen=True, slots=True)
 class Statement:
-    """One condition that a line of the app states. It may need several constraints."""
+    """One condition that a line of the app asserts. It may need several constraints."""
 
     file: str
     line: int
@@ -85,7 +89,7 @@ class Circuit:
     def reserve_public(self, name: str) -> Field:
         """Add a public wire whose value the circuit computes. `bind` sets this value later."""
         if len(self._registers) != self.n_public + 1:
-            raise InvalidInput("public wires come before all others")
+            raise InvalidInput("public wires must be added before all others")
         self.n_public += 1
         self._registers.append(None)
         return Field({self.n_public: 1}, self, name=name)
@@ -132,7 +136,7 @@ class Circuit:
         program, total = self._program, None
         for wire, coefficient in terms.items():
             register = self._registers[wire]
-            assert register is not None  # a reserved public wire is read after it is bound
+            assert register is not None  # `bind` must set a reserved wire before it is read
             if wire == ONE:
                 register = program.constant(coefficient)
             elif coefficient == MODULUS - 1 and total is not None:
@@ -168,7 +172,7 @@ class Circuit:
         return _Stating(self, message, operands)
 
     def typing(self) -> _Typing:
-        """Return a context for constraints that state an input's type, and no rule of the app."""
+        """Return a context for constraints that only check an input's type, such as its range."""
         return _Typing(self)
 
     def enforce(self, a: Field, b: Field, c: Field) -> None:
@@ -185,7 +189,7 @@ class Circuit:
         self.constraints.append((a.terms, b.terms, c.terms))
 
     def include(self, value: Field, inputs: Sequence[Field]) -> Field:
-        """Repeat the circuit of `value` here. Returns `value` as a value of this circuit.
+        """Copy the circuit of `value` into this circuit. Returns the copy of `value`.
 
         `inputs` are wires of this circuit, one for each input of the other circuit.
         """
@@ -262,7 +266,7 @@ class Circuit:
         return self.statements[self._of_constraint[constraint]].failed(witness)
 
     def rules(self) -> Iterator[Constraint]:
-        """Yield the constraints that state more than the type of an input."""
+        """Yield all constraints except those that only check an input's type."""
         return (each for i, each in enumerate(self.constraints) if i not in self._typing)
 
     def touched(self, given: Collection[int]) -> set[int]:
@@ -270,10 +274,10 @@ class Circuit:
 
         Two kinds of constraints do not count:
 
-        - constraints that only state the type of an input.
-        - constraints that one of their wires can always satisfy. Such a wire is not in `given`, and
-          no other constraint uses it. Examples are a product that nothing uses, and a private input
-          that merely repeats a fact.
+        - constraints that only check the type of an input.
+        - constraints that the prover can always satisfy by choosing one wire freely. A wire is free
+          if it is not in `given`, and no other constraint uses it. Examples are a product that
+          nothing uses, and a private input that merely repeats a fact.
         """
         live = {i: c for i, c in enumerate(self.constraints) if i not in self._typing}
         uses: dict[int, set[int]] = {}
@@ -306,8 +310,8 @@ class Circuit:
     def free_signals(self, inputs: Sequence[int]) -> tuple[int, ...]:
         """Return wires that a prover could change at these inputs without breaking a constraint.
 
-        Hints on which no other value depends are left out. Raises: Unsatisfied, InvalidInput as
-        `solve` does.
+        The wires in `auxiliary` are left out, because no other value depends on them. Raises:
+        Unsatisfied, InvalidInput as `solve` does.
         """
         witness = self.solve(inputs)
         return free_signals(self.r1cs(), witness, self.given, self.auxiliary)

@@ -1,12 +1,12 @@
 """The numbers that circuits compute with: elements of BN254's scalar field.
 
-A `Field` is a linear combination of a circuit's wires. Sums and multiples by a constant need no
-constraint. A product of two combinations needs one constraint and one wire. A combination without
-wires is a constant. Operations on constants are computed immediately, so the same function works
-inside and outside a circuit.
+All arithmetic is modulo the prime r. A `Field` is a linear combination of a circuit's wires
+(variables). Sums and multiples by a constant need no constraint. A product of two combinations
+needs one constraint and one wire. A combination without wires is a constant. Operations on
+constants are computed immediately, so the same function works inside and outside a circuit.
 
 The value of a wire exists only when a proof is made. So Python's `if`, `==`, `and` and `min` cannot
-see it. They raise an error with a suggestion (threat Z19).
+see the value. They raise an error with a suggestion (threat Z19 in docs/threats.md).
 """
 
 from __future__ import annotations
@@ -48,7 +48,8 @@ class Provable:
 
     def _misused(self, what: str, instead: str) -> InvalidInput:
         return InvalidInput(
-            f"{what} on a provable {type(self).__name__}: it has no value yet", hint=instead
+            f"{what} cannot work on a provable {type(self).__name__}: it has no value yet",
+            hint=instead,
         )
 
     def __bool__(self) -> bool:
@@ -64,7 +65,7 @@ class Provable:
         raise self._misused("`!=`", "use ~equal() or assert_nonzero()")
 
     def __hash__(self) -> int:
-        raise self._misused("hash(), a set or a dictionary key", "key by a name of your own")
+        raise self._misused("hash(), a set or a dictionary key", "use a string as the key")
 
     def __index__(self) -> int:
         raise self._misused("range(), an index or a slice", "use select() over constant indexes")
@@ -73,7 +74,7 @@ class Provable:
         raise self._misused("int()", "compute with the provable value itself")
 
     def __float__(self) -> float:
-        raise self._misused("float()", "circuits have integers only")
+        raise self._misused("float()", "compute with integers only")
 
     def __round__(self, digits: int | None = None) -> int:
         raise self._misused("round()", "use divide()")
@@ -82,10 +83,10 @@ class Provable:
         raise self._misused("iteration", "use to_bits() for its bits")
 
     def __len__(self) -> int:
-        raise self._misused("len()", "lengths are fixed when the circuit is built")
+        raise self._misused("len()", "use a Python list, whose length is a constant")
 
     def __reduce__(self) -> NoReturn:
-        raise self._misused("pickling or copying", "a provable value belongs to its circuit")
+        raise self._misused("pickling or copying", "use the value itself, in its own circuit")
 
 
 class Field(Provable):
@@ -126,7 +127,7 @@ class Field(Provable):
     def value(self) -> int:
         """The number of a constant. Raises: InvalidInput when the combination is not a constant."""
         if not self.is_constant:
-            raise self._misused("reading .value", "only constants have a value while building")
+            raise self._misused("reading .value", "read .value only if .is_constant is true")
         return self.terms.get(ONE, 0)
 
     def named(self, name: str) -> Field:
@@ -207,16 +208,16 @@ class Field(Provable):
             return circuit.invert(self)
 
     def assert_equal(self, other: Field | int, message: str = "the two sides differ") -> None:
-        """State that both values are the same number modulo r."""
+        """Assert that both values are the same number modulo r."""
         right = as_field(other)
         enforce_zero(self - right, message, left=self, right=right)
 
     def assert_zero(self, message: str = "the value is not zero") -> None:
-        """State that the value is 0."""
+        """Assert that the value is 0."""
         enforce_zero(self, message, value=self)
 
     def assert_nonzero(self, message: str = "the value is zero") -> None:
-        """State that the value is not 0."""
+        """Assert that the value is not 0."""
         if self.is_constant:
             if self.value == 0:
                 refuse(message, {"value": 0})
@@ -234,7 +235,7 @@ def as_field(value: Any) -> Field:
         return Field.constant(value)
     raise InvalidInput(
         f"a circuit computes with Field and int, got {type(value).__name__}",
-        hint="take .field of a Bool or UInt",
+        hint="for a Bool or a UInt, pass its .field",
     )
 
 
@@ -245,20 +246,20 @@ def circuit_of(*values: Field) -> Circuit | None:
         if value.circuit is None or value.circuit is found:
             continue
         if found is not None:
-            raise InvalidInput("values of two circuits in one expression")
+            raise InvalidInput("one expression mixes values of two circuits")
         found = value.circuit
     return found
 
 
 def existing_circuit(*values: Field) -> Circuit:
-    """Return the circuit of these values, of which at least one is not a constant."""
+    """Return the circuit of these values, at least one of which must not be a constant."""
     circuit = circuit_of(*values)
     assert circuit is not None
     return circuit
 
 
 def enforce_zero(value: Field, message: str, /, **operands: Field) -> None:
-    """State that a combination is zero. Constants are checked immediately.
+    """Assert that a combination is zero. Constants are checked immediately.
 
     Raises: Unsatisfied when the value is a constant other than zero.
     """
@@ -272,7 +273,7 @@ def enforce_zero(value: Field, message: str, /, **operands: Field) -> None:
 
 
 def assert_product(left: Field, right: Field, product: Field | int, message: str) -> None:
-    """State that left * right = product. This needs one constraint.
+    """Assert that left * right = product. This needs one constraint.
 
     Raises `Unsatisfied` if all values are constants and left * right is not `product`.
     """

@@ -4,11 +4,12 @@ Keys and proofs have arkworks' canonical compressed format (docs/protocol.md, se
 
 - A proof consists of A, B and C, which have 32, 64 and 32 bytes.
 - A verifying key consists of alpha, beta, gamma, delta, the number of IC points as a u64, and the
-  IC points.
+  IC points. There is one IC point for each public input, and one for the constant 1.
 
-Public inputs are integers in [0, r). A value of r or more is refused, and never reduced (threat
-Z4). Constraint systems are iden3 `.r1cs` bytes, witnesses are `.wtns` bytes, and witness programs
-are GWP1 bytes. Any program may have written them.
+Public inputs are integers in [0, r), where r is the order of the curve's groups. A value of r or
+more is refused, and never reduced (threat Z4 in docs/threats.md). Constraint systems are iden3
+`.r1cs` bytes, witnesses are `.wtns` bytes, and witness programs are GWP1 bytes
+(`grail.zk.program`). These bytes may come from other tools, such as circom.
 
 A setup from a seed is only for development, because anybody who knows the seed can forge proofs.
 """
@@ -64,7 +65,8 @@ def check_key(vk: bytes, n_public: int) -> None:
     - Every point has canonical bytes, is on its curve and in the subgroup, and is not the identity.
     - The key has one IC point more than public inputs, and no two equal IC points.
     - gamma differs from delta.
-    - delta is not the generator. Otherwise the setup had no contribution in phase 2.
+    - delta is not the generator. That value would mean that nobody contributed to phase 2 of the
+      trusted setup.
 
     Raises: DecodeError.
     """
@@ -87,9 +89,9 @@ def verify(vk: bytes, publics: Sequence[int], proof: bytes) -> None:
 def verify_batch(statements: Sequence[Statement]) -> None:
     """Verify many proofs in one batch, which is much faster. Their keys may differ.
 
-    One equation covers all proofs. In this equation, 128 new random bits are the weight of each
-    proof, so that errors cannot cancel out (threat Z23). If the equation fails, the proofs are
-    verified one by one, and the error names the first invalid proof.
+    One equation covers all proofs. In this equation, each proof is weighted by a fresh random
+    number of 128 bits, so that errors cannot cancel out (threat Z23). If the equation fails, the
+    proofs are verified one by one, and the error names the first invalid proof.
 
     Raises: ProofInvalid, InvalidInput as `verify`.
     """
@@ -102,7 +104,7 @@ def failing(statements: Sequence[Statement]) -> dict[int, GrailError]:
     """Return the errors of the invalid proofs by index. The result is empty if all are valid.
 
     This function first verifies all proofs in one batch. If the batch fails, it verifies each proof
-    separately. A single proof needs no batch, because `verify` caches the proofs that this process
+    separately. A single proof goes straight to `verify`, which caches the proofs that this process
     has verified before.
     """
     if len(statements) > 1:
@@ -151,7 +153,7 @@ class Prover:
         self._native = native.Prover(r1cs, pk, program)
 
     def witness(self, inputs: Sequence[int]) -> bytes:
-        """Compute all wires, and return them as `.wtns` bytes. They include the private inputs.
+        """Compute the witness, and return it as `.wtns` bytes. It contains the private inputs.
 
         This method does not check the constraints. `prove` and `grail.zk.r1cs` check them.
 

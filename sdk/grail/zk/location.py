@@ -1,7 +1,7 @@
-"""Finds the line of an app's code that states a constraint, for error messages.
+"""Finds the line of an app's code that adds a constraint, for error messages.
 
-Frames of the circuit language are skipped. For example, if a range check inside a gadget fails, the
-error names the app's line that called the gadget.
+Stack frames in `grail.zk` and `grail.contract` are skipped. For example, if a range check inside a
+division fails, the error names the app's line that divides.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ _LANGUAGE = ("grail.zk.", "grail.contract.")
 
 
 def app_line() -> tuple[str, int]:
-    """Return the file and line of the innermost frame outside the circuit language."""
-    frame = sys._getframe(1)  # noqa: SLF001, inspect.stack() reads source files: 1,000 times slower
+    """Return the file and line of the innermost stack frame outside the packages `_LANGUAGE`."""
+    frame = sys._getframe(1)  # noqa: SLF001, inspect.stack() is 1,000 times slower
     while _of_language(frame) and frame.f_back:
         frame = frame.f_back
     return frame.f_code.co_filename, frame.f_lineno
@@ -40,7 +40,7 @@ def _of_language(frame: FrameType) -> bool:
 
 
 def place(file: str, line: int) -> str:
-    """Return a line for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
+    """Format a location for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
     cell = None if shell is None else shell.compile.format_code_name(file)
@@ -61,7 +61,7 @@ def unsatisfied(
     text = f"{place(file, line)}: {message}" if file else message
     if shown:
         text += f" ({', '.join(shown)})"
-    hint = "more is taken away than there is" if message.endswith("below zero") else ""
+    hint = "subtract no more than there is" if message.endswith("below zero") else ""
     return Unsatisfied(text, file=file, line=line, values=values, hint=hint)
 
 

@@ -1,16 +1,19 @@
 """The witness program, which computes the value of every wire from a circuit's inputs.
 
-`grail.zk.circuit` writes the program. `grail.native` runs it to make proofs. `evaluate` runs it to
-test a circuit, and to explain why inputs break a rule. The program has no branches.
+A wire is one variable of a circuit. Its value is a number modulo the prime r. `grail.zk.circuit`
+writes the program. `grail.native` runs it to make proofs. `evaluate` runs it to test a circuit, and
+to explain why inputs break a rule. The program has no branches.
 
-The format is GWP1. All numbers are little-endian:
+The program's binary format is this project's own, and is called GWP1. All numbers are
+little-endian:
 
 - the letters "GWP1".
 - number of inputs (u32), number of constants (u32), then the constants (32 bytes each).
 - number of operations (u32), then the operations (a u8 code and three u32 operands each).
 - number of wires (u32), then the register of each wire (u32).
 
-Registers have numbers in this order: the inputs, the constants, the results of the operations.
+A register holds one value. Registers are numbered in this order: the inputs, the constants, the
+results of the operations.
 """
 
 from __future__ import annotations
@@ -108,7 +111,7 @@ class Program:
         return len(self._codes) - 1
 
     def include(self, part: Program, inputs: Sequence[int]) -> list[int]:
-        """Repeat the operations of another program, with these registers as its inputs.
+        """Copy the operations of another program, with these registers as its inputs.
 
         Returns a list that maps each register of the other program to its new register.
         """
@@ -137,7 +140,7 @@ class Program:
         operands = struct.pack(f"<{3 * count}I", *map(place, self._operands))
         operations = bytearray(_OPERATION.size * count)
         operations[:: _OPERATION.size] = self._codes
-        for i in range(12):  # byte by byte, since the codes stand between the operands
+        for i in range(12):  # interleave: each 1-byte code is followed by 12 bytes of operands
             operations[i + 1 :: _OPERATION.size] = operands[i::12]
         parts = [MAGIC, struct.pack("<II", len(self._inputs), len(self._constants))]
         parts += [value.to_bytes(32, "little") for value in self._constants]

@@ -1,11 +1,11 @@
 """Rank-1 constraint systems, and the check of a witness.
 
-A constraint has three combinations of wires, A, B and C. A witness w satisfies the constraint if
-<A, w> * <B, w> = <C, w>. Wire 0 has the value 1. The public wires follow, and then the private
-wires.
+A wire is one variable of a circuit, modulo the prime r. A constraint has three linear combinations
+of wires, A, B and C. A witness w satisfies the constraint if <A, w> * <B, w> = <C, w>. Wire 0 has
+the value 1. The public wires follow, and then the private wires.
 
-The files are iden3's `.r1cs` version 1 and `.wtns` version 2. So snarkjs can prove the same circuit
-from the same bytes.
+This module writes the file formats of iden3, the makers of circom and snarkjs: `.r1cs` version 1
+and `.wtns` version 2. So snarkjs can prove the same circuit from the same bytes.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class R1cs:
     def first_failure(self, witness: Sequence[int]) -> int | None:
         """Return the index of the first constraint that the witness breaks, or None.
 
-        Raises: InvalidInput when the witness has another number of wires, or wire 0 is not 1.
+        Raises: InvalidInput when the witness has the wrong number of wires, or wire 0 is not 1.
         """
         if len(witness) != self.n_wires or witness[0] != 1:
             raise InvalidInput(f"witness: got {len(witness)} wires, expected {self.n_wires}")
@@ -59,7 +59,7 @@ class R1cs:
             len(self.constraints),
         )
         parts = [part for constraint in self.constraints for part in constraint]
-        # a combination that is squared stands in several constraints
+        # serialize each combination only once: a squared combination appears several times
         written = {id(part): _terms(part) for part in {id(part): part for part in parts}.values()}
         body = [written[id(part)] for part in parts]
         labels = struct.pack(f"<{self.n_wires}Q", *range(self.n_wires))

@@ -1,6 +1,7 @@
 """Reads files of circom and snarkjs: JSON, `.r1cs`, `.wtns` and `.zkey`. Writes their JSON files.
 
-`grail.zk.r1cs` writes `.r1cs` and `.wtns` files.
+circom compiles circuits, and snarkjs makes and verifies their proofs. This module lets users
+exchange keys and proofs with these tools. `grail.zk.r1cs` writes `.r1cs` and `.wtns` files.
 
 snarkjs writes a point as affine coordinates, followed by 1 (in G2, by [1, 0]). An element of Fq2 is
 [c0, c1]. This module also reads the formats of other programs:
@@ -9,11 +10,12 @@ snarkjs writes a point as affine coordinates, followed by 1 (in G2, by [1, 0]). 
 - gnark's exporters name the curve bn254.
 - Some programs write JSON numbers or hexadecimal numbers.
 - Some programs write a proof and its public inputs into one file.
-- gnark's own JSON has names instead of lists.
+- gnark's own JSON writes a point as an object with named coordinates, instead of a list.
 
-The values are checked as strictly as on the chain. Coordinates must be below the curve's modulus,
-and public inputs below r. Points must be in their groups, and must not be the identity. This module
-does not write `vk_alphabeta_12`, because snarkjs' verifier computes this pairing itself.
+The values are checked as strictly as the operators check them. Coordinates must be below the
+curve's modulus, and public inputs below r, the order of the curve's groups. Points must be in their
+groups, and must not be the identity. This module does not write `vk_alphabeta_12`, because snarkjs'
+verifier computes this pairing itself.
 """
 
 from __future__ import annotations
@@ -69,7 +71,10 @@ def verification_key_from_json(text: str | bytes) -> bytes:
         key = _key_of_gnark(key)
     ic = _list(key, "IC")
     if str(key.get("nPublic", len(ic) - 1)) != str(len(ic) - 1):
-        raise DecodeError(f"verification key: nPublic {key.get('nPublic')!r}, {len(ic)} IC points")
+        raise DecodeError(
+            f"verification key: got nPublic {key.get('nPublic')!r}, expected {len(ic) - 1} "
+            f"for {len(ic)} IC points"
+        )
     coordinates = [*_g1(key.get("vk_alpha_1"), "vk_alpha_1")]
     for name in ("vk_beta_2", "vk_gamma_2", "vk_delta_2"):
         coordinates += _g2(key.get(name), name)
@@ -118,7 +123,7 @@ def public_json(publics: Sequence[int]) -> str:
 
 
 def public_from_json(text: str | bytes) -> tuple[int, ...]:
-    """Return the public inputs in a `public.json`. Raises: DecodeError, also for r and above."""
+    """Return the public inputs in a `public.json`. Raises: DecodeError, also for a value >= r."""
     values = _load(text, "public inputs")
     if isinstance(values, dict):  # proof and public inputs are in one file
         named = ("publicSignals", "pub_signals", "public_signals", "public")
@@ -134,13 +139,13 @@ def public_from_json(text: str | bytes) -> tuple[int, ...]:
 def _dump(value: object) -> str:
     text = json.dumps(value, indent=1) + "\n"
     if len(text) > MAX_JSON:  # `_load` must be able to read it
-        raise InvalidInput(f"{len(text)} bytes of JSON, expected at most {MAX_JSON}")
+        raise InvalidInput(f"got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
     return text
 
 
 def _load(text: str | bytes, what: str) -> Any:
     if len(text) > MAX_JSON:
-        raise DecodeError(f"{what}: {len(text)} bytes of JSON, at most {MAX_JSON}")
+        raise DecodeError(f"{what}: got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
     try:
         text = saved_text(text) if isinstance(text, bytes) else text
         return json.loads(text.lstrip("\ufeff"), parse_float=_whole_or_float)
@@ -175,7 +180,7 @@ def _groth16(text: str | bytes, what: str) -> Mapping[str, Any]:
 def _proof_of_gnark(proof: Mapping[str, Any]) -> Mapping[str, Any]:
     """Convert a proof in gnark's JSON to snarkjs' names. Raises `DecodeError`."""
     if proof.get("Commitments"):
-        raise DecodeError("proof: it has commitments of gnark's, which are no part of Groth16")
+        raise DecodeError("proof: it uses gnark's commitments, which are not part of Groth16")
     names = {"pi_a": "Ar", "pi_b": "Bs", "pi_c": "Krs"}
     return {ours: _of_gnark(proof.get(name)) for ours, name in names.items()}
 
@@ -183,7 +188,9 @@ def _proof_of_gnark(proof: Mapping[str, Any]) -> Mapping[str, Any]:
 def _key_of_gnark(key: Mapping[str, Any]) -> Mapping[str, Any]:
     """Convert a verifying key in gnark's JSON to snarkjs' names. Raises `DecodeError`."""
     if key.get("PublicAndCommitmentCommitted"):
-        raise DecodeError("verification key: its circuit has commitments of gnark's")
+        raise DecodeError(
+            "verification key: its circuit uses gnark's commitments, which are not part of Groth16"
+        )
     first, second = key["G1"], key.get("G2")
     if not isinstance(first, dict) or not isinstance(second, dict):
         raise DecodeError("verification key: expected G1 and G2 with their points")
@@ -233,7 +240,7 @@ def _affine(point: object, what: str, *one: int) -> TypeGuard[list[Any]]:
 
 def _g1(point: object, what: str) -> tuple[int, int]:
     if not _affine(point, what, 1):
-        raise DecodeError(f"{what}: expected [x, y, 1]; the identity is no part of keys and proofs")
+        raise DecodeError(f"{what}: expected [x, y, 1]; the identity point is not allowed")
     return _number(point[0], what), _number(point[1], what)
 
 
@@ -323,7 +330,8 @@ class Zkey:
     """A proving key of snarkjs (Groth16). It is loaded once for many proofs.
 
     Raises: DecodeError when the file is inconsistent, when it is for another curve or protocol, or
-    when it has no contribution, so that anybody could forge proofs (threat Z7).
+    when nobody contributed to its trusted setup, so that anybody could forge proofs (threat Z7 in
+    docs/threats.md).
     """
 
     def __init__(self, raw: bytes) -> None:
@@ -341,11 +349,11 @@ class Zkey:
         """Prove a witness. Proofs are random: two proofs of one witness differ (threat Z21).
 
         A `.zkey` file lacks the matrix C, so it cannot show which constraint a wrong witness
-        breaks. Instead, this method verifies the proof before it returns the proof. If you have the
-        `.r1cs` file, `native.r1cs_check` names the constraint.
+        breaks. Instead, this method verifies each proof that it makes. If you have the `.r1cs`
+        file, `native.r1cs_check` names the constraint.
 
         Raises: ProofInvalid when the witness breaks a constraint; DecodeError; InvalidInput when
-        the witness has another number of wires.
+        the witness has the wrong number of wires.
         """
         return Proved(*self._native.prove(wtns))
 
@@ -370,4 +378,4 @@ def _section(raw: bytes, kind: int) -> bytes:
         if found == kind:
             return raw[at : at + size]
         at += size
-    raise Truncated(f"no section of kind {kind}")
+    raise Truncated(f"the file has no section of kind {kind}")

@@ -1,7 +1,7 @@
-"""Finds wires that a circuit's constraints do not determine (threat Z1).
+"""Finds wires that a circuit's constraints do not determine (threat Z1 in docs/threats.md).
 
-Such a wire is a security hole, because a prover can write any number there. Two functions find such
-wires:
+A wire is one variable of a circuit. An undetermined wire is a security hole, because a prover can
+choose its value. Two functions find such wires:
 
 - `free_signals` looks at one witness. From the derivatives of the constraints, it computes which
   wires could change a little. It is fast enough for whole apps.
@@ -27,8 +27,8 @@ def free_signals(
     """Return the wires that could change a little at this witness while the given wires stay fixed.
 
     `given` are the wires of the inputs. `auxiliary` are wires that may be free because nothing
-    depends on them, such as the hint of `is_zero`. An empty result means that no other witness is
-    close to this witness. There may still be other witnesses.
+    depends on them, such as the inverse that `is_zero` lets the prover choose. An empty result
+    means that no other witness is close to this witness. There may still be other witnesses.
     """
     rows = [row for c in r1cs.constraints if (row := _derivative(c, witness, given))]
     moving = _propagated(rows, set(range(1, r1cs.n_wires)).difference(given))
@@ -48,7 +48,7 @@ def _derivative(constraint: Constraint, witness: Sequence[int], given: Collectio
 
 
 def _propagated(rows: list[Row], unknown: set[int]) -> set[int]:
-    """Remove wires that a single row determines, again and again. Returns the remaining wires."""
+    """Repeatedly remove the wires that a single row determines. Returns the remaining wires."""
     at: dict[int, list[Row]] = {}
     for row in rows:
         for wire in row:

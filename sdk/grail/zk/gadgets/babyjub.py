@@ -1,9 +1,10 @@
-"""Points of the curve BabyJubJub in a circuit.
+"""Points of the curve BabyJubJub in a circuit, for verifying EdDSA signatures.
 
 The addition formula works for any two points of the curve. No denominator is ever zero, and each
 quotient has one value. The reason is that the curve's coefficient a is a square, and d is not
-(Bernstein and others, "Twisted Edwards Curves", section 6). For other points, the formula proves
-nothing. So `Point.checked` must prove that a point is on the curve before the point is used.
+(Bernstein and others, "Twisted Edwards Curves", section 6). For coordinates that are not on the
+curve, the formula proves nothing. So `Point.checked` must prove that a point is on the curve before
+the point is used.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class Point(Provable):
 
     @classmethod
     def checked(cls, x: Field | int, y: Field | int) -> Point:
-        """State that these coordinates are on the curve. This needs four constraints."""
+        """Assert that these coordinates are on the curve. This needs four constraints."""
         point = cls(as_field(x), as_field(y))
         circuit = circuit_of(point.x, point.y)
         message = "the point is not on the curve"
@@ -98,7 +99,7 @@ class Point(Provable):
         return total
 
     def assert_equal(self, other: Point, message: str = "the two points differ") -> None:
-        """State that both points are the same. This needs two constraints."""
+        """Assert that both points are the same. This needs two constraints."""
         self.x.assert_equal(other.x, message)
         self.y.assert_equal(other.y, message)
 
@@ -148,7 +149,11 @@ def _looked_up(bits: Sequence[Bool], table: Sequence[tuple[int, int]]) -> Point:
 
 
 def _moebius(values: Sequence[int], place: int) -> int:
-    """Return the coefficient of the product of the bits in `place`, by inclusion and exclusion."""
+    """Return one coefficient of the polynomial that maps an index's bits to `values[index]`.
+
+    The coefficient belongs to the product of the bits that are set in `place`. It is computed by
+    inclusion and exclusion.
+    """
     within = [i for i in range(len(values)) if i & place == i]
     return sum(-values[i] if (place ^ i).bit_count() % 2 else values[i] for i in within)
 

@@ -1,6 +1,7 @@
-"""Booleans, and comparisons of field elements.
+"""Booleans in a circuit, and comparisons of field elements.
 
-The constraints of `equal` and `is_zero` allow only the right answer.
+Field elements are numbers modulo the prime r. The constraints of `equal` and `is_zero` allow only
+the right answer, so a prover cannot lie about it.
 """
 
 from __future__ import annotations
@@ -12,10 +13,10 @@ from grail.zk.program import Op
 
 
 class Bool(Provable):
-    """A provable boolean. Combine booleans with `&`, `|`, `^` and `~`.
+    """A boolean whose value is known only when a proof is made.
 
-    `if` and `and` raise an error (threat Z19). The constructor does not check that `field` is 0 or
-    1, but `Bool.checked` does.
+    Combine booleans with `&`, `|`, `^` and `~`. `if` and `and` raise an error (threat Z19 in
+    docs/threats.md). The constructor does not check that `field` is 0 or 1. `Bool.checked` does.
     """
 
     __slots__ = ("field",)
@@ -30,7 +31,7 @@ class Bool(Provable):
 
     @classmethod
     def checked(cls, field: Field) -> Bool:
-        """State that the value is 0 or 1. This needs one constraint."""
+        """Assert that the value is 0 or 1. This needs one constraint."""
         message = "a boolean is neither 0 nor 1"
         if field.is_constant:
             if field.value > 1:
@@ -63,19 +64,19 @@ class Bool(Provable):
         return ~(self ^ as_bool(other))
 
     def assert_true(self, message: str = "the condition does not hold") -> None:
-        """State that the boolean is true."""
+        """Assert that the boolean is true."""
         self.field.assert_equal(1, message)
 
     def assert_false(self, message: str = "the condition holds, and must not") -> None:
-        """State that the boolean is false."""
+        """Assert that the boolean is false."""
         self.field.assert_equal(0, message)
 
     def assert_equal(self, other: Bool | bool, message: str = "the two answers differ") -> None:
-        """State that both booleans are equal."""
+        """Assert that both booleans are equal."""
         self.field.assert_equal(as_bool(other).field, message)
 
     def implies(self, other: Bool | bool, message: str = "the first without the second") -> None:
-        """State that the other boolean is true if this boolean is true."""
+        """Assert that the other boolean is true if this boolean is true."""
         (self & ~as_bool(other)).assert_false(message)
 
 
@@ -91,9 +92,10 @@ def as_bool(value: object) -> Bool:
 def is_zero(value: Field) -> Bool:
     """Return whether a field element is 0. This needs two constraints.
 
-    Let x be the value, y the answer and v a hint. The constraints are x * v = 1 - y and x * y = 0.
-    If x is 0, the first constraint makes y 1. Otherwise, the second constraint makes y 0, and v =
-    1/x exists. For x = 0, the prover can choose any v, but nothing else uses v.
+    Let x be the value, y the answer, and v a helper value that the prover chooses. The constraints
+    are x * v = 1 - y and x * y = 0. If x is 0, the first constraint makes y 1. If x is not 0, the
+    second constraint makes y 0, and v = 1/x satisfies the first. For x = 0, the prover can choose
+    any v, but nothing else uses v.
     """
     if value.is_constant:
         return Bool.constant(value.value == 0)
@@ -126,8 +128,8 @@ def select(condition: Bool, if_true: Field | int, if_false: Field | int) -> Fiel
 def to_bits(value: Field, n: int) -> tuple[Bool, ...]:
     """Return the n bits of a value, lowest first. This proves that the value is below 2^n.
 
-    This needs n + 1 constraints. n is at most 253. Otherwise the sum of the bits could reach r, and
-    a value would have two representations. For elements of the whole field, use `to_all_bits`.
+    This needs n + 1 constraints. n is at most 253. With more bits, their sum could reach r, and a
+    value would have two representations. For elements of the whole field, use `to_all_bits`.
 
     Raises: InvalidInput when n is not 1 to 253; Unsatisfied for a constant that does not fit.
     """
@@ -140,8 +142,8 @@ def to_all_bits(value: Field) -> tuple[Bool, ...]:
     """Return the 254 bits of a field element, lowest first, as a number below r (threat Z3).
 
     For a small value, 254 bits could also represent value + r. So the number in the bits is
-    compared with r - 1, in two halves of 127 bits. Either high < top, or high = top and low <=
-    bottom.
+    compared with r - 1, in two halves of 127 bits. Let (high, low) be the halves of the number, and
+    (top, bottom) the halves of r - 1. Then either high < top, or high = top and low <= bottom.
     """
     bits = _decomposed(value, 254, "the value is not its 254 bits")
     bottom, top = (MODULUS - 1) & ((1 << 127) - 1), (MODULUS - 1) >> 127

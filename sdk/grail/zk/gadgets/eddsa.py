@@ -2,11 +2,11 @@
 
 `grail.crypto.babyjub` makes such signatures, and circomlib's EdDSAPoseidonVerifier accepts them.
 Unlike circomlib, this module requires that the key and the nonce are proven to be points of the
-curve. For other values, the addition formula proves nothing.
+curve. For coordinates that are not on the curve, the formula for adding points proves nothing.
 
-A signature is public, so anybody can use it again. So the message should contain everything that
-the signature is meant for: the statement, the app, the network and a time (docs/protocol.md,
-section 6).
+A signature is public, so anybody can replay it. To limit replays, the message should name
+everything that the signature is meant for: the statement, the app, the network and a time
+(docs/protocol.md, section 6).
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ _BITS = reference.ORDER.bit_length()
 
 
 def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -> None:
-    """State that (r8, s) is the key's signature of a field element. This needs 4,987 constraints.
+    """Assert that (r8, s) is the key's signature of a field element. This needs 4,987 constraints.
 
     Create the points with `Point.checked`, which proves that they are on the curve. s must be below
     the subgroup's order. Otherwise anybody could derive a second signature from the first. A key of
-    small order is refused, because one signature would be valid for every message (threat Z4).
+    small order is refused, because with such a key one signature is valid for every message (threat
+    Z4 in docs/threats.md).
 
     Raises: Unsatisfied when all values are constants and the signature is invalid.
     """

@@ -1,7 +1,7 @@
 """Whole numbers in a circuit, with proven ranges.
 
-A field element wraps around at r, but an integer must not (threat Z2). So each `UInt` has a bound
-that is proven for its value:
+A field element wraps around at the field's prime r, but an integer must not (threat Z2 in
+docs/threats.md). So each `UInt` has a bound that is proven for its value:
 
 - Inputs are checked against their type.
 - The bound of a sum or a product is computed from the bounds of its parts. If the bound would reach
@@ -23,12 +23,11 @@ from grail.zk.location import app_line, place, refuse
 from grail.zk.program import Op
 
 MAX_BITS = 252
-"""Maximum number of bits of a bound. Below it, neither a sum nor a shifted difference can reach r.
-"""
+"""Maximum number of bits of a bound. With 252 bits, neither a + b nor a - b + 2^252 can reach r."""
 
 
 class UInt(Provable):
-    """A provable integer between 0 and `bound`.
+    """An integer between 0 and `bound`, whose value is known only when a proof is made.
 
     `UInt.checked` proves the bound immediately. `UInt.awaiting` proves it when the bound is first
     needed. A test for equality does not need the bound.
@@ -50,7 +49,7 @@ class UInt(Provable):
 
     @classmethod
     def checked(cls, field: Field, bits: int) -> UInt:
-        """State that the value is below 2^bits. This needs bits + 1 constraints."""
+        """Assert that the value is below 2^bits. This needs bits + 1 constraints."""
         if not 1 <= bits <= MAX_BITS:
             raise InvalidInput(f"integer: got {bits} bits, expected 1 to {MAX_BITS}")
         _below(field, bits, f"the value does not fit {bits} bits", value=field)
@@ -165,11 +164,11 @@ class UInt(Provable):
         return ~less(self, other)
 
     def assert_equal(self, other: UInt | int, message: str = "the two sides differ") -> None:
-        """State that both integers are the same number. This needs one constraint.
+        """Assert that both integers are the same number. This needs one constraint.
 
         If only one integer has a proven range, equality also proves the range of the other integer.
-        There is one exception: if the other integer must have a smaller range, that range gets its
-        own proof.
+        There is one exception: if the unproven integer has the smaller bound, its range gets a
+        proof of its own.
         """
         right = as_uint(other)
         if self.is_proven != right.is_proven:
@@ -181,28 +180,28 @@ class UInt(Provable):
         self._raw.assert_equal(right.unchecked, message)
 
     def assert_at_most(self, other: UInt | int, message: str = "the first is greater") -> None:
-        """State that self <= other.
+        """Assert that self <= other.
 
         The number of constraints is the number of bits in the bound of `other`, plus one. If self
-        <= other, the difference other - self is at most this bound. Otherwise the difference is
-        just below r, because both bounds are below 2^252.
+        <= other, the difference other - self is at most this bound. If self > other, the difference
+        wraps around to just below r, because both bounds are below 2^252.
         """
         right = as_uint(other)
         difference = right.field - self.field
         _below(difference, right.bits, message, left=self.field, right=right.field)
 
     def assert_at_least(self, other: UInt | int, message: str = "the first is smaller") -> None:
-        """State that self >= other."""
+        """Assert that self >= other."""
         as_uint(other).assert_at_most(self, message)
 
     def assert_less(self, other: UInt | int, message: str = "the first is not smaller") -> None:
-        """State that self < other."""
+        """Assert that self < other."""
         right = as_uint(other)
         difference = right.field - self.field - 1
         _below(difference, right.bits, message, left=self.field, right=right.field)
 
     def assert_nonzero(self, message: str = "the value is zero") -> None:
-        """State that the value is not 0."""
+        """Assert that the value is not 0."""
         self.field.assert_nonzero(message)
 
 
@@ -214,7 +213,7 @@ def as_uint(value: object) -> UInt:
         return UInt.constant(value)
     raise InvalidInput(
         f"integers compute with UInt and int, got {type(value).__name__}",
-        hint="make a UInt of a field element by UInt.checked(field, bits)",
+        hint="convert a field element with UInt.checked(field, bits)",
     )
 
 
@@ -226,7 +225,8 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
     """
     a, b = as_uint(left), as_uint(right)
     difference = a.field - b.field
-    # two constants, or the same wires on both sides; a negative difference is just below r
+    # The difference is constant if both sides are constants, or if their variables cancel out.
+    # A negative difference wraps around to just below r.
     if difference.is_constant:
         return Bool.constant(difference.value > MODULUS // 2)
     bits = max(a.bits, b.bits)
@@ -304,7 +304,7 @@ def _fits(bound: int, what: str) -> int:
         raise InvalidInput(
             f"{place(*app_line())}: the {what} may need {bound.bit_length()} bits, more than the "
             f"{MAX_BITS} that fit",
-            hint="divide or range-check in between",
+            hint="divide or range-check an intermediate result first",
         )
     return bound
 

@@ -1,8 +1,9 @@
 """Merkle paths, which prove that a value is in a tree with a known root.
 
-A leaf is the Poseidon hash of one element, and a node is the Poseidon hash of two elements. The two
-functions differ in width, so no leaf can pass for a node (threat Z17). The depth is the number of
-siblings. It is fixed when the circuit is built, so a path of another length has no witness.
+A leaf is the Poseidon hash of one element, and a node is the Poseidon hash of two elements.
+Poseidon is a different function for each number of inputs, so no leaf can pass for a node (threat
+Z17 in docs/threats.md). The depth is the number of siblings. The depth is fixed when the circuit is
+built, so a path of another length cannot be proven.
 """
 
 from __future__ import annotations
@@ -23,16 +24,17 @@ def merkle_root(
 ) -> Field:
     """Return the root above `value`. `siblings` has one sibling for each level, from the leaf up.
 
-    `rights` tells for each level whether the sibling is on the left. These are the bits of the
-    leaf's index, lowest first. Create them with `Bool.checked`, which proves that they are 0 or 1.
-    This function proves nothing by itself, so state that its result equals a known root.
+    `rights` tells for each level whether the path's node is the right child, with its sibling on
+    the left. These are the bits of the leaf's index, lowest first. Create them with `Bool.checked`,
+    which proves that they are 0 or 1. This function proves nothing by itself, so assert that its
+    result equals a known root.
 
     Raises: InvalidInput when the lists differ in length, or are longer than 64.
     """
     if len(siblings) != len(rights) or len(siblings) > MAX_DEPTH:
         raise InvalidInput(
             f"merkle path: got {len(siblings)} siblings and {len(rights)} sides, "
-            f"expected as many, at most {MAX_DEPTH}"
+            f"expected the same number of each, at most {MAX_DEPTH}"
         )
     node = poseidon([value])
     for sibling, right in zip(siblings, rights, strict=True):
@@ -48,7 +50,7 @@ def assert_member(
     rights: Sequence[Bool | bool],
     root: Field | int,
 ) -> None:
-    """State that `value` is under `root`, at the index with the bits `rights`.
+    """Assert that `value` is a leaf of the tree with this `root`. `rights` are its index's bits.
 
     Raises: InvalidInput as `merkle_root` does; Unsatisfied when all values are constants and the
     root is wrong.

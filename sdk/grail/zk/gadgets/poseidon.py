@@ -1,13 +1,14 @@
 """Poseidon in a circuit: the same function as `grail.crypto.poseidon`.
 
-A hash with a state of t elements computes 8 t + partial fifth powers. Each fifth power needs three
+The width t of a hash is its number of inputs plus one. A hash has 8 full rounds, and a number p of
+partial rounds that depends on t. It computes 8 * t + p fifth powers. Each fifth power needs three
 constraints, and linear steps need none. So the hash of 16 inputs needs 612 constraints, or fewer if
 some inputs are constants.
 
 In a partial round, only one element passes the S-box, which computes the fifth power. So each
 element of the state is a combination of the t outputs of the last full round, and of one output for
 each partial round since then. These are at most 17 + 68 terms. The combinations depend only on the
-width. So the first hash of a width records them, and later hashes repeat its circuit.
+width. So the first hash of a width records them, and later hashes copy that circuit.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
 
     This proves that the result is the Poseidon hash of exactly these elements, in this order. It
     proves nothing about their meaning. A caller that hashes several kinds of data must distinguish
-    the kinds: by the number of elements, as `merkle` does, or by the first element (threat Z17).
+    the kinds: by the number of elements, as `merkle` does, or by the first element (threat Z17 in
+    docs/threats.md).
 
-    Raises: InvalidInput when there are none or more than 16.
+    Raises: InvalidInput when there are no inputs, or more than 16.
     """
     fields = [as_field(value) for value in inputs]
     if not 1 <= len(fields) <= reference.MAX_INPUTS:
