@@ -1,1 +1,1 @@
-"""`app.audit()`: searches for broken promises of an app, and for rules that no promise needs."""
+"""`app.audit()`: searches for broken invariants ("promises") of an app, and for needless rules."""

@@ -1,12 +1,13 @@
-"""The promises of an app: its methods under `@invariant`, and a few that every app makes.
+"""An app's promises: its `@invariant` methods, and a few invariants that every app must keep.
 
     @grail.invariant
     def debts_add_up(self, step: grail.Step) -> bool:
         \"\"\"The pool counts what its loans owe.\"\"\"
         return self.debt == sum(loan.debt for loan in step.coins(self.Loan))
 
-`audit` calls these methods after each step. `self` is the app after the step, and `step.before` is
-the app before it. All numbers are plain integers. Invariants are not compiled to circuits.
+`audit` simulates users of the app, and calls these methods after each step. In a step, somebody
+calls an action, or time passes. `self` is the app after the step, and `step.before` is the app
+before the step. All numbers are plain integers. Invariants are not compiled to circuits.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from grail.contract.audit.simulation import (
 )
 from grail.contract.escrow import escrow_class
 from grail.contract.guarded import Guarded, PooledApp, Sats, coins_in, fields_of, is_invariant
-from grail.contract.guarded import invariant as invariant  # noqa: PLC0414 - programs import it here
+from grail.contract.guarded import invariant as invariant  # noqa: PLC0414 - re-exported for users
 from grail.contract.values import Condition, Number, Owner, Token
 from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput
@@ -54,7 +55,7 @@ NO_PRICE = Quote(cast(int, math.nan), 0, STRANGER)
 class View:
     """The app, or one of its coins, at one point in time.
 
-    Its fields are integers. Methods that only read the state can be called.
+    Its fields are integers. An invariant can call the app's read-only methods on this view.
     """
 
     def __init__(self, chain: Chain, coin: Coin) -> None:
@@ -120,7 +121,9 @@ class LeftView:
         found = escrow_class(self._chain.app)
         names = [] if found is None else list(fields_of(found))
         if name not in names:
-            raise AttributeError(f"an escrow of this app has no {name!r}, only {', '.join(names)}")
+            raise AttributeError(
+                f"an escrow of this app has no {name!r}; it has: {', '.join(names)}"
+            )
         return self._left.numbers[names.index(name)]
 
 
@@ -145,7 +148,7 @@ class Step:
 
     @property
     def height(self) -> int:
-        """The block height that the app saw. This may be slightly older than the newest height."""
+        """The block height that the app saw. It may be a few blocks behind the newest block."""
         return self._now.height
 
     @property
@@ -160,7 +163,10 @@ class Step:
 
     @property
     def given(self) -> Any:
-        """The arguments by name. Coins are as before the step. Prices have `value` and `age`."""
+        """The action's arguments, as attributes.
+
+        A coin has its values from before the step. A price has `value` and `age`.
+        """
         return SimpleNamespace(**{n: self._shown(v) for n, v in self._deed.given.items()})
 
     def _shown(self, value: Value) -> object:
@@ -181,10 +187,10 @@ class Step:
         return next(reversed(self.prices(within)), NO_PRICE)
 
     def gain(self, had: int, has: int) -> int:
-        """Return whether the worth of a share fell (negative) or rose (positive).
+        """Return a negative number if the worth of a share fell, and a positive number if it rose.
 
         `had` and `has` are the worth of all shares before and after the step. A negative result is
-        the loss in units. The result is 0 if rounding explains a gain.
+        the loss in units. The result is 0 if a gain is so small that rounding explains it.
         """
         more, unit = _nobodys(self._chain.app)
         was: int = self.before.shares + more
@@ -246,7 +252,7 @@ def owners_keep_their_coins(app: type[PooledApp], step: Step) -> bool:
         owners = _owners(before)
         if not owners or step.sender in owners:
             continue
-        stays = after and set(owners) <= set(_owners(after))  # otherwise the coin has a new owner
+        stays = after and set(owners) <= set(_owners(after))  # false if closed or given away
         left = after.all_holdings if stays else (0,) * len(before.all_holdings)
         lost = [max(0, had - has) for had, has in zip(before.all_holdings, left, strict=True)]
         for others, there in opened:  # moving units to a new coin of the same owner is no loss
@@ -283,9 +289,10 @@ def shares_keep_their_worth(app: type[PooledApp], step: Step) -> bool:
 
 
 def _nobodys(app: type[PooledApp]) -> tuple[int, int]:
-    """Return the number of shares that nobody owns, and the units that they add to the app's worth.
+    """Return the number of virtual shares, and the virtual units that they add to the app's worth.
 
-    `mint_share` counts one such share and one unit, unless the app itself locks some shares.
+    Nobody owns virtual shares. `Call.mint_share` adds one share and one unit to price the first
+    share. If the app sets `locked_shares`, those shares count instead, with no units.
     """
     locked: int | None = getattr(app, "locked_shares", None)
     return (1, 1) if locked is None else (locked, 0)
@@ -307,7 +314,7 @@ PROMISES: tuple[Callable[[type[PooledApp], Step], bool], ...] = (
     shares_keep_their_worth,
     prices_are_signed,
 )
-"""Promises that every app makes. An app replaces a promise by an invariant of the same name."""
+"""Promises that every app makes. An app's invariant with the same name replaces such a promise."""
 
 
 @dataclass(frozen=True)
@@ -327,7 +334,7 @@ class Promise:
 
 
 def promises(app: type[PooledApp]) -> list[Promise]:
-    """Return the app's invariants, and the common promises that they do not replace."""
+    """Return the app's invariants, and those of `PROMISES` that no invariant replaces."""
     own = {name: getattr(app, name) for name in dir(app) if is_invariant(getattr(app, name))}
     found = {p.__name__: (p, partial(p, app)) for p in PROMISES}
     for name, method in own.items():
@@ -343,11 +350,12 @@ def _asked(method: Callable[..., Any], step: Step) -> bool:
         whole = method.__code__.co_filename
         steps = traceback.walk_tb(exc.__traceback__)
         inside = [at for frame, at in steps if frame.f_code.co_filename == whole]
-        line = inside[-1] if inside else method.__code__.co_firstlineno  # else no line ran
+        # `inside` is empty if the call failed before any line of the invariant ran
+        line = inside[-1] if inside else method.__code__.co_firstlineno
         file = PurePath(whole).name
-        raise InvalidInput(
+        raise InvalidInput(  # grail.course.bank looks for the words "cannot be asked"
             f"{file}:{line}: the invariant {method.__name__} cannot be asked: {exc!r}",
-            hint="its numbers are plain integers; step.before is the app before the step",
+            hint="compute with plain integers, and read the earlier state from step.before",
         ) from exc
 
 

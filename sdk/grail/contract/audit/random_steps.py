@@ -1,7 +1,7 @@
 """Chooses random steps for an audit: who calls which action, and with which numbers.
 
-Most faults show at numbers that the app itself uses, such as a balance or a limit in its code, or
-at the next higher or lower number. So the steps use such numbers often.
+Most bugs appear at boundary values: a number that the app itself uses, such as a balance or a limit
+in its code, or that number plus or minus 1. So the steps use such numbers often.
 """
 
 from __future__ import annotations
@@ -53,8 +53,7 @@ from grail.contract.values import (
 from grail.errors import InvalidInput
 
 SECRETS = tuple(Secret(*each) for each in ((0, 1), (1, 0), (2, 0), (3, 0), (5, 4), (100, 0)))
-"""The secret numbers that people choose. Their salts are fixed, so that a seed repeats its steps.
-"""
+"""The secrets that simulated users choose. Fixed salts make the steps of a seed reproducible."""
 
 TEXTS = tuple(Named(text_number(text), repr(text)) for text in ("gold", "silver"))
 
@@ -101,7 +100,7 @@ class Players:
         return Deed(OWNERS[0], DEPLOY, given)
 
     def market(self, state: State | None = None) -> Deed:
-        """Return the first prices, usually near a number in the app's state.
+        """Return the step that sets the first prices, usually near a number in the app's state.
 
         The result has no prices if no action takes prices.
         """
@@ -115,7 +114,7 @@ class Players:
         return int(10 ** self.random.randint(7, 9))
 
     def next(self, state: State) -> Deed:
-        """Let somebody act, or let time pass. Actions that have rarely worked are tried most."""
+        """Return a step: a call, or time passing. Actions that rarely succeeded are chosen most."""
         if self.random.random() < 0.2:
             return self._wait(state)
         there = {coin.kind for coin in state.coins}
@@ -149,18 +148,18 @@ class Players:
     def _choose_coins(
         self, kinds: tuple[type[Guarded], ...], state: State, taken: list[Coin]
     ) -> tuple[CoinRef, ...]:
-        """Return an unused coin of each class, or an invalid reference if there is none."""
+        """Return a coin of each class that is not in `taken`, or an invalid reference instead."""
         refs = []
         for kind in map(self.chain.layout.number, kinds):
             free = [coin for coin in state.coins if coin.kind == kind and coin not in taken]
-            if free:  # take the larger of two, because small amounts show few faults
+            if free:  # take the larger of two random coins: small amounts reveal few bugs
                 two = self.random.choices(free, k=2)
                 taken.append(max(two, key=lambda coin: max(coin.holds)))
             refs.append(CoinRef(kind, self.chain.serial(taken[-1]) if free else 0))
         return tuple(refs)
 
     def _wait(self, state: State) -> Deed:
-        """Let time pass and prices change, sometimes until near a height in the app's state."""
+        """Let time pass and prices change, sometimes up to about a deadline that the app stores."""
         numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
         ahead = [n - state.height for n in numbers if 0 < n - state.height <= WAITS[-1]]
         blocks = self.random.choice(ahead if ahead and self.random.random() < 0.5 else WAITS)
@@ -211,18 +210,21 @@ class Players:
         if type_ is Seal:
             secret = self.random.choice(SECRETS)
             return Named(secret.seal, f"the seal of {secret.number}")
-        if type_ is Secret:  # usually the secret of a seal in one of the coins
+        if type_ is Secret:  # usually a secret whose seal (commitment) is in one of the coins
             sealed = {n for coin in taken for n in coin.fields}
             fit = [each for each in SECRETS if each.seal in sealed]
             return self.random.choice(fit if fit and self.random.random() < 0.8 else SECRETS)
         if type_ is not Number and type_ is not int:
-            raise InvalidInput(f"audit cannot choose a {getattr(type_, '__name__', type_)}")
+            raise InvalidInput(
+                f"audit cannot generate a random {getattr(type_, '__name__', type_)}"
+            )
         return self._number(by, state, taken)
 
     def _time(self, name: str, state: State | None = None) -> int:
         """Return a random height, or number of blocks, for the parameter or field called `name`.
 
-        Returns 0 if the app uses `name` for neither. Sometimes returns 0 for others too.
+        Returns 0 if the app uses `name` neither as a height nor as a duration. Also returns 0 in a
+        fifth of the other cases, so that the caller chooses an ordinary number instead.
         """
         if name not in self.ends | self.lasts or self.random.random() < 0.2:
             return 0
@@ -291,6 +293,6 @@ def _times(app: type[PooledApp]) -> tuple[set[str], set[str]]:
 
 
 def _names(node: ast.AST) -> set[str]:
-    """Return the last part of each name in an expression."""
+    """Return the variable names and attribute names in an expression."""
     found = (getattr(each, "attr", getattr(each, "id", "")) for each in ast.walk(node))
     return {name for name in found if name}

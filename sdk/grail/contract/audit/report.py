@@ -1,4 +1,8 @@
-"""Runs an audit and reports the result: a line for each rule, or the steps that break a promise."""
+"""Runs an audit and reports the result, for `app.audit()`.
+
+A promise is an invariant of the app. If a promise breaks, the report lists the steps that break it
+(the "story"). Otherwise the report says for each rule what happens without that rule.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +62,8 @@ class Audit(Shown):
     unused: tuple[str, ...]
     findings: tuple[Finding, ...]
     promise: str = ""
-    """Name of the broken promise, if every app makes it. An invariant of this name replaces it."""
+    """Name of the broken promise if it is a built-in one, else empty. The app can replace a
+    built-in promise by an invariant of this name."""
     actions: tuple[tuple[str, int, int], ...] = ()
     """Each action, with the number of successful calls and the number of refused calls."""
 
@@ -69,7 +74,7 @@ class Audit(Shown):
 
     @property
     def unnoticed(self) -> list[Finding]:
-        """The rules that no promise needs: superfluous rules, or rules that lack an invariant."""
+        """The rules whose removal had no effect: they are needless, or an invariant is missing."""
         return [finding for finding in self.findings if not finding.noticed]
 
     def _title(self) -> str:
@@ -127,7 +132,7 @@ class Audit(Shown):
 
 
 def audit(app: type[PooledApp], *, seed: int = 1, effort: int = 1, progress: bool = True) -> Audit:
-    """Use an app at random. Then do the same again without each rule, one rule at a time.
+    """Simulate random calls of an app. Then repeat the search with one rule removed at a time.
 
     The audit sends nothing to any network. It tries six seeds in a row, beginning with `seed`. With
     `effort=3`, it tries 18 seeds. Raises `InvalidInput` if nobody can deploy the app, or if its
@@ -135,7 +140,8 @@ def audit(app: type[PooledApp], *, seed: int = 1, effort: int = 1, progress: boo
     """
     if whole(effort, "times") < 1:
         raise InvalidInput(
-            f"effort: got {effort}, expected 1 or more", hint="3 takes 3 times as long"
+            f"effort: got {effort}, expected 1 or more",
+            hint="use 1, or 3 to search 3 times as long",
         )
     check_asserts()
     syntax.check(app)

@@ -1,4 +1,4 @@
-"""Finds the rules in an app's source, and copies the app without one of them.
+"""Finds the rules in an app's source, and copies the app with one rule removed, for the audit.
 
 A rule is a statement that requires, assigns, pays, opens or closes something. Each side of an
 `and`, the condition of an `if`, and the limit in a `min` or `max` are rules too. A calculation
@@ -28,10 +28,10 @@ LONGEST = 70
 
 @dataclass(frozen=True, eq=False)
 class Rule:
-    """One rule: its place, its text, and copies of its function without the rule.
+    """One rule: its file and line, its source text, and copies of its function without the rule.
 
-    There are two ways to leave out a condition: it is always true, or it is always false. `without`
-    has a copy of the function for each.
+    A condition can be removed in two ways: by making it always true, or always false. `without`
+    then has one copy of the function for each way.
     """
 
     owner: type | None
@@ -80,7 +80,7 @@ def _with_helper(app: type[PooledApp], name: str, function: FunctionType) -> typ
 
 
 def _functions(app: type[PooledApp]) -> Iterator[tuple[type | None, FunctionType]]:
-    """Yield the methods of the app and its coins, and functions of its module that they call."""
+    """Yield the methods of the app and of its coins, and their helpers in the app's module."""
     modules = {each.__module__ for each in app.__mro__}
     for owner, function in source.functions(app):
         name, there = function.__name__, None
@@ -88,7 +88,7 @@ def _functions(app: type[PooledApp]) -> Iterator[tuple[type | None, FunctionType
             there = source.vars_of(owner, name)
         elif function.__module__ in modules:
             there = function.__globals__.get(name)
-        if there is function:  # else no copy could replace the function
+        if there is function:  # a copy can replace only a function that is found by its name
             yield owner, function
 
 
@@ -129,7 +129,7 @@ def _source(function: FunctionType) -> ast.FunctionDef:
     found = source.tree_of(inspect.unwrap(function))
     if not isinstance(found, ast.FunctionDef):
         raise InvalidInput(
-            f"the source of {function.__qualname__} is not here", hint="write the app into a file"
+            f"the source of {function.__qualname__} is not available", hint="save the app in a file"
         )
     found.decorator_list, found.returns = [], None
     for each in ast.walk(found.args):
@@ -142,8 +142,8 @@ def _source(function: FunctionType) -> ast.FunctionDef:
 
 
 LeftOut = tuple[Any, str, Sequence[ast.AST]]
-"""A rule inside a node: the part that has the rule's line, the rule's text, and versions of the
-node without the rule."""
+"""A rule inside a syntax node, as a tuple: the node that gives the rule's line number, the rule's
+text, and versions of the outer node without the rule."""
 
 
 def _left_out(node: ast.AST) -> Iterator[LeftOut]:
@@ -204,7 +204,7 @@ def _less(several: list[T], i: int) -> list[T]:
 
 
 def _effects(values: Sequence[ast.expr]) -> ast.stmt:
-    """Return what remains of a removed statement: the values that call `tx` themselves."""
+    """Return what remains of a removed statement: its expressions that call a method of `tx`."""
     kept = [value for value in values if any(map(_acts, ast.walk(value)))]
     return ast.Expr(ast.Tuple(kept, ast.Load())) if kept else ast.Pass()
 

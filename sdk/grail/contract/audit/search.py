@@ -1,8 +1,12 @@
 """Searches for transactions that break a promise, with all rules and with one rule left out.
 
-First, simulated people use the app with all its rules. Each of their steps is a `Deed`. The search
-remembers the states that they reach, and the deeds that each line refused. After leaving out a
-line, the search first tries the deeds that this line refused.
+This is the core of `app.audit()`. A promise is an invariant of the app. A deed is one step: a call
+of an action, or time passing. A game is a run of random deeds. A story is the list of all deeds
+from the deployment to some state.
+
+First, the search plays games with all rules of the app. It remembers the states that it reaches,
+and the deeds that each line of the app refused. After leaving out a line, the search first tries
+the deeds that this line refused.
 """
 
 from __future__ import annotations
@@ -28,13 +32,13 @@ SEEDS, GAMES, TURNS = 6, 25, 16
 """Number of seeds, number of games with each seed, and number of steps in a game."""
 
 AGAIN = 0.7
-"""Share of games that continue from a stored moment, instead of a new deployment."""
+"""Fraction of games that continue from a stored `Moment`, instead of from a new deployment."""
 
 TWICE = 0.2
-"""Share of steps in which somebody tries to repeat the last deed."""
+"""Fraction of steps in which somebody tries to repeat the last deed."""
 
 TOO_LATE = 0.1
-"""Share of calls in which the app sees an outdated block height."""
+"""Fraction of calls in which the app sees an outdated block height."""
 
 TRIES = 5
 """Maximum number of deeds that are tried in one step, until the app allows one."""
@@ -44,19 +48,19 @@ LATEST = 3
 The search tries more, as a safety margin."""
 
 EDGES = 0.2
-"""Share of deeds whose numbers are changed to the last allowed value."""
+"""Fraction of deeds whose numbers are moved to the boundary of what the app allows."""
 
 REPLAYED = 150
-"""Maximum number of known deeds that are tried again without a rule."""
+"""Maximum number of known deeds that are tried again after a rule is removed."""
 
 AFTERWARDS = 60
-"""Number of games without a rule, if the known deeds showed no effect."""
+"""Number of further games after a rule is removed, if the known deeds broke no promise."""
 
 BEGINNINGS = 200
 """Number of deployments that are checked before anybody uses the app."""
 
 WORKS, IDLE, REFUSES = "works", "does nothing", "refuses what it should allow"
-"""How an action behaves without a rule, if it breaks no promise."""
+"""How an action behaves after a rule is removed, if the action breaks no promise."""
 
 
 @dataclass(frozen=True)
@@ -67,7 +71,7 @@ class Moment:
     deed: Deed
     before: Moment | None
     mark: tuple[object, ...] = ()
-    """Similar moments have equal marks: the same actions were done, and the same heights have
+    """Similar moments have equal marks: the same actions were called, and the same deadlines have
     passed."""
     steps: int = 0
 
@@ -78,7 +82,7 @@ class Moment:
 
 @dataclass(frozen=True)
 class Breach:
-    """Deeds of which the last one breaks a promise. `done` has the result of each deed."""
+    """A story whose last deed breaks a promise. `done` has the result of each deed."""
 
     promise: Promise
     deeds: Sequence[Deed]
@@ -97,9 +101,9 @@ class Search:
 
     def begin(self, seed: int) -> None:
         """Start new games with this seed. The search keeps the deeds that it already knows."""
-        self.random = Random(seed)  # noqa: S311 -- a seed has to choose the same each time
+        self.random = Random(seed)  # noqa: S311 -- the steps must be reproducible
         self.players = Players(self.chain, self.random)
-        self.deployers = Players(self.chain, Random(seed))  # noqa: S311 -- the same
+        self.deployers = Players(self.chain, Random(seed))  # noqa: S311 -- reproducible too
         self.moments: dict[tuple[object, ...], Moment] = {}
         self.visits = Counter[tuple[object, ...]]()
 
@@ -118,7 +122,7 @@ class Search:
         return [(name, len(self.accepted[name]), refused[name]) for name in self.players.actions]
 
     def _why_not(self, name: str) -> str:
-        """Return the last refusal. Without a refusal, the action lacked a coin that it takes."""
+        """Say why an action never succeeded: its last refusal, or the coin that never existed."""
         if refusal := self.last_refusal.get(name):
             return f"{name} refused everybody: {refusal.message}"
         classes = self.chain.layout.classes
@@ -145,7 +149,7 @@ class Search:
     # ---- the app as it is
 
     def play(self) -> Iterator[Breach | None]:
-        """Play games with all rules.
+        """Play games with all rules of the app in place.
 
         Yields a breach or None for each game, and ends at a breach.
         """
@@ -197,7 +201,7 @@ class Search:
         ]
         moment = Moment(state, deed, before, (*done, *marks), before.steps + 1)
         known = self.moments.get(moment.mark)
-        # prefer short stories, but sometimes keep a longer story, because its numbers differ
+        # prefer short stories, but sometimes store a longer story, to vary the amounts
         if known is None or moment.steps <= known.steps + self.random.randrange(4):
             self.moments[moment.mark] = moment
         return moment
@@ -247,10 +251,10 @@ class Search:
         return done
 
     def _to_the_edge(self, chain: Chain, moment: Moment, deed: Deed, name: str) -> Deed:
-        """Change a number or a price of the deed to the last value that the app allows.
+        """Move a number or a price of the deed to the boundary of what the app allows.
 
-        A refusal tells the difference between two compared numbers. From two refusals, this method
-        computes the value at which the numbers are equal.
+        A refusal reports the difference between the two sides of the failed comparison. From two
+        refusals, this method interpolates the argument at which both sides are equal.
         """
         start = _number(deed, name)
         if not start:
@@ -271,7 +275,8 @@ class Search:
     def _pushed(self, chain: Chain, moment: Moment, deed: Deed) -> Iterator[Deed]:
         """Yield the deed, then copies in which more and more numbers are at their limit.
 
-        The first copies begin with the first number. The other copies begin with the last number.
+        The arguments are moved to their limits one by one: from first to last, and then, starting
+        again from the deed, from last to first.
         """
         yield deed
         given = list(deed.given)
@@ -291,7 +296,7 @@ class Search:
     # ---- the app without a rule
 
     def missed(self, rule: Rule) -> Breach | str | None:
-        """Return a breach, a text about what no longer works without the rule, or None."""
+        """Remove a rule. Returns a breach, a description of what no longer works, or None."""
         said: Breach | str | None = None
         for function in rule.without:
             found = self._without(rule, function)
@@ -328,7 +333,7 @@ class Search:
         return later or (f"{rule.name} {REFUSES}" if seen[REFUSES] else None)
 
     def _from_the_start(self, chain: Chain) -> Breach | str | None:
-        """Repeat known stories on an app that was deployed without a rule."""
+        """Repeat known stories on a copy of the app whose `start` lacks one rule."""
         allowed = [each for deeds in self.accepted.values() for each in deeds]
         refused: Deed | None = None
         for moment, deed in self._some(allowed):
@@ -339,7 +344,7 @@ class Search:
         return f"{refused.action} {REFUSES}" if refused else None
 
     def _again(self, chain: Chain, moment: Moment, deed: Deed) -> Breach | str:
-        """Repeat a deed without the rule. With the rule, the app allowed this deed."""
+        """Repeat a deed that the complete app allowed, now with the rule removed."""
         try:
             done = chain.act(deed, moment.state)
         except Refusal:
@@ -378,7 +383,7 @@ class Search:
     def _afterwards(
         self, chain: Chain, names: Sequence[str], near: Sequence[Moment]
     ) -> Breach | None:
-        """Continue known games without the rule, because some faults show only later."""
+        """Continue known games without the rule, because some bugs appear only later."""
         used = [name for name in names if name and self.accepted[name]]
         for _ in range(AFTERWARDS if used else 0):
             moment = self.random.choice(near)
@@ -402,7 +407,7 @@ class Search:
     def shortest(self, chain: Chain, deeds: list[Deed], breach: Breach) -> Breach:
         """Return the breach without unnecessary deeds, and with round numbers."""
         found = self.told(chain, deeds)
-        if found is None:  # without the rule, the earlier deeds lead elsewhere
+        if found is None:  # replayed without the rule, the deeds do not reach this breach
             return breach
         count = len(found.deeds) // 2
         while count:  # try to leave out many at once first
@@ -432,7 +437,7 @@ class Search:
         return [*breach.deeds[:at], *later]
 
     def told(self, chain: Chain, deeds: Sequence[Deed]) -> Breach | None:
-        """Return the breach to which these deeds lead, or None. The first must be a deployment."""
+        """Return the breach to which these deeds lead, or None. `deeds[0]` must deploy the app."""
         if deeds[0].action != DEPLOY:
             return None
         found = self._retold(chain, deeds)
@@ -455,12 +460,12 @@ class Search:
 
 
 def _phase(end: int, height: int) -> int:
-    """Return 0 for a future height, 1 for a height in the last `LATEST` blocks, 2 for others."""
+    """Return 0 if `end` is in the future, 1 if it is in the last `LATEST` blocks, else 2."""
     return (end <= height) + (end + LATEST <= height)
 
 
 def _number(deed: Deed, name: str) -> int:
-    """Return an argument that is a number or a price as a number, and 0 for other arguments."""
+    """Return the value of an argument that is a number or a price, and 0 for any other argument."""
     value = deed.given[name]
     if isinstance(value, Quote):
         return value.value

@@ -1,7 +1,8 @@
 """Simulates an app and its users in plain numbers, without a network, proofs or keys.
 
-The app's methods run on constants of the circuit language, so they compute the same numbers as the
-circuits. Users have unlimited tokens and sats, but only the shares that they got from the app.
+The audit uses this simulation. The app's methods run on constant values of the same classes that
+the compiler uses, so they compute the same numbers as the circuits. Users have unlimited tokens and
+sats, but only the shares that they got from the app.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""
 
 STRANGER = 99
-"""The key of an oracle that no app in a simulation names."""
+"""The key of an oracle that the simulated app does not trust."""
 
 NOTHING = as_number(0)
 
@@ -172,7 +173,7 @@ def escrows(deed: Deed) -> list[Left]:
 
 
 class Refusal(Exception):
-    """The app refuses a call at this line. `off` is the difference of two compared numbers."""
+    """The app refuses a call at this line. `off` is left minus right of the failed comparison."""
 
     def __init__(self, message: str, file: str = "", line: int = 0, off: int | None = None) -> None:
         super().__init__(message)
@@ -193,7 +194,7 @@ class Done:
 
 
 class BroughtPrice(Price):
-    """A price that has its signer's key instead of a signature."""
+    """A simulated price: it carries its signer's key instead of a signature."""
 
     def __init__(self, call: Call, quote: Quote, height: int) -> None:
         at = as_number(max(0, height - quote.age))
@@ -208,7 +209,7 @@ class BroughtPrice(Price):
 
 
 class Given:
-    """The facts and arguments of one run."""
+    """Provides the facts and arguments for one run of an app's method."""
 
     def __init__(self, chain: Chain, deed: Deed, state: State | None) -> None:
         self.chain, self.deed, self.state = chain, deed, state
@@ -235,7 +236,7 @@ class Given:
         return list(map(Field.constant, values))
 
     def private_field(self, name: str) -> Field:
-        """Return the value that the caller chose. `name.part` is a part of a secret."""
+        """Return the caller's argument. A secret has two: `name.number` and `name.salt`."""
         name, _, part = name.partition(".")
         value = self.deed.given[name]
         return Field.constant(value[part] if isinstance(value, Secret) else cast(int, value))
@@ -275,7 +276,7 @@ class PlainCall(Call):
         )
 
     def require(self, condition: bool, message: str = "does not hold") -> None:
-        """Refuse unless the condition holds, and tell the difference of the compared numbers."""
+        """Unless the condition holds, raise `Refusal` with the difference of its two sides."""
         found = as_condition(condition)
         if not found.yes.field.value:
             values = {role: each.value for role, each in found.compared.items()}
@@ -347,7 +348,7 @@ class Chain:
         return found
 
     def now(self, state: State) -> State:
-        """Return the state that users see in this block: the state after the app's `before`."""
+        """Return the state that users see in this block, after the app's `before()` has run."""
         if self.app.before is PooledApp.before:
             return state
         if state not in self._now:
@@ -364,11 +365,11 @@ class Chain:
         if isinstance(token, Sats):
             return len(self.units) - 1
         if not isinstance(token, int) or token not in self.tokens:
-            raise InvalidInput(f"{token!r:.60} is no token of {self.app.__name__}")
+            raise InvalidInput(f"{token!r:.60} is not a token of {self.app.__name__}")
         return 1 + self.tokens.index(token)
 
     def shown(self, type_: FieldClass, number: int) -> int:
-        """Return a field's number. An owner, a token or a key also has its name."""
+        """Return a field's value. An owner, a token or a key is returned as `Named`."""
         if type_ is Condition:
             return bool(number)
         known = (*OWNERS, *self.tokens, *self.keys) if issubclass(type_, Id) else ()
@@ -406,7 +407,7 @@ class Chain:
     def _settled(
         self, deed: Deed, state: State | None, call: PlainCall, coins: Sequence[Coin]
     ) -> Done:
-        """Return a run's result. The sender gets what neither the app nor somebody else gets."""
+        """Return a run's result. The sender gets what is left over, and pays what is missing."""
         assert deed.by is not None
         gets: dict[int, list[int]] = defaultdict(lambda: [0] * len(self._tokens))
         mine = gets[deed.by]
@@ -430,7 +431,7 @@ class Chain:
             had = before.get(who, (0,) * len(numbers))
             got[who] = tuple(a + b for a, b in zip(had, numbers, strict=True))
         if got[deed.by][0] < 0:
-            raise Refusal(f"{deed.by} has fewer shares")
+            raise Refusal(f"{deed.by} has too few shares")
         pool, *others = sorted(coins, key=lambda coin: coin.kind)
         if state is None:
             after = State(self.first_block, pool, tuple(others), got)
@@ -440,7 +441,7 @@ class Chain:
             after = replace(state, pool=pool, coins=(*stay, *others), got=got)
         for place, token in enumerate(self.tokens, 1):
             if sum(coin.holds[place] for coin in (after.pool, *after.coins)) > MAX_AMOUNT:
-                raise Refusal(f"no token has so many units as {token} would need")
+                raise Refusal(f"no token has so many units: {token} would exceed 2^64 - 1")
         flows = {who: tuple(numbers) for who, numbers in gets.items()}
         return Done(after, flows, answered)
 
