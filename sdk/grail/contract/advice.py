@@ -1,4 +1,7 @@
-"""Suggests which `if` to rewrite when a method has too many execution paths."""
+"""Suggests which `if` to rewrite when a method has too many execution paths.
+
+`grail.contract.branches` puts the suggestion into the hint of its error.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +22,15 @@ def advise(calls: Sequence[Call]) -> str:
     """Name the line at which these calls branch most often, and suggest code without a branch."""
     asked = Counter(at for call in calls for at in call.asked)
     if not asked:
-        return "each `if`, `and`, `min` doubles the ways: use where(condition, a, b)"
+        return "each `if`, `and` or `min` doubles the execution paths: use where(condition, a, b)"
     [((file, line), _)] = asked.most_common(1)
     linecache.checkcache(file)
     tree = ast.Module([], [])
     with suppress(SyntaxError):  # the file may have changed since Python read it
         tree = ast.parse("".join(linecache.getlines(file)))
     parts = [node for node in ast.walk(tree) if getattr(node, "lineno", 0) == line]
-    written = next(filter(None, map(_rewritten, parts)), "where(condition, a, b) picks a number")
-    return f"{location.place(file, line)} doubles the ways most often: {written}"
+    written = next(filter(None, map(_rewritten, parts)), "use where(condition, a, b) instead")
+    return f"{location.place(file, line)} branches most often: {written}"
 
 
 def _rewritten(node: ast.AST) -> str:

@@ -61,13 +61,13 @@ def parse(raw: bytes, bundle: Bundle) -> Description:
     except GrailError as exc:
         raise DecodeError(f"an app's description: {exc}") from exc
     except (TypeError, ValueError, KeyError, IndexError, AttributeError) as exc:
-        raise DecodeError(f"an app's description has another form: {exc}") from exc
+        raise DecodeError(f"an app's description is malformed: {exc}") from exc
 
 
 def _parsed(value: Any, bundle: Bundle) -> Description:
     version, name, coins, escrow, tokens, methods, circuits = value
     if version != 1:
-        raise DecodeError(f"version {version}, expected 1")
+        raise DecodeError(f"got version {version}, expected 1")
     compiled = {}
     for action, constraints, wires, facts, private, r1cs, program in circuits:
         files = KnownFiles(r1cs, program)
@@ -168,17 +168,18 @@ def _units(units: Sequence[tuple[Any, Any]]) -> list[Any]:
 
 def _text(value: Any) -> str:
     if not isinstance(value, str) or not value.isprintable():
-        raise DecodeError("a name that is no printable text")
+        raise DecodeError("a name is not a printable string")
     return value
 
 
 def _word(value: Any) -> str:
     """Check that the name of a field, a coin or an action is a Python identifier.
 
-    A name with spaces could imitate the text around it, such as a list of a coin's holdings.
+    Wallets show these names to users. A name with spaces could imitate other parts of that output,
+    such as the list of a coin's holdings.
     """
     if not isinstance(value, str) or not value.isidentifier() or value == "holds":
-        raise DecodeError(f"a name that no class can have: {value!r:.40}")
+        raise DecodeError(f"got a name that no class can have: {value!r:.40}")
     return value
 
 
@@ -188,7 +189,7 @@ def _read_ref(value: Any) -> Any:
 
 @dataclass(frozen=True)
 class _Reader:
-    """Reads the methods of an app. `circuits` are the app's circuits, which were read before."""
+    """Reads the methods of an app. `circuits` are the app's circuits, already parsed."""
 
     circuits: Mapping[str, CompiledCircuit]
 
@@ -215,7 +216,7 @@ class _Reader:
         def terms(value: Any) -> tuple[tuple[int, int], ...]:
             found = tuple((int(wire), int(factor)) for wire, factor in value)
             if any(not 0 <= wire < wires for wire, _ in found):
-                raise DecodeError("a value of a wire that is not there")
+                raise DecodeError("a value refers to a wire that the circuit does not have")
             return found
 
         def units(value: Any) -> tuple[tuple[Any, tuple[tuple[int, int], ...]], ...]:

@@ -1,7 +1,11 @@
 """Finds the execution paths of an app's method: one for each combination of branches.
 
-This module runs the method once for each path, on the wires of a temporary circuit. Each run shows
-which facts of the transaction the path reads, which coins it takes, and what it does.
+This module runs the method once for each path, with the wires (variables) of a temporary circuit as
+its values. Each run shows which facts of the transaction the path reads, which coins it takes, and
+what it does. `grail.contract.ways` then compiles each path.
+
+A method may take a list of escrows, here called orders. Its circuit then has a fixed number of
+places (slots) for orders, and a transaction may leave some places empty.
 """
 
 from __future__ import annotations
@@ -26,8 +30,8 @@ MAX_WAYS = 8
 """Maximum number of execution paths of one method. Each path becomes a circuit."""
 
 LENGTHS = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
-"""Each pair has a number of orders, and a number of places for them. The pairs are enough to test
-whether empty places change what a method does."""
+"""Each pair has a number of orders, and a number of places for them. The compiler runs a method
+with each pair, to test whether empty places change what the method does."""
 
 
 class TooManyWays(InvalidInput):
@@ -61,22 +65,22 @@ class Trial:
         return found + [Field.constant(0)] * (count - len(found))
 
     def private_field(self, name: str) -> Field:
-        """Return the value that the caller chose for this name."""
+        """Return the private input with this name, such as an argument of the action."""
         self.inputs.append(name)
         return self.circuit.private(name)
 
 
 Found = list[tuple[Call, Trial] | DeadEnd]
-"""All execution paths of a method. They are sorted by the answers at their branches: yes comes
-before no."""
+"""All execution paths of a method. They are sorted by the results of their branches: True comes
+before False."""
 
 
 def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
     """Find every execution path of a method.
 
     A method that takes a list of orders gets only the orders that are present. If empty places have
-    no effect on the method, one circuit with 32 places is enough. Otherwise each number of orders
-    needs its own circuit, and an action can take fewer orders.
+    no effect on the method, one circuit with 32 places is enough. If they have an effect, each
+    number of orders needs its own circuit, and the action can take at most `MAX_WAYS` orders.
 
     Raises `InvalidInput` with the line that cannot work.
     """
@@ -111,7 +115,7 @@ def _if_possible(layout: Layout, name: str) -> Found | None:
             if [*map(_done, few)] != [*map(_done, more)]:
                 return None
     except InvalidInput:
-        return None  # a run without empty places reports the error
+        return None  # `ways()` then runs without empty places, and reports the error
     finally:
         skipping.reset(token)
     return _ways(layout, name, Places(), trial=True)
@@ -156,14 +160,14 @@ def _ways(
             raise InvalidInput(
                 f"{location.place(*location.raised_at(exc))}: {type(exc).__name__}: {exc}",
                 hint="methods run when the app is compiled, with values that are not known yet: "
-                "docs/apps.md says which Python works",
+                "see docs/apps.md for the Python that works",
             ) from exc
         waiting += [(*call.went[:at], False) for at in range(len(way), len(call.went))]
         calls = [each[0] for each in found if not isinstance(each, DeadEnd)]
         if len(calls) > MAX_WAYS:
             method = getattr(layout.app, name, layout.app.start)
             raise TooManyWays(
-                f"{place(method)}: {name} can go more than {MAX_WAYS} ways",
+                f"{place(method)}: {name} has more than {MAX_WAYS} execution paths",
                 hint=advise(calls),
             )
     return found

@@ -1,5 +1,8 @@
 """`Call`, the parameter `tx` of an app's methods. With `tx`, a method reads facts and moves tokens.
 
+The app's main coin is called its pool, whatever the app does. An escrow that an action takes is
+also called an order.
+
 Each `Call` is one run of a method. Afterwards, `outcome` lists everything that the guarded outputs
 hold: each field, each token and the sats. The compiler constrains all of these values.
 """
@@ -72,19 +75,20 @@ MAX_QUESTIONS = 24
 
 
 ANSWERS = (int, Number, Condition, Owner, Token, OracleKey, Seal, type(None))
-"""The types that a method may return. Texts are left out, because the state already has them."""
+"""The types that a method may return. Strings are left out: read them from the app's state."""
 
 ANOTHER_WAY = "the method goes another way"
 
 NEVER = 1 << 32
-"""In `Call.questions`: this answer needs no constraint, because a later answer implies it."""
+"""In `Call.questions`, marks a branch without a constraint: a later branch implies its result."""
 
 
 @dataclass(frozen=True)
 class Places:
     """Maximum number of orders that an action takes at once.
 
-    With `exact`, all places are taken. Otherwise any place may be empty.
+    The circuit has one place (slot) for each order. With `exact`, each number of orders gets its
+    own circuit, without empty places. Without `exact`, any place may be empty.
     """
 
     most: int = MAX_ROWS
@@ -101,7 +105,7 @@ class Facts(Protocol):
         """Return the `count` elements of a fact. Each order in a list has `each` elements."""
 
     def private_field(self, name: str, /) -> Field:
-        """Return the value that the caller chose for this name."""
+        """Return the private input with this name, such as an argument of the action."""
 
 
 class Brought(Protocol):
@@ -131,7 +135,7 @@ class Call:
         trial: bool = False,
         places: Places | None = None,
     ) -> None:
-        """`way` has the answers at the method's first branches. Later branches get the answer yes.
+        """`way` has the results of the method's first branches. Later branches are taken as True.
 
         A `trial` only finds out what the method reads and does. So it may skip slow checks that
         need no branch, such as the verification of a signature.
@@ -147,7 +151,7 @@ class Call:
         self._deploys = False
         self.went: list[bool] = []
         self.questions: list[int] = []
-        """Index of the constraint that states each answer."""
+        """For each branch, the index of the constraint that enforces its result."""
         self.asked: list[tuple[str, int]] = []
         """File and line of each branch."""
         self._ever: list[Held] = []
@@ -157,7 +161,7 @@ class Call:
         self.answered: list[Escrow] = []
         self.paid: list[tuple[Owner, dict[TokenRef, Number]]] = []
         self.counts: dict[str, TokenRef] = {}
-        """The token that each named number counts, for errors."""
+        """Maps the name of an amount to its token, so that errors can show the unit."""
         self.minted, self.burned = as_number(0), as_number(0)
         self.changes_supply = False
         self.answer: object = None
@@ -188,8 +192,8 @@ class Call:
         if not isinstance(self.answer, ANSWERS):
             raise InvalidInput(
                 f"{place(method)}: {name} returns {self.answer!r:.40}",
-                hint="return a number, a bool, an owner or nothing; the receipt lists what "
-                "an action opened",
+                hint="return a number, a bool, an owner or nothing; the receipt already lists "
+                "the coins that an action opened",
             )
 
     def check_signed(self) -> None:
@@ -215,8 +219,9 @@ class Call:
         """The owner who calls the action. The operators verify the owner's signature."""
         if self._deploys:
             misused(
-                "`start` cannot know who deploys the app, since no operator signs that",
-                "take him as a parameter: def start(self, tx, keeper: Owner)",
+                "`start` cannot know who deploys the app, because the operators do not sign a "
+                "deploy",
+                "take the owner as a parameter: def start(self, tx, keeper: Owner)",
             )
         return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
 
@@ -232,7 +237,7 @@ class Call:
     def require(self, condition: bool, message: str = "does not hold") -> None:
         """Refuse the transaction unless the condition holds."""
         found = as_condition(condition)
-        if found.answer is not None:  # its `and` or `or` was answered as a branch
+        if found.answer is not None:  # `and` or `or` has already branched on this condition
             if not found.answer:
                 raise RefusedHere(message, *location.app_line())
             return
@@ -273,7 +278,7 @@ class Call:
             self.paid.append((Owner.assigned(to), {ref: out}))
 
     def leave(self, token: Token | Sats, amount: U64, there: Held | None = None) -> None:
-        """Set how much the pool, or the coin `there`, keeps. The sender gets the difference."""
+        """Set what the pool, or the coin `there`, keeps. The sender gets or pays the difference."""
         ref, coin = token_ref(token), self._there(there or self.pool)
         self._counted(amount, ref)
         extra = carrier_of(coin) if isinstance(token, Sats) else 0
@@ -295,12 +300,13 @@ class Call:
         self.changes_supply = True
 
     def buy_shares(self, token: Token | Sats, amount: U64, of: U64) -> None:
-        """Sell whole shares of a pool worth `of` to the sender, for at most `amount` of a token.
+        """Sell whole shares to the sender for at most `amount`. `of` is the worth of the pool.
 
         The sender pays only what whole shares are worth. So rounding costs the sender nothing, even
-        if somebody has made a share expensive.
+        if somebody has inflated the price of a share.
         """
-        count, price = self.pool.shares + 1, of + 1  # one more of each, to price the first share
+        # one virtual share and one virtual unit give the first share a price
+        count, price = self.pool.shares + 1, of + 1
         shares = cast(U64, divide(amount * count, price, 64)[0])
         self.pay_in(token, cast(U64, divide(shares * price, count, 64)[0]))  # rounds up
         self.mint(shares)
@@ -308,10 +314,10 @@ class Call:
     def mint_share(self, amount: U64, of: U64) -> None:
         """Create shares for a payment of `amount` into a pool that was worth `of`, rounded down.
 
-        All shares gain what the sender loses by rounding. This loss can be large if a share is
-        expensive. `buy_shares` avoids the loss, because it sells only whole shares.
+        What the sender loses by rounding goes to all holders of shares. This loss can be large if a
+        share is expensive. `buy_shares` avoids the loss, because it sells only whole shares.
         """
-        # one more of each, so that the first share has a price that nobody can inflate
+        # one virtual share and unit give the first share a price that nobody can inflate
         self.mint(cast(U64, divide(amount * (self.pool.shares + 1), of + 1, 64)[0]))
 
     def burn_share(self, shares: U64, of: U64) -> U64:
@@ -324,11 +330,12 @@ class Call:
         """Create a guarded coin. The sender pays the units and sats in `holding` into it."""
         if not isinstance(coin, Guarded):
             misused(
-                f"got {coin!r:.40}, expected a coin to open", "self.Locker(owner=tx.sender, ..)"
+                f"got {coin!r:.40}, expected a coin to open",
+                "pass a new coin, such as self.Locker(owner=tx.sender, ..)",
             )
         if any(each is coin for each in self._ever):
             misused(
-                f"this {type(coin).__name__} is opened already", "make another one for each open()"
+                f"this {type(coin).__name__} is opened already", "create a new coin for each open()"
             )
         self._ever.append(coin)
         set_field(self.pool, "opened", self.pool.opened + 1)
@@ -342,10 +349,10 @@ class Call:
         """Close a guarded coin. The sender gets everything that the coin still holds."""
         self._there(coin)
         if not isinstance(coin, Guarded):
-            left = "its owner gets what it holds: tx.leave(token, amount, order) sets how much"
+            left = "set what the escrow's owner gets with tx.leave(token, amount, order)"
             misused(
                 f"a {type(coin).__name__} cannot be closed",
-                "pay out what lies there" if coin is self.pool else left,
+                "pay out what the pool holds instead" if coin is self.pool else left,
             )
         self.live = [each for each in self.live if each is not coin]
 
@@ -360,8 +367,8 @@ class Call:
         own = [name for name, type_ in fields.items() if type_ is Owner]
         if not owners or not set(owners) <= set(own) or not isinstance(coin, Guarded):
             misused(
-                f"{', '.join(owners) or 'nobody'} is no owner of a {type(coin).__name__}",
-                f"its owners: {', '.join(own) or 'none'}",
+                f"{', '.join(owners) or 'nobody'} is not an owner field of {type(coin).__name__}",
+                f"name one of its owner fields: {', '.join(own) or 'none'}",
             )
         for name, owner in owners.items():
             set_field(coin, name, owner)
@@ -384,11 +391,14 @@ class Call:
 
     def _there(self, coin: Held) -> Held:
         if not any(each is coin for each in (*self.live, *self.answered)):
-            misused("this coin is closed, or not opened yet", "use it between open and close")
+            misused(
+                "this coin is closed, or not opened yet",
+                "use the coin after tx.open() and before tx.close()",
+            )
         return coin
 
     def _take(self, held: type[Held]) -> Held:
-        """Take a guarded coin from the transaction's inputs. The coin stays unless it is closed."""
+        """Take a guarded coin from the transaction's inputs. Unless closed, it is an output too."""
         coin, kind = held.__new__(held), self._layout.number(held)
         j = self.taken[kind]
         self.taken[kind] += 1
@@ -423,7 +433,10 @@ class Call:
     def _answer(self, held: type[Escrow], count: int) -> list[Escrow]:
         """Take up to `count` escrows from the transaction's inputs."""
         if self.answered:
-            misused("escrows in two parameters", "take them in one: orders: list[Order]")
+            misused(
+                "the action takes escrows in two parameters",
+                "take all escrows in one parameter, such as orders: list[Order]",
+            )
         refs, terms = self._layout.tokens, fields_of(held)
         width = 3 + 2 * len(refs) + len(terms)
         exact = self.places.exact and count > 1
@@ -448,7 +461,7 @@ class Call:
         return self.answered
 
     def _how_many(self, held: type[Held]) -> int:
-        """Return the number of orders: one, plus one for each `no` before the first `yes`."""
+        """Return the number of orders n, which the path encodes as n - 1 times False, then True."""
         rest = self._way[len(self.went) :]
         count = next((i for i, answer in enumerate(rest) if answer), len(rest)) + 1
         if count > self.places.most:
@@ -458,7 +471,7 @@ class Call:
         return count
 
     def _answered(self, off: Field, count: int) -> None:
-        """Constrain the number of orders. It is recorded as the answers of `count` branches."""
+        """Constrain the number of orders. It is recorded as the results of `count` branches."""
         self.questions += [*[NEVER] * (count - 1), len(existing_circuit(off).constraints)]
         self.went += [*[False] * (count - 1), True]
         enforce_zero(off, ANOTHER_WAY)
@@ -486,7 +499,7 @@ class Call:
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
                 value.ref = self._layout.kinds[0].token(name)
-                for other in ids:  # the same units would count for both tokens
+                for other in ids:  # if two fields named one token, its units would count twice
                     (value.field - other).assert_nonzero(f"{name} is a token that has a name")
                 ids.append(value.field)
             vars(pool)[name] = value
@@ -516,13 +529,13 @@ class Call:
         return FIELD_CLASSES[hint].read(self._facts.private_field(name))
 
     def _decide(self, condition: Condition) -> bool:
-        """Answer a branch as this execution path does, and constrain the answer to be right."""
+        """Return a branch's result on this execution path, and constrain the condition to it."""
         if condition.answer is not None:
             return condition.answer
         at = len(self.went)
         if at >= MAX_QUESTIONS:
             misused(
-                "a loop or a method with too many branches",
+                "the app has a loop or a method with too many branches",
                 "loop over a fixed number of steps, and use where(condition, a, b) in each",
             )
         answer = self._way[at] if at < len(self._way) else True
@@ -561,6 +574,6 @@ def check_asserts() -> None:
     """Raise `InvalidInput` if `python -O` has removed every `assert` of an app."""
     if not __debug__:
         raise InvalidInput(
-            "`python -O` takes out every `assert`, and with it rules of an app",
+            "`python -O` takes out every `assert`, so the app would lose those rules",
             hint="run python without -O and without PYTHONOPTIMIZE",
         )

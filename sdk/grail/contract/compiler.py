@@ -1,11 +1,13 @@
 """Compiles an app's class to its bundle and its circuits, and makes proofs.
 
-The keys come from a seed, so they are the same on every machine. A setup from a seed has only one
-party, and the bundle says so (threat Z8).
+The Groth16 keys are derived from a seed, so they are the same on every machine. Anybody who knows
+the seed can forge proofs. So the bundle marks its trusted setup as `single_party` (threat Z8 in
+docs/threats.md).
 
 Circuits and keys are cached on disk, so that later programs start faster. For the project's own
-apps, the name in the cache is a hash of all sources. For other apps, not all sources are known. So
-`grail.contract.earlier` hashes what their methods do.
+apps, the cache key is a hash of all source files. Other apps may depend on files that the compiler
+does not know. For those apps, `grail.contract.earlier` hashes the constraints that their methods
+add.
 """
 
 from __future__ import annotations
@@ -58,12 +60,12 @@ class Files:
 
     @cached_property
     def made(self) -> tuple[bytes, bytes]:
-        """Constraint system and witness program, made in this process."""
+        """The constraint system and the witness program, which computes a witness from inputs."""
         circuit = self.traced.circuit
         return circuit.r1cs().serialize(), circuit.program()
 
     def circuit(self, digest: bytes) -> tuple[bytes, bytes]:
-        """Return constraint system and witness program, from the cache if it has this digest."""
+        """Return constraint system and witness program, from the cache if it has them."""
         if "made" not in vars(self):
             parts = [self._cache.load(f"{digest.hex()}.{kind}") for kind in ("r1cs", "gwp")]
             if parts[0] is not None and parts[1] is not None:
@@ -152,7 +154,7 @@ class CompiledCircuit:
 
     @property
     def program(self) -> bytes:
-        """The witness program (GWP1)."""
+        """The program that computes a witness, in the format GWP1 of `grail.zk.program`."""
         return self._circuit[1]
 
     @property
@@ -173,7 +175,7 @@ class CompiledCircuit:
         )
 
     def inputs(self, digest: bytes, facts: Sequence[int], private: Private) -> list[int]:
-        """Return the program's inputs in order. Raises: InvalidInput when they do not fit."""
+        """Return the witness program's inputs in order. Raises: InvalidInput for wrong inputs."""
         return program_inputs(self.facts, self.private, digest, facts, private)
 
     def witness(self, inputs: Sequence[int]) -> bytes:
@@ -208,7 +210,7 @@ class CompiledApp(Table):
 
     @property
     def vk(self) -> bytes:
-        """The hash of the bundle, which Charms calls `vk`. A circuit's `vk` is a verifying key."""
+        """The hash of the bundle, which the Charms protocol calls `vk`. It is not a Groth16 key."""
         return self.bundle.vk
 
     def _title(self) -> str:
@@ -230,7 +232,7 @@ class CompiledApp(Table):
         """Describe the bundle as text: each action's size, and the facts without a constraint."""
         lines = [f"{self.name} {self.vk.hex()}"]
         if self.bundle.setup.single_party:
-            lines.append("keys of one party: whoever made them can forge proofs")
+            lines.append("keys of one party: the party that made them can forge proofs")
         for circuit in self.circuits.values():
             lines.append(
                 f"{circuit.name}: {circuit.constraints} constraints, {len(circuit.facts)} facts, "
@@ -244,7 +246,7 @@ class CompiledApp(Table):
     ) -> bytes:
         """Return a proof (128 bytes) that the action's rule holds for these facts.
 
-        The proof is valid only with this digest.
+        The proof is valid only with this `digest`, the hash of the transaction's spell.
 
         Raises: Unsatisfied with file and line of the app's code, and the values there, when a
         constraint fails; InvalidInput when inputs are missing, unknown or out of range.
@@ -338,7 +340,7 @@ def _bundle(app: type[ZkApp], vks: Mapping[str, bytes], seed: bytes) -> Bundle:
 
 
 def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
-    """Return an app's name in the cache: a hash of all sources, or empty outside `grail.apps`."""
+    """Return an app's cache key: a hash of all sources, or "" for an app outside `grail.apps`."""
     if not app.__module__.startswith("grail.apps."):
         return ""
     made_by = f"{app.__module__}.{app.__qualname__}\0".encode() + seed
@@ -363,7 +365,8 @@ def _crate() -> bytes:
 def _hash_of(*files: Path) -> bytes:
     """Return one hash of these files of the package and their names.
 
-    Reading all files takes 30 ms. So the hash is cached under the files' sizes and times of change.
+    Reading all files takes 30 ms. So the hash is cached, with the files' sizes and modification
+    times as the cache key.
     """
     states = [(str(path), path.stat()) for path in files]
     seen = [(name, state.st_size, state.st_mtime_ns) for name, state in states]

@@ -1,7 +1,8 @@
 """Declarations of an app: its kinds of state, and the ports and facts of each action.
 
-The compiler makes the app's descriptor from these declarations (docs/protocol.md, section 5). An
-action declares only the facts that the protocol does not add automatically.
+The compiler makes the app's descriptor from these declarations. The descriptor tells verifiers
+which inputs, outputs and facts each action has (docs/protocol.md, section 5). An action declares
+only the facts that the protocol does not add automatically.
 """
 
 from __future__ import annotations
@@ -27,7 +28,8 @@ FieldType = Literal["bool", "u64", "u128", "id", "blob"]
 class Kind:
     """A kind of state. Each state is the charm `[number, field, ...]` of a contract's NFT.
 
-    The states of a free kind are in ordinary outputs. All other states are in guarded outputs.
+    If `free` is set, states of this kind may be in any output. If not, they must be in guarded
+    outputs.
     """
 
     number: int
@@ -48,10 +50,11 @@ class Kind:
     def token(self, name: str, j: int = 0) -> FieldRef:
         """Return a reference to the token that a field of port `j` names.
 
-        `action()` takes such references in `tokens`. Raises: InvalidInput when the field is no id.
+        `action()` takes such references in `tokens`. Raises: InvalidInput when the field's type is
+        not "id".
         """
         if self.type_of(name) != "id":
-            raise InvalidInput(f"field {name!r} is no id, so it names no token")
+            raise InvalidInput(f"field {name!r} is not of type id, so it cannot name a token")
         return FieldRef(self.number, j, self.index(name))
 
     def described(self) -> state.Kind:

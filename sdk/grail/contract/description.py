@@ -2,9 +2,9 @@
 
 With this description, wallets can use an app without its Python code. A method without branches has
 one execution path, and each `if` may add another. Each path has a witness program and constraints.
-The program computes all values of the method from the facts of the chain and the caller's
-arguments. The constraints decide whether the call is allowed. Some of the values are the app's new
-state.
+The program computes the circuit's variables (wires) from the transaction's facts and the caller's
+arguments. The constraints decide whether the call is allowed. The app's new state is read from the
+wires.
 """
 
 from __future__ import annotations
@@ -42,15 +42,17 @@ FactKey = Fact | tuple[Fact, int]
 """Identifies a fact that has one element, or one element of a longer fact."""
 
 Input = FactKey | str | None
-"""An input of a witness program: a fact, an argument's name, or None for one half of the digest."""
+"""An input of a witness program: a fact, an argument's name, or None for one half of the spell's
+digest."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """A rule that one line of the app states.
+    """A rule that one line of the app's code enforces.
 
     - `first`: index of the rule's first constraint.
-    - `sides`: the values that the rule's error shows, each with its role and its name.
+    - `sides`: the values that the rule's error shows, each with its role (such as "got" or "at
+      least") and its name.
     """
 
     first: int
@@ -69,7 +71,8 @@ class Claim:
     ) -> Unsatisfied:
         """Return the error for a witness that breaks this rule, with both sides' values and units.
 
-        With `holds`, the condition is true, and the app refuses the call for that reason.
+        Set `holds` if the app refuses because the condition is true. The error then names the
+        opposite comparison as the expected one.
         """
         values = {
             as_written(name) or role: _value(terms, wires)
@@ -83,7 +86,7 @@ class Claim:
             got, limit = _value(left, wires), _value(right, wires)
             scale = _common_factor(left, got, expected)
             shorter = as_written(name, scale)
-            if shorter or not name:  # else the name would not match the numbers
+            if shorter or not name:  # scale the numbers only if the name can lose the factor too
                 up = expected in {"less than", "at least"}
                 got, limit = got // scale, -(-limit // scale) if up else limit // scale
             name = shorter or as_written(name)
@@ -132,8 +135,8 @@ class Way:
     """One execution path through a method.
 
     - `answers`: the results of the branches.
-    - `own`: number of constraints that the method itself states.
-    - `questions`: the constraint that states each answer.
+    - `own`: number of constraints that the method adds. The compiler's constraints follow them.
+    - `questions`: for each branch, the index of the constraint that enforces its result.
     - `payouts`: payments for the escrows that the method takes, in order.
     """
 
@@ -182,7 +185,7 @@ class Method:
     about: str
     parameters: Mapping[str, str]
     counts: Mapping[str, AppRef]
-    """The token that each named number counts, or "sats" for bitcoin."""
+    """Maps the name of an amount to its token, or to "sats" for bitcoin."""
     ways: tuple[Way | DeadEnd, ...]
     defaults: Mapping[str, int] = field(default_factory=dict)
     """The default values of parameters."""
@@ -227,14 +230,14 @@ class Method:
             answers, asked = (*way.answers[:at], answer), (claim, wires, answer)
 
     def _after(self, answers: tuple[bool, ...]) -> Way | DeadEnd:
-        """Return an execution path that begins with these answers.
+        """Return an execution path whose first branches have these results.
 
-        A path that ends in a refusal is returned only if there is no other path. Running the path
-        shows whether its other answers are right too.
+        A path that ends in a refusal is returned only if there is no other path. The caller runs
+        the path, to check the results of its later branches.
         """
         found = [way for way in self.ways if way.answers[: len(answers)] == answers]
         if not found:
-            raise InvalidInput(f"{self.name}: the app's description lacks a way through the method")
+            raise InvalidInput(f"{self.name}: the app's description lacks an execution path")
         return next((way for way in found if isinstance(way, Way)), found[0])
 
 
@@ -269,7 +272,9 @@ class CoinClass:
 
 @dataclass(frozen=True)
 class Description:
-    """An app as wallets need it: its coins, its methods and its circuits. The pool is coin 0.
+    """An app as wallets need it: its coins, its methods and its circuits.
+
+    Coin 0 is the app's main coin, called its pool.
 
     `escrow` describes the escrows that users may leave for the app, such as orders. Its fields are
     the terms of an escrow, in order.

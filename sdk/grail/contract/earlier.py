@@ -1,9 +1,9 @@
 """Caches compiled apps on disk, so that later programs need not compile them again.
 
-Every program runs the app's methods once, on symbolic values. The app's name in the cache is a hash
-of all constraints that these runs add, and of everything that the compiler reads from the class. So
-a changed constant changes the name, wherever the constant comes from. The cache saves the slow
-part: making the circuits and their keys.
+Every program runs the app's methods once, on symbolic values. The app's cache key (`name`) is a
+hash of all constraints that these runs add, and of everything that the compiler reads from the
+class. So a changed constant changes the cache key, wherever the constant comes from. The cache
+saves the slow part: making the circuits and their keys.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ Again = Callable[[], Description]
 
 
 class _AuthorsFiles(KnownFiles):
-    """A cached circuit of an app whose Python is available."""
+    """A cached circuit of an app whose Python source is available."""
 
     def __init__(self, known: KnownFiles, name: str, again: Again) -> None:
         super().__init__(*known.made)
@@ -46,7 +46,7 @@ class _AuthorsFiles(KnownFiles):
 
 
 def traced(way: Way, circuit: Circuit, call: Call) -> Iterator[object]:
-    """Yield everything that a method did on one execution path, for the name in the cache."""
+    """Yield everything that a method did on one execution path, for the cache key."""
     for check, about in call.left_out:
         yield check.__module__, check.__qualname__, [sorted(each.terms.items()) for each in about]
     yield from (
@@ -61,7 +61,7 @@ def traced(way: Way, circuit: Circuit, call: Call) -> Iterator[object]:
 
 
 def name_of(parts: Iterable[object]) -> str:
-    """Return an app's name in the cache: a hash of these parts and of the compiler's sources."""
+    """Return an app's cache key: a hash of these parts and of the compiler's sources."""
     state = hashlib.sha256(compiler_digest())
     for part in parts:
         raw = part if isinstance(part, bytes) else repr(part).encode()
@@ -70,7 +70,7 @@ def name_of(parts: Iterable[object]) -> str:
 
 
 def keep(name: str, described: Description, serialized: bytes) -> bytes:
-    """Store an app in the cache, unless `name` is empty. Returns the app's packed description."""
+    """Store an app in the cache, unless `name` is empty. Returns the compressed description."""
     raw = packed.pack(serialized)
     places = [[each.file, each.line] for each in _placed(described.methods.values())]
     free = [[list(pair) for pair in c.free] for c in described.compiled.circuits.values()]
@@ -82,7 +82,7 @@ def keep(name: str, described: Description, serialized: bytes) -> bytes:
 
 
 def find(name: str, again: Again) -> tuple[Description, bytes] | None:
-    """Return a cached app and its packed description, or None if the file is missing or damaged."""
+    """Return a cached app and its compressed description, or None if it is missing or damaged."""
     kept = Cache().load(name) if name else None
     if kept is None:
         return None
@@ -126,6 +126,6 @@ def _with_places(way: Way | DeadEnd, places: Iterator[tuple[str, int]]) -> Way |
 
 
 def _authors(circuit: CompiledCircuit, free: Sequence[Sequence[str]], again: Again) -> Any:
-    assert isinstance(circuit._files, KnownFiles)  # noqa: SLF001 -- as `parse` makes it
+    assert isinstance(circuit._files, KnownFiles)  # noqa: SLF001 -- set by `app_bytes.parse`
     files = _AuthorsFiles(circuit._files, circuit.name, again)  # noqa: SLF001
     return replace(circuit, free=tuple((fact, why) for fact, why in free), _files=files)

@@ -7,9 +7,10 @@
         @grail.action
         def clear(self, tx: grail.Call, orders: list[Order]) -> None: ...
 
-An escrow is a separate output, so its owner need not wait until the app's pool is free. An action
-takes up to 32 escrows at once. The owner of each escrow then gets everything that the escrow still
-holds. The operators check these payments, whatever the app's rules say.
+An escrow is a separate output, so its owner need not compete with other users to spend the app's
+main coin (its pool). An action takes up to 32 escrows at once. The owner of each escrow then gets
+everything that the escrow still holds. The operators check these payments, whatever the app's rules
+say.
 
 If no action takes the escrow, its owner can withdraw it `grail.draft.escrow.DELAY` blocks after it
 was confirmed. The fields of an escrow are numbers, and nobody can change them.
@@ -43,13 +44,17 @@ class Escrow(Held):
     def belongs_to(self, owner: Owner) -> bool:
         """Return whether this owner left the escrow.
 
-        Only 64 bits are compared. That is enough, because every payout goes to the true owner.
+        Only 64 bits are compared. That is enough, because the operators pay each escrow out to its
+        real owner, even if another owner has the same 64 bits.
         """
         mark = from_bits(to_bits(owner.field, OWNER_BITS)[:MARK_BITS])
         return typing.cast(bool, Condition(equal(mark, as_number(self.mark).element)))
 
     def __setattr__(self, name: str, value: object) -> NoReturn:
-        misused(f"{type(self).__name__}.{name} is set by its owner", "pay him more, or less")
+        misused(
+            f"{type(self).__name__}.{name} is set by the escrow's owner, and cannot be assigned",
+            "change what the owner gets instead, with tx.leave(token, amount, order)",
+        )
 
 
 def escrow_class(app: type[PooledApp]) -> type[Escrow] | None:
@@ -62,8 +67,9 @@ def escrow_class(app: type[PooledApp]) -> type[Escrow] | None:
     found = classes_in(app, Escrow)
     if len(found) > 1:
         raise InvalidInput(
-            f"{app.__name__} has {' and '.join(each.__name__ for each in found)}",
-            hint="an app has one class of Escrow: let a field tell its escrows apart",
+            f"{app.__name__} has {' and '.join(each.__name__ for each in found)}, "
+            "expected one class of Escrow",
+            hint="use one class of Escrow, with a field that tells the escrows apart",
         )
     for held in found:
         fields = fields_of(held)
@@ -71,7 +77,7 @@ def escrow_class(app: type[PooledApp]) -> type[Escrow] | None:
         if wrong or len(fields) > MAX_TERMS:
             raise InvalidInput(
                 f"{held.__name__}: {', '.join(wrong) or f'{len(fields) - 1} fields'}",
-                hint=f"an escrow has at most {MAX_TERMS - 1} fields, all of type U64",
+                hint=f"give an escrow at most {MAX_TERMS - 1} fields, all of type U64",
             )
     return found[0] if found else None
 

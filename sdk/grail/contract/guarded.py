@@ -7,9 +7,10 @@
         class Box(grail.Guarded):
             owner: grail.Owner
 
-A coin is a transaction output that holds fields, tokens and sats. Fields are class attributes with
-a type. A field keeps its value unless a method assigns another value. A field that names an owner,
-a token or a key is fixed when its coin is created.
+A coin is a transaction output that holds fields, tokens and sats. The pool is the app's main coin,
+whatever the app does: it holds the fields of the app's class. Fields are class attributes with a
+type. A field keeps its value unless a method assigns another value. A field that names an owner, a
+token or a key is fixed when its coin is created.
 """
 
 from __future__ import annotations
@@ -75,7 +76,7 @@ _FIELD_TYPES = {"U64", "int", "bool", "str", "Owner", "Token", "OracleKey", "Sea
 
 
 class Sats:
-    """Bitcoin, where an app's method expects a token: `tx.pay_in(grail.SATS, amount)`."""
+    """Stands for bitcoin where a method expects a token: `tx.pay_in(grail.SATS, amount)`."""
 
     def __repr__(self) -> str:
         return "SATS"
@@ -114,7 +115,7 @@ class Held:
         if wrong := sorted(set(fields) ^ set(values)):
             misused(
                 f"{type(self).__name__}: {', '.join(wrong)} missing or unknown",
-                f"its fields: {', '.join(fields)}",
+                f"give exactly these fields: {', '.join(fields)}",
             )
         for name, value in values.items():
             set_field(self, name, value)
@@ -125,16 +126,16 @@ class Held:
             super().__setattr__(name, value)
             return
         if name not in fields:
-            misused(f"{what} is no field", f"its fields: {', '.join(fields)}")
+            misused(f"{what} is not a field", f"use one of these fields: {', '.join(fields)}")
         if name in KEPT:
             misused(f"{what} is maintained by the SDK", "use a field of your own")
         if issubclass(fields[name], Id) and fields[name] is not Text:
             instead = "close the coin and open another"
             if fields[name] is Owner and isinstance(self, Guarded):
-                instead = f"tx.give(coin, {name}=..) hands it over"
+                instead = f"transfer the coin with tx.give(coin, {name}=..)"
             misused(
-                f"{what} is fixed when its coin is made: who could change it could take what lies "
-                "there",
+                f"{what} is fixed when its coin is made, because anybody who could change it "
+                "could take what the coin holds",
                 instead,
             )
         set_field(self, name, value)
@@ -197,7 +198,7 @@ def fields_of(held: type[Held]) -> dict[str, FieldClass]:
 
     Raises `InvalidInput` for an unsupported type.
     """
-    if held in _fields:  # reading the types takes longer than most methods
+    if held in _fields:  # cached: reading the type hints takes longer than running most methods
         return _fields[held]
     found: dict[str, FieldClass] = {}
     for name, hint in typing.get_type_hints(held).items():
@@ -290,7 +291,7 @@ def questions_of(app: type[PooledApp]) -> dict[str, Callable[..., object]]:
 
 
 def _is_helper(method: Callable[..., object]) -> bool:
-    """Return whether a method takes `tx` but is no action, so that only other methods call it."""
+    """Return whether a method takes `tx`. Unless it is an action, only other methods call it."""
     second = names_of(method)[1:2]
     return second == ("tx",) or "Call" in str(annotations_of(method).get(*second or ("",)))
 
@@ -311,7 +312,7 @@ def is_action(method: object) -> bool:
 
 
 def invariant(method: Promise) -> Promise:
-    """Mark a method as a promise that must hold after each step. Its docstring says what holds."""
+    """Mark a method as a promise that must hold after each call. The audit quotes its docstring."""
     method.__dict__["is_invariant"] = True
     return method
 
@@ -324,7 +325,7 @@ def is_invariant(method: object) -> bool:
 def wrong_type(what: str, hint: object) -> NoReturn:
     """Raise `InvalidInput` for an annotation that apps cannot use."""
     got = getattr(hint, "__name__", str(hint))
-    why = ": there are no fractions, so count in small units" if hint is float else ""
+    why = ": there are no fractions in an app, so count in small units" if hint is float else ""
     raise InvalidInput(
         f"{what} is a {got}{why}",
         hint="use U64, bool, str, Owner, Token, OracleKey, Seal, a guarded coin, or for a field "
@@ -337,7 +338,10 @@ def token_ref(token: object) -> TokenRef:
     if isinstance(token, Sats):
         return token
     if not isinstance(token, Token) or token.ref is None:
-        misused(f"{token!r:.40} is no token that the pool names", "name it: a field of type Token")
+        misused(
+            f"{token!r:.40} is not a token that a field of the app names",
+            "add a field of type Token to the app, and pass that field",
+        )
     return token.ref
 
 
@@ -365,7 +369,10 @@ class Layout:
     def number(self, held: type[Held]) -> int:
         """Return the number of a class's kind. Raises `InvalidInput` for a class of another app."""
         if held not in self.classes:
-            misused(f"{held.__name__} is no coin of {self.app.__name__}", "define it in the class")
+            misused(
+                f"{held.__name__} is not a coin of {self.app.__name__}",
+                "define the coin's class inside the app's class",
+            )
         return self.classes.index(held)
 
 
@@ -397,7 +404,7 @@ def _check_names(app: type[PooledApp]) -> None:
                 )
     for name in sorted(TAKEN & methods.keys()):
         raise InvalidInput(
-            f"{app.__name__}.{name}: a deployed app has another {name!r}",
+            f"{app.__name__}.{name}: every deployed app already has an attribute {name!r}",
             hint="choose another name",
         )
 
@@ -426,13 +433,13 @@ def parameters(method: Callable[..., object], app: type[PooledApp]) -> Iterator[
     for name in listed[own:]:
         if name in LIMITS:
             raise InvalidInput(
-                f"{place(method)}: {method.__name__}: {name} is a limit that every wallet may set",
+                f"{place(method)}: {method.__name__}: {name} is reserved for a wallet's option",
                 hint="choose another name",
             )
         if name not in types:
             raise InvalidInput(
                 f"{place(method)}: {method.__name__}: {name} has no type",
-                hint=f"write {name}: U64, or another type of an app",
+                hint=f"write {name}: U64, or another type that apps support",
             )
         # evaluate types one by one, since the type of `tx` may be imported for type checkers only
         hint = SimpleNamespace(__annotations__={name: types[name]})
@@ -462,7 +469,7 @@ def given_defaults(method: Callable[..., object]) -> dict[str, int]:
         else:
             raise InvalidInput(
                 f"{place(method)}: {name} has the default {value!r:.40}",
-                hint="only numbers, True, False and texts can be defaults",
+                hint="use a number, True, False or a string as the default",
             )
     return found
 

@@ -1,7 +1,7 @@
 """Caches the compiled apps that ship with the project.
 
-Every command needs these apps to recognise pools and tokens on the chain. Compiling them takes one
-second.
+Every `grail` command needs these apps to recognise pools and tokens on the chain. Compiling them
+takes one second.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from grail.errors import DecodeError, SpellIncorrect
 
 
 def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
-    """Return the bundle and the packed description of an app of `grail.apps`."""
+    """Return the bundle and the compressed description of an app of `grail.apps`."""
     cache, name = Cache(), manifest_name(app)
     with suppress(DecodeError, SpellIncorrect, TypeError, ValueError):
         bundle, about = codec.decode(cache.load(name) or b"", max_bytes=packed.MAX_PACKED)
@@ -34,5 +34,5 @@ def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
 
 @lru_cache(maxsize=32)
 def read(about: bytes, bundle: bytes) -> Description:
-    """Parse an app's packed description and its serialized bundle. Raises `DecodeError`."""
+    """Parse an app's compressed description and its serialized bundle. Raises `DecodeError`."""
     return app_bytes.parse(packed.unpack(about), Bundle.parse(bundle))

@@ -1,4 +1,4 @@
-"""A cache on disk for keys and compiled circuits.
+"""The compiler's cache on disk for Groth16 keys and compiled circuits.
 
 Each file begins with the SHA-256 of its content. A file with a wrong hash is treated as missing, so
 a damaged cache does no harm. The cache may be deleted at any time. Proving keys are not secret.
@@ -47,5 +47,5 @@ class Cache:
 
     def _path(self, name: str) -> Path:
         if not name or any(not (c.isalnum() or c in "-.") for c in name) or name[0] == ".":
-            raise InvalidInput(f"cache: {name!r} is no file name")
+            raise InvalidInput(f"cache: {name!r} is not a valid file name")
         return self.folder / name

@@ -1,4 +1,7 @@
-"""Compresses an app's description for the network, and decompresses it within size limits."""
+"""Compresses an app's description for the network, and decompresses it within size limits.
+
+The description is the app as data (`grail.contract.description`). Packed means compressed.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,9 @@ _MEMORY = 1 << 27
 _PIECE = 1 << 20
 
 _SMALL, _LARGE = 1 << 21, 1 << 25
-"""Sizes of the compressor's dictionary, in bytes. The circuits of an app repeat each other. The
-fastest preset finds these repetitions only with a large dictionary. For a small app, a large
-dictionary takes twice the time, and saves nothing."""
+"""Sizes of the compressor's dictionary, in bytes. The circuits of an app have large parts in
+common. The fastest preset finds these repetitions only with a large dictionary. For a small app, a
+large dictionary takes twice the time, and saves nothing."""
 
 _QUICK = {"depth": 1, "nice_len": 273}
 """Settings for small apps: the compressor takes the first match that it finds. This takes 20 % less
@@ -38,7 +41,7 @@ def pack(raw: bytes) -> bytes:
     if len(packed) > MAX_PACKED or len(raw) > MAX_UNPACKED:
         raise TooLarge(
             f"the app's description has {len(packed):,} bytes, expected at most {MAX_PACKED:,}",
-            hint="make fewer ways: where(condition, a, b) in place of an `if`",
+            hint="reduce the execution paths: use where(condition, a, b) in place of an `if`",
         )
     return packed
 
@@ -58,7 +61,9 @@ def digest(packed: bytes) -> bytes:
 
 def _pieces(packed: bytes) -> Iterator[bytes]:
     if len(packed) > MAX_PACKED:
-        raise TooLarge(f"an app's description of {len(packed):,} bytes")
+        raise TooLarge(
+            f"an app's description has {len(packed):,} bytes, expected at most {MAX_PACKED:,}"
+        )
     reader, size = lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_MEMORY), 0
     try:
         while not reader.eof:

@@ -25,7 +25,7 @@ from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.poseidon import poseidon
 
 UNIT = 10**8
-"""A price is for this number of units of a token. One bitcoin has the same number of sats."""
+"""A price is quoted for 10^8 units of a token, such as the sats of one bitcoin."""
 
 ANOTHER = "a price of another oracle"
 
@@ -53,7 +53,7 @@ class Price:
 
     @property
     def value(self) -> U64:
-        """Units of one token for 10^8 units of the other token."""
+        """The worth of 10^8 units of the priced token, in units of the other token."""
         self._used_at = self._used_at or location.app_line()
         return cast(U64, self._value)
 
@@ -61,8 +61,8 @@ class Price:
         """Raise `InvalidInput` if the method used the price without verifying its signature."""
         if self._used_at and not self._is_checked:
             raise InvalidInput(
-                f"{location.place(*self._used_at)}: a price that nobody has signed",
-                hint="price.require_signed(self.oracle, within=6), on each branch that uses it",
+                f"{location.place(*self._used_at)}: the method uses a price that nobody has signed",
+                hint="call price.require_signed(self.oracle, within=6) on each branch that uses it",
             )
 
     @classmethod
@@ -87,7 +87,7 @@ class Price:
         """
         call = self._call
         self._is_checked = True
-        # A failed source may report 0. At that price anybody could take all collateral for nothing.
+        # A broken price feed may report 0. At that price anybody could take all collateral.
         state_that(cast(U64, self._value) >= 1, "a price of 0")
         state_that(self.at <= call.height, "a price of the future")
         state_that(call.height <= self.at + within, "an old price")
@@ -119,7 +119,7 @@ class AgreedPrice(Price):
     def _verify(self, key: OracleKey, *messages: Field) -> None:
         x1, y1, x2, y2, x3, y3, salt, first, last, rx, ry, s, rx2, ry2, s2 = self._signed
         poseidon([x1, y1, x2, y2, x3, y3, salt]).assert_equal(key.field, ANOTHER)
-        # `one` is the first or the second oracle, `other` is the last or the second
+        # of the three oracles, `one` is the first or second, and `other` the third or second
         is_first, is_last = Bool.checked(first), Bool.checked(last)
         (is_first | is_last).assert_true("one oracle signed twice")
         one = select(is_first, x1, x2), select(is_first, y1, y2)
@@ -133,7 +133,7 @@ class AgreedPrice(Price):
 class MedianPrice(AgreedPrice):
     """The mean of two prices that two of the three oracles of an `OracleGroup` signed.
 
-    Honest oracles ask different exchanges, so their prices differ a little. The difference may be
+    Honest oracles read different exchanges, so their prices differ a little. The difference may be
     at most 1 %.
     """
 
@@ -165,9 +165,9 @@ class MedianPrice(AgreedPrice):
 
 
 def _state_signed(*signed: tuple[Field, tuple[Field, Field, Field, Field, Field]]) -> None:
-    """State that each message was signed by its key.
+    """Constrain each message to be signed by its key.
 
-    The error is worded for the user who provides the price.
+    The error names the likely cause of a wrong signature: the price is for another app or token.
     """
     with existing_circuit(signed[0][0], *signed[0][1]).statement(ELSEWHERE):
         for message, (x, y, rx, ry, s) in signed:
@@ -218,17 +218,17 @@ class Signer:
     def sign(self, app: Priced, value: int, of: App | None = None) -> SignedPrice:
         """Sign a price for an app at its current height.
 
-        The price is the number of units of one token for 10^8 units of the other token. `of` is the
-        other token, if the app requires it.
+        `value` is the worth of 10^8 units of the priced token, in units of the other token. Name
+        the priced token in `of` if the app passes `of` to `require_signed()`.
 
-        Raises `InvalidInput` for a price of 0, which a failed data source may report. At that
-        price, anybody could take all collateral for nothing.
+        Raises `InvalidInput` for a price of 0, which a broken price feed may report. At that price,
+        anybody could take all collateral for nothing.
         """
         value, which = whole(value, "units"), 0 if of is None else of.fe
         if not 0 < value < 1 << 64:
             raise InvalidInput(
                 f"price: got {value:,}, expected 1 to 2^64 - 1",
-                hint="a price is for 10^8 units, such as the sats of one bitcoin",
+                hint="give the price of 10^8 units, such as the sats of one bitcoin",
             )
         return self.signed(value, app.height, (which, app.contract.fe, app.network))
 
@@ -248,15 +248,20 @@ class Oracle(Signer):
         drawn = secrets.token_bytes(32) if secret is None else secret
         self._in_group = self._alone = babyjub.SigningKey(drawn)
         self.public = self._in_group.public
-        # Apps store the hash of the key as an id, which has 253 bits. A third of all hashes is
-        # longer. Then the oracle derives another key from its secret, for apps with one oracle.
+        # Apps store the hash of the key as an id, which has 253 bits. A third of all hashes are
+        # longer. In that case the oracle derives a second key from its secret, for apps with one
+        # oracle. In an `OracleGroup` it still signs with the first key.
         while (key := hashed([self._alone.public.x, self._alone.public.y])) >> 253:
             drawn = sha256(drawn).digest()
             self._alone = babyjub.SigningKey(drawn)
         self.key = key
 
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
-        """Do the same as `Signer.signed()`. The last five numbers are for an `OracleGroup`."""
+        """Do the same as `Signer.signed()`.
+
+        The last five numbers of the result are the public key and the signature that an
+        `OracleGroup` uses.
+        """
         numbers: list[int] = []
         for signer in dict.fromkeys((self._alone, self._in_group)):
             found = signer.sign(hashed([value, at, *scope]))
@@ -268,7 +273,7 @@ class OracleGroup(Signer):
     """Three oracles, of which two sign each price: a `MedianPrice` or an `AgreedPrice`."""
 
     def __init__(self, *oracles: Oracle) -> None:
-        """Takes three oracles, or creates them. Raises `InvalidInput` for another number."""
+        """Takes three different oracles, or none to create three. Raises `InvalidInput`."""
         self.oracles = oracles or (Oracle(), Oracle(), Oracle())
         if len({oracle.key for oracle in self.oracles}) != 3 or len(self.oracles) != 3:
             raise InvalidInput(f"got {len(self.oracles)} oracles, expected three different ones")
@@ -295,7 +300,7 @@ class OracleGroup(Signer):
             raise InvalidInput(
                 f"two oracles differ: {one.value:,} at height {one.at:,}, and {other.value:,} at "
                 f"height {other.at:,}",
-                hint=f"have both sign for one block, prices that differ by at most {APART} %",
+                hint=f"use two prices for the same height that differ by at most {APART} %",
             )
         known = [oracle.public.x for oracle in self.oracles]
         by = {price.signed[-5]: price for price in (one, other)}
@@ -305,6 +310,7 @@ class OracleGroup(Signer):
         which = int(first == known[0]), int(last == known[2])
         signatures = (*one.signed[-3:], *other.signed[-3:])
         signed = (*self._points, self._salt, *which, *signatures, one.value, other.value)
-        said = "value" if one.value == other.value else "middle"  # `AgreedPrice` has no "middle"
+        # `AgreedPrice` needs the name "value", so it does not accept the mean of different prices
+        said = "value" if one.value == other.value else "middle"
         names = (said, *AgreedPrice.PARTS[1:], "one", "other")
         return SignedPrice((one.value + other.value) // 2, one.at, signed, names)

@@ -23,8 +23,7 @@ if TYPE_CHECKING:
     from grail.contract.call import Call
 
 SEALED = int.from_bytes(b"sealed number", "big")
-"""First element of a seal's input. It distinguishes seals from hashes that are made for other
-purposes."""
+"""First input of a seal's hash. This domain separator keeps seals distinct from other hashes."""
 
 
 class Secret(Mapping[str, int]):
@@ -37,7 +36,7 @@ class Secret(Mapping[str, int]):
     PARTS: ClassVar[tuple[str, ...]] = ("number", "salt")
 
     def __init__(self, number: int, salt: int | None = None) -> None:
-        """Raises `InvalidInput` for a number above 64 bits, or for the salt of another number."""
+        """Raises `InvalidInput` for a number above 64 bits, or for a salt that does not fit."""
         self.number: U64 = whole(number, "units")
         if not 0 <= number < 1 << 64:
             raise InvalidInput(f"secret: got {number:,}, expected 0 to 2^64 - 1")
@@ -55,7 +54,7 @@ class Secret(Mapping[str, int]):
 
     @classmethod
     def given(cls, _: Call, private: Callable[[str], Field]) -> Self:
-        """Return the secret that the caller reveals."""
+        """Read the secret that the caller reveals from the private inputs."""
         return cast(Self, ShownSecret(Number.read(private("number")), private("salt")))
 
     def opens(self, seal: Seal | int) -> bool:
@@ -98,9 +97,11 @@ class ShownSecret(Secret):
         return cast(bool, Condition(equal(found, cast(Seal, seal).field)))
 
     def check_used(self) -> None:
-        """Raise `InvalidInput` if the app used the number but compared it with no seal."""
+        """Raise `InvalidInput` if the app used the number without comparing it with a seal."""
         if self._used_at and not self._is_opened:
             raise InvalidInput(
-                f"{location.place(*self._used_at)}: a secret that is compared with no seal",
-                hint='tx.require(secret.opens(self.seal), "another number"), wherever it is used',
+                f"{location.place(*self._used_at)}: the method uses a secret without "
+                "comparing it with a seal",
+                hint='call tx.require(secret.opens(self.seal), "wrong number") on each branch that '
+                "uses the secret",
             )

@@ -33,7 +33,7 @@ def annotations_of(annotated: object) -> dict[str, Any]:
 
 
 class Several:
-    """The descriptor of a list field in a coin's class.
+    """The Python descriptor of a list field in a coin's class.
 
     In a coin, the field's value is a `Cells`.
     """
@@ -55,7 +55,7 @@ class Several:
         if len(found) != len(self.start):
             misused(
                 f"{self.name} gets {len(found)} numbers, expected {len(self.start)} in a list",
-                f"{self.name} = [0] * {len(self.start)}",
+                f"assign a whole list, such as {self.name} = [0] * {len(self.start)}",
             )
         return dict(zip(self.names, found, strict=True))
 
@@ -103,12 +103,15 @@ class Cells(Sequence[Any]):
             self._fields[name] = old.assigned(_either(yes, value, old))
 
     def _places(self, at: Number) -> list[Condition]:
-        """Compare the index with each place. Refuses an index that is too large."""
+        """Compare the index with each position in the list. Refuses an index that is too large."""
         state_that(at < len(self), f"{self._of.name} has {len(self)} numbers, from 0 on")
         return [at == i for i in range(len(self))]
 
     def __eq__(self, _: object) -> NoReturn:
-        misused("a list of the app is compared", "one by one: all(a == b for a, b in zip(..))")
+        misused(
+            "a list field cannot be compared as a whole",
+            "compare its items one by one: all(a == b for a, b in zip(..))",
+        )
 
     __hash__ = None  # type: ignore[assignment]
 

@@ -1,4 +1,7 @@
-"""Finds the functions of an app and their syntax trees, with the line numbers of their files."""
+"""Finds the functions of an app and their syntax trees, with the line numbers of their files.
+
+The syntax check, the compiler and the audit use this module.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ def functions(app: type[PooledApp]) -> Iterator[tuple[type | None, FunctionType]
         if function is None or function in seen or is_invariant(function) or not _is_own(function):
             continue
         if of is None and "site-packages" in function.__code__.co_filename:
-            continue  # a test runner may put such names into the module
+            continue  # a test runner may add its own functions to the app's module
         seen.add(function)
         yield of, function
         if wrapped := getattr(function, "__wrapped__", None):
@@ -66,7 +69,7 @@ def read_by(app: type[PooledApp]) -> list[object]:
 
 
 def _plain(value: object, levels: int = 5) -> object:
-    """Copy a number, a text, or collections of these. Returns None for all other values.
+    """Copy a number, a string, or collections of these. Returns None for all other values.
 
     Collections that are nested deeper than `levels` are left out, because a collection may contain
     itself.

@@ -1,9 +1,9 @@
 """Checks an app's source for Python code that cannot work in an app, before any of it runs.
 
 The compiler runs a method on symbolic values. Most of Python's operators call methods of these
-values, so the compiler sees them. It does not see `is`, `isinstance` or `case True`, and it does
-not notice that a method ignores the result of a comparison. A rule in such a form would have no
-effect.
+values, so the compiler sees them. The compiler does not see `is`, `isinstance` or `case True`, and
+it does not notice that a method ignores the result of a comparison. A rule in such a form would
+have no effect.
 
 So only the forms in `FORMS` are allowed. Any other form raises an error with its line and a
 suggestion.
@@ -67,17 +67,17 @@ _ALLOWED = tuple(kind for kinds in FORMS.values() for kind in kinds)
 _INSTEAD: Mapping[str, tuple[str, str]] = {
     **dict.fromkeys(
         ("Try", "TryStar"),
-        ("`try`, which would swallow a refusal", "say when it is allowed: if amount > 0: .."),
+        ("`try`, which would swallow a refusal,", "test the case first: if amount > 0: .."),
     ),
-    "With": ("`with`", "write its steps out"),
-    "Raise": ("`raise`", 'tx.require(condition, "why not"), or assert'),
-    "Delete": ("`del`", "leave it out; tx.close(coin) ends a coin"),
-    "Global": ("`global`: what is outside the app is not on chain", "use a field of the app"),
+    "With": ("`with`", "write the statements without `with`"),
+    "Raise": ("`raise`", 'write tx.require(condition, "why not"), or assert'),
+    "Delete": ("`del`", "leave it out; to close a coin, call tx.close(coin)"),
+    "Global": ("`global`, whose variable is not on chain,", "use a field of the app"),
     "ClassDef": ("a class inside a method", "write it in the app's class"),
-    "Yield": ("`yield`: nobody would run the method", "return a list"),
-    "YieldFrom": ("`yield`: nobody would run the method", "return a list"),
+    "Yield": ("`yield`, which makes a generator that nobody would run,", "return a list"),
+    "YieldFrom": ("`yield`, which makes a generator that nobody would run,", "return a list"),
     "MatchClass": (
-        "`case` with a class: an app's values belong to none of Python's classes",
+        "`case` with a class, which never matches the compiler's symbolic values,",
         "compare values; for two classes of coins write two actions",
     ),
     "MatchMapping": ("`case` with a dict", "compare values: case 3, or case (3, 5)"),
@@ -88,7 +88,7 @@ _INSTEAD: Mapping[str, tuple[str, str]] = {
 
 _ASKS_THE_NAME = "compare numbers, not their digits: 1_000 <= code <= 9_999"
 
-_FROZEN = "it runs once, when the app is compiled"
+_FROZEN = "the call runs only once, when the app is compiled"
 
 _CALLS: Mapping[str, str] = {
     **dict.fromkeys(
@@ -180,7 +180,7 @@ class _Checked:
             return
         kind = type(node).__name__
         if not isinstance(node, _ALLOWED) and not _is_assertion(node):
-            what, instead = _INSTEAD.get(kind, (f"`{kind}`", "write it with what is listed"))
+            what, instead = _INSTEAD.get(kind, (f"`{kind}`", "use only the supported syntax"))
             self._refuse(node, f"{what} cannot work in an app", instead)
         if check := getattr(self, f"check_{kind.lower()}", None):
             check(node)
@@ -200,7 +200,7 @@ class _Checked:
                     no = "" if (right == "True") == (sign == "==") else "not "
                     instead = f"write `{no}{ast.unparse(sides[i])}`"
                 self._refuse(
-                    node, "`is` asks whether two objects are one, not their values", instead
+                    node, "`is` compares the identity of objects, not their values", instead
                 )
 
     def _is_there(self, side: ast.expr) -> bool:
@@ -210,7 +210,7 @@ class _Checked:
     def check_matchsingleton(self, node: ast.MatchSingleton) -> None:
         if node.value is not None:
             self._refuse(
-                node, f"`case {node.value}` asks which object it is, not its value", "write `if`"
+                node, f"`case {node.value}` compares identity, not the value", "write `if`"
             )
 
     def check_assert(self, node: ast.Assert) -> None:
@@ -230,31 +230,35 @@ class _Checked:
         if idle:
             text = ast.unparse(value)
             self._refuse(
-                node, f"nobody reads the answer of `{text:.60}`", f"tx.require({text:.60}, ..)"
+                node,
+                f"nobody reads the result of `{text:.60}`",
+                f"write tx.require({text:.60}, ..)",
             )
 
     def check_assign(self, node: ast.Assign) -> None:
         """Refuse a condition that is assigned to a name and never read."""
         names = [each.id for each in node.targets if isinstance(each, ast.Name)]
         if names and not self._read.intersection(names) and _is_condition(node.value):
-            text = f"tx.require({names[0]}, ..)"
-            self._refuse(node, f"nobody reads `{names[0]}`, so it states nothing", text)
+            text = f"write tx.require({names[0]}, ..)"
+            self._refuse(node, f"nobody reads `{names[0]}`, so the condition has no effect", text)
 
     def check_return(self, node: ast.Return) -> None:
         name = self._function.__name__
         if name in source.OWN and node.value is not None and ast.unparse(node.value) != "None":
-            self._refuse(node, f"nobody reads what `{name}` returns", "assign it to a field")
+            self._refuse(node, f"nobody reads what `{name}` returns", "assign the value to a field")
 
     def check_call(self, node: ast.Call) -> None:
         called = self._named(node.func)
         name = getattr(called, "__name__", "")
         if name in _CALLS and called is getattr(builtins, name, None):
-            self._refuse(
-                node, f"{name}() never sees the value of a number of the app", _CALLS[name]
-            )
+            self._refuse(node, f"{name}() cannot see the value of an app's number", _CALLS[name])
         if source.library_of(called) not in _LIBRARY:
             text = ast.unparse(node.func)
-            self._refuse(node, f"{text}() gives the same for ever: {_FROZEN}", "take a parameter")
+            self._refuse(
+                node,
+                f"{text}() would return the same for ever: {_FROZEN}",
+                "take the value as a parameter",
+            )
         match node.func:
             case ast.Attribute(value=changed, attr=attr) if attr in _CHANGES:
                 if isinstance(self._named(changed), list | dict | set):
@@ -278,7 +282,7 @@ class _Checked:
         ):
             self._refuse(
                 changed,
-                f"`{root.id}` is outside the app, and on no chain",
+                f"`{root.id}` is outside the app, so a change to it is not stored on chain",
                 "use a field of the app",
             )
 

@@ -1,9 +1,9 @@
 """The values in an app's methods: whole numbers, conditions, and ids of owners, tokens and keys.
 
 The compiler runs a method on symbolic values. Python's operators on these values add constraints.
-Python itself needs a bool for `if`, `and`, `min` and `assert`. There the compiler follows both
-branches, and each branch becomes a circuit. An unsupported operation raises an error with its line
-and a suggestion.
+Python itself needs a bool for `if`, `and`, `min` and `assert`. At these points the compiler follows
+both branches, and each branch becomes a circuit. An unsupported operation raises an error with its
+line and a suggestion.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ answering: ContextVar[Callable[[Condition], bool]] = ContextVar("who answers an 
 """Returns the bool for a condition where Python needs a bool. It is set while a method runs."""
 
 skipping: ContextVar[bool] = ContextVar("an order that is not there is looked at", default=False)
-"""Set while a trial tests empty orders. Then `x - 0` and `0 // x` add no constraints."""
+"""Set while `grail.contract.branches` tests whether empty slots in a list of escrows change what a
+method does. Then `x - 0` and `0 // x` add no constraints."""
 
 
 def misused(what: str, instead: str) -> NoReturn:
@@ -44,17 +45,17 @@ def misused(what: str, instead: str) -> NoReturn:
 def _no_key(_: object) -> NoReturn:
     """Replaces `__hash__`, which sets and dicts call."""
     misused(
-        "a set or a dict of what is known only when somebody acts",
-        "write a tuple, which compares one by one: x in (3, y)",
+        "a set or a dict cannot have a key that is unknown when the app is compiled",
+        "write a tuple, whose items are compared one by one: x in (3, y)",
     )
 
 
 def _no_number(*_: object) -> NoReturn:
-    misused("a condition is no number", "where(condition, 1, 0) makes a number of it")
+    misused("a condition is not a number", "convert it with where(condition, 1, 0)")
 
 
 class Condition:
-    """A yes or no that is unknown when the app is compiled.
+    """A boolean that is unknown when the app is compiled.
 
     Combine conditions with `and`, `or` and `not`, or with `&`, `|` and `~`.
     """
@@ -66,7 +67,7 @@ class Condition:
         self.yes = yes
         self.compared = compared or {}
         self.answer: bool | None = None
-        """The answer that an `if` got on the current execution path."""
+        """The condition's value on the current execution path, once Python has branched on it."""
 
     @classmethod
     def read(cls, field: Field) -> Self:
@@ -79,7 +80,7 @@ class Condition:
 
     @staticmethod
     def assigned(value: object) -> Condition:
-        """Return the value of a field after `self.name = value`."""
+        """Convert a value that a method assigns to a field."""
         return as_condition(value)
 
     @property
@@ -159,7 +160,7 @@ class Number:
 
     @staticmethod
     def assigned(value: object) -> Number:
-        """Return the value of a field after `self.name = value`, constrained to 64 bits."""
+        """Convert a value that a method assigns to a field, and constrain it to 64 bits."""
         number = as_number(value)
         if number.uint.bound <= MAX_AMOUNT:
             return number
@@ -255,49 +256,58 @@ class Number:
     __rtruediv__ = __truediv__
 
     def __pow__(self, *_: object) -> NoReturn:
-        misused("`**` on a number of the app", "write the product out, such as x * x")
+        misused("`**` does not work on an app's numbers", "write the product out, such as x * x")
 
     __rpow__ = __pow__
 
     def __neg__(self) -> NoReturn:
-        misused("a negative number", "subtract the smaller from the larger; where() picks the side")
+        misused(
+            "an app cannot have a negative number",
+            "subtract the smaller number from the larger; choose the order with where()",
+        )
 
     def __and__(self, _: object) -> NoReturn:
-        misused("bits of a number of the app", "compare, or use `//` and `%` with a power of two")
+        misused(
+            "an app cannot operate on the bits of a number",
+            "compare, or use `//` and `%` with a power of two",
+        )
 
     __rand__ = __or__ = __ror__ = __xor__ = __rxor__ = __lshift__ = __rshift__ = __and__
     __invert__ = __neg__
 
-    def __index__(self) -> NoReturn:  # noqa: PLE0305 -- there is no integer
+    def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
         misused(
-            "range(), an index or int() of a number that is known only when somebody acts",
+            "range(), an index or int() needs a number that is known when the app is compiled",
             "loop over a fixed number of steps, and use where() in each",
         )
 
     __int__ = __index__
 
     def __float__(self) -> NoReturn:
-        misused("float() of a number of the app", "compute with whole numbers: amount * 3 // 100")
+        misused(
+            "float() does not work on an app's numbers",
+            "compute with whole numbers: amount * 3 // 100",
+        )
 
     def __round__(self, *_: object) -> NoReturn:
         misused(
-            "rounding a number that is whole already",
-            "leave it out: `//` rounds down, and ceil_div(a, b) up",
+            "rounding has no effect, because the number is whole already",
+            "leave it out: `//` rounds down, and ceil_div(a, b) rounds up",
         )
 
     __floor__ = __ceil__ = __trunc__ = __round__
 
     def __abs__(self) -> NoReturn:
         misused(
-            "abs() of a number that is never negative",
-            "leave it out; how far two are apart is max(a, b) - min(a, b)",
+            "abs() has no effect, because an app's number is never negative",
+            "leave it out; for the distance of two numbers, write max(a, b) - min(a, b)",
         )
 
     def __pos__(self) -> Number:
         return self
 
     def __iter__(self) -> NoReturn:
-        misused("a loop over a number of the app", "loop over a fixed number of steps")
+        misused("an app cannot iterate over a number", "loop over a fixed number of steps")
 
 
 class Id:
@@ -322,7 +332,9 @@ class Id:
     def assigned(cls, value: object) -> Self:
         """Return the value of a new coin's field. Raises `InvalidInput` for another type."""
         if not isinstance(value, cls):
-            misused(f"got {_described(value)}, expected {cls.__name__}", "give one of that type")
+            misused(
+                f"got {_described(value)}, expected {cls.__name__}", "pass a value of that type"
+            )
         return value
 
     @property
@@ -330,24 +342,27 @@ class Id:
         """The field element that represents this value in a state."""
         return self.field
 
-    if not TYPE_CHECKING:  # for a type checker any two objects compare
+    if not TYPE_CHECKING:  # type checkers should see the ordinary `==`, which returns a bool
 
         def __eq__(self, other: object) -> Condition:
             if not isinstance(other, type(self)):
                 misused(
                     f"{type(self).__name__} is compared with {_described(other)}",
-                    "compare two of one type",
+                    "compare two values of the same type",
                 )
             return Condition(equal(self.field, other.field))
 
         def __ne__(self, other: object) -> Condition:
             return ~(self == other)
 
-        def __bool__(self) -> NoReturn:  # noqa: PLE0304 -- there is no answer
-            misused(f"{type(self).__name__} is neither yes nor no", "compare it with another: ==")
+        def __bool__(self) -> NoReturn:  # noqa: PLE0304 -- always raises
+            misused(
+                f"{type(self).__name__} is not a condition",
+                "compare it with another value, using ==",
+            )
 
         def __hash__(self) -> int:
-            """Only tokens that the pool names have a hash, for `tx.open(coin, {token: 5})`."""
+            """Only tokens in the app's fields have a hash, for `tx.open(coin, {token: 5})`."""
             return _no_key(self) if self.ref is None else hash(self.ref)
 
 
@@ -378,7 +393,7 @@ class Text(Id):
 
     @classmethod
     def assigned(cls, value: object) -> Self:
-        """Return the value of a field after `self.title = value`."""
+        """Convert a value that a method assigns to a field. The value may be a `str`."""
         return cls(value) if isinstance(value, str) else super().assigned(value)
 
     if not TYPE_CHECKING:
@@ -394,8 +409,8 @@ def text_number(text: str) -> int:
     raw = text.encode()
     if len(raw) > MAX_TEXT or "\0" in text:
         raise InvalidInput(
-            f"a text of {len(raw)} bytes: {text!r:.40}",
-            hint=f"texts have at most {MAX_TEXT} bytes; keep longer ones outside the app",
+            f"got a text of {len(raw)} bytes: {text!r:.40}",
+            hint=f"use at most {MAX_TEXT} bytes and no NUL; keep longer texts outside the app",
         )
     return int.from_bytes(raw, "big")
 
@@ -424,9 +439,9 @@ def as_number(value: object) -> Number:
         name = value.__name__
         misused(f"{name} is a method, expected a number", f"call it: self.{name}(...)")
     if not isinstance(value, int) or isinstance(value, bool):
-        misused(f"got {_described(value)}, expected a number", "numbers are U64 or int")
+        misused(f"got {_described(value)}, expected a number", "pass a U64 or an int")
     if value < 0:
-        misused(f"{value} is negative", "write the subtraction in place of adding it")
+        misused(f"{value} is negative", "subtract a positive number instead")
     return Number(UInt.constant(value))
 
 
@@ -456,8 +471,8 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
         return as_number(0), as_number(0)
     constant = b.field.is_constant
     if constant and not b.field.value:
-        misused("a division by zero", "divide by something else")
-    if constant:  # the bound may be far above the value, if unknowns cancelled out
+        misused("this is a division by zero", "use a divisor other than 0")
+    if constant:  # tighten the bound, which stays large if variables cancel out, as in x - x + 5
         b = UInt.constant(b.field.value)
     bound = a.bound // b.bound if constant else a.bound
     bits = max(1, min(bits, bound.bit_length(), MAX_BITS - 1 - b.bits))
@@ -535,7 +550,7 @@ def _called(answer: Bool, written: str, *parts: Bool | UInt) -> Bool:
 
 
 def _name(written: str, *parts: Field) -> str:
-    """Return the named formula, or "" if a part has no name or the result is too long."""
+    """Return the formula with its parts' names, or "" for a nameless part or too long a result."""
     name = written.format(*(part.name for part in parts))
     return name if all(part.name for part in parts) and len(name) <= MAX_NAME else ""
 

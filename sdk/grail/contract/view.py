@@ -1,4 +1,4 @@
-"""The transaction that an action's method sees. Each fact is a named value of the circuit.
+"""The transaction that an action of a `ZkApp` sees. Each fact is a named value of the circuit.
 
 Facts are values of the transaction, such as the sats in a guarded output. The verifier computes
 them from the transaction itself (docs/protocol.md, section 6), so the prover cannot choose them.
@@ -108,7 +108,7 @@ class Transaction:
     # ------------------------------------------------------------------ facts
 
     def fact(self, fact: Fact) -> Field:
-        """Return a fact that has one element. Raises: InvalidInput when it is not declared."""
+        """Return a fact that has one element. Raises: InvalidInput for an undeclared fact."""
         return self._elements(fact)[0]
 
     def _elements(self, fact: Fact) -> tuple[Field, ...]:
@@ -117,7 +117,7 @@ class Transaction:
         return self._facts[fact]
 
     def parts(self, fact: Fact, count: int, _: int = 0) -> tuple[Field, ...]:
-        """Return the `count` elements of a fact. Raises: InvalidInput when it is not declared."""
+        """Return the `count` elements of a fact. Raises: InvalidInput for an undeclared fact."""
         found = self._elements(fact)
         assert len(found) == count  # the declaration was made for the same count
         return found
@@ -130,7 +130,7 @@ class Transaction:
     def amount(self, fact: Fact, bits: int = AMOUNT_BITS) -> UInt:
         """Return a fact that has one element, as an integer.
 
-        The constraints of the integer's range are added only when a computation needs them.
+        The range check of the integer is added only when a computation needs it.
         """
         if fact not in self._amounts:
             self._amounts[fact] = UInt.awaiting(self.fact(fact), bits)
@@ -286,17 +286,22 @@ class Transaction:
         if fact is None or not reason.strip():
             raise InvalidInput(f"{file}:{line}: free() takes a fact and a reason")
         if fact.number == Name.STATE and fact.args[0] == OUT:
-            raise InvalidInput(f"{file}:{line}: {name} is the state that a port is left with")
+            raise InvalidInput(
+                f"{file}:{line}: {name} is the state of an output port, so it needs a constraint"
+            )
         if fact.number == Name.SUPPLY and OWN in self._spec.changes:
-            raise InvalidInput(f"{file}:{line}: {name} is a supply that the action changes")
+            raise InvalidInput(
+                f"{file}:{line}: {name} is a supply that the action changes, so it needs a "
+                "constraint"
+            )
         self.free_facts[name] = reason
 
     def leave_rest_open(self, reason: str) -> None:
         """Declare that all facts without a constraint may have any value.
 
-        This method is only for generated rules, which constrain every guarded output completely.
-        Two kinds of facts then have no constraint: facts that the action does not use, and fields
-        whose new value the user chooses.
+        This method is only for the actions that `grail.contract.ways` generates, which constrain
+        every guarded output completely. Two kinds of facts then have no constraint: facts that the
+        action does not use, and fields whose new value the user chooses.
         """
         circuit = self.circuit
         facts = {wire for element in self.elements for wire in element.terms}

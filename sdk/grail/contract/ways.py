@@ -1,7 +1,7 @@
 """Compiles a `PooledApp` to a `ZkApp`. Each execution path of a method becomes an action.
 
-`grail.contract.branches` finds the execution paths. They are compiled like actions that an author
-writes by hand. The compiler adds a constraint for each field, each token and the sats of every
+`grail.contract.branches` finds the execution paths. The paths are compiled like the actions of a
+handwritten `ZkApp`. The compiler adds a constraint for each field, each token and the sats of every
 guarded output.
 """
 
@@ -99,7 +99,7 @@ def describe(app: type[PooledApp]) -> Description:
 
 
 def packed_description(app: type[PooledApp]) -> bytes:
-    """Return the app's packed description. Also caches the app on disk, for other programs."""
+    """Return the app's compressed description. Also caches the app on disk, for other programs."""
     known = _known(app)
     if known.packed is None:
         known.packed = earlier.keep(known.name, known.description, known.serialized)
@@ -126,14 +126,18 @@ class _Compiling:
         }
 
     def name(self) -> str:
-        """Return the name in the cache, or "" if a trial skipped a check of another author."""
+        """Return the app's cache key, or "" if the app must not be cached.
+
+        A trial run skips slow checks, so the key does not cover their constraints. The key covers
+        the SDK's own checks by the hash of its sources, but not a check from outside the SDK.
+        """
         calls = [call for ways in self.found.values() for call in made(ways)]
         checks = [check for call in calls for check, _ in call.left_out]
         ours = all(check.__module__.startswith("grail.") for check in checks)
         return earlier.name_of(self._parts()) if ours else ""
 
     def _parts(self) -> Iterator[object]:
-        """Yield everything that the compiler reads from the class, for the name in the cache."""
+        """Yield everything that the compiler reads from the class, for the cache key."""
         layout = self.layout
         yield layout.app.__name__, [each.__name__ for each in layout.classes], layout.kinds
         yield layout.tokens, [[*map(_shown, fields_of(each).values())] for each in layout.classes]
@@ -175,7 +179,7 @@ class _Compiling:
             if unused:
                 raise InvalidInput(
                     f"{place(self.actions[name])}: {name} does not use {', '.join(sorted(unused))}",
-                    hint="a caller would expect it to count: use it, or leave it out",
+                    hint="use the parameter, or leave it out: callers expect it to have an effect",
                 )
         methods = {}
         for name, ways in found.items():
@@ -210,7 +214,7 @@ class _Compiling:
         def rule(_: ZkApp, facts: Transaction) -> None:
             call = Call(self.layout, facts, tuple(seen.went), places=seen.places)
             call.run(name)
-            inputs: list[Input] = [None, None]  # the digest's halves
+            inputs: list[Input] = [None, None]  # the two halves of the spell's digest
             for fact, width in facts.widths():
                 inputs += [fact] if width == 1 else [(fact, i) for i in range(width)]
             inputs += [private for private, _ in facts.private_inputs]
@@ -222,7 +226,7 @@ class _Compiling:
             facts.copied_inputs |= idle
 
         rule.__name__ = variant
-        vars(rule)["__wrapped__"] = self.actions[name]  # errors name its file and line
+        vars(rule)["__wrapped__"] = self.actions[name]  # so errors name the app's method
         return rule
 
 
@@ -263,7 +267,7 @@ def _method(
 
 
 def _means(held: type[Held]) -> tuple[str, ...]:
-    """Return the type of each field, and `Number[votes]` for each number of the list `votes`."""
+    """Return each field's type name. An item of a list field `votes` has `Number[votes]`."""
     part = {name: f"[{of}]" for of, several in several_of(held).items() for name in several.names}
     return tuple(f"{t.__name__}{part.get(name, '')}" for name, t in fields_of(held).items())
 
@@ -323,11 +327,11 @@ def _declared(layout: Layout, rule: Callable[..., None], seen: Call, number: int
 
 
 def _state_outcome(layout: Layout, name: str, call: Call, facts: Transaction) -> None:
-    """State that the transaction does exactly what the method computed."""
+    """Constrain the transaction to do exactly what the method computed."""
     for fact, value in call.outcome():
         facts.fact(fact).assert_equal(value, f"not what {name} computes")
     if call.changes_supply:
-        # sums of units are far below the field's size, so equal elements are equal numbers
+        # sums of units are far below the field's modulus, so this equation cannot wrap around
         before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))
         made = before + call.minted.element
         made.assert_equal(after + call.burned.element, "another supply")
@@ -384,8 +388,8 @@ def _noted(
     claims, compiling = [], location.app_line()
     for first, said in circuit.stated():
         sides = tuple((role, field.name, _terms(field)) for role, field in said.operands)
-        # A constraint that no line of the app states, such as a field's type, is recorded at the
-        # line that compiles the app. That line is not at fault, so it is left out.
+        # Some constraints come from no line of the app, such as a field's range check. They are
+        # recorded at the line that started the compiler. Errors should not blame that line.
         at = (said.file, said.line)
         file, line = ("", 0) if at == compiling else at
         claims.append(Claim(first, file, line, said.message, sides))
@@ -419,5 +423,5 @@ def _answer(value: object) -> Terms | None:
         value = Condition.assigned(value)
     elif isinstance(value, int):
         value = Number.assigned(value)
-    assert isinstance(value, Number | Condition | Id)  # `Call` takes no other answer
+    assert isinstance(value, Number | Condition | Id)  # `Call` refuses other return types
     return _terms(value.element)

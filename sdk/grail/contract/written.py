@@ -1,8 +1,8 @@
 """Removes unnecessary parentheses from formulas in error messages.
 
 The compiler names a computed value with parentheses around each step, such as `((a + b) * c)`. This
-module returns `(a + b) * c`. Text that is not such a formula is returned unchanged, because apps of
-other authors may contain any text.
+module returns `(a + b) * c`. Text that is not such a formula is returned unchanged, because the
+description of a third party's app may contain any name.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _BETWEEN = re.compile(rf"( (?:{'|'.join(map(re.escape, SIGNS))}) |, |[()~])")
 
 
 def as_written(name: str, factor: int = 1) -> str:
-    """Return the name of a value as people write it.
+    """Return the formula that names a value, without unnecessary parentheses.
 
     With `factor`, returns the name without this leading factor. The result is empty if the name
     does not begin with the factor.

@@ -1,4 +1,4 @@
-"""`ZkApp`, the base class of apps whose actions state each constraint themselves.
+"""`ZkApp`, the base class of apps whose author writes each constraint by hand.
 
     class Counter(ZkApp):
         KIND = Kind(0, (("count", "u64"),))
@@ -88,7 +88,7 @@ class TracedAction:
     def inputs(
         self, digest: bytes, facts: Sequence[int], private: Mapping[str, int | Sequence[int]]
     ) -> list[int]:
-        """Return the program's inputs in order. Raises: InvalidInput when they do not fit."""
+        """Return the witness program's inputs in order. Raises: InvalidInput for wrong inputs."""
         return program_inputs(self.facts, self.private, digest, facts, private)
 
 
@@ -99,7 +99,10 @@ def program_inputs(
     facts: Sequence[int],
     private: Mapping[str, int | Sequence[int]],
 ) -> list[int]:
-    """Return digest halves, facts and private inputs. Raises: InvalidInput when they do not fit."""
+    """Return the digest's two halves, the facts and the private inputs, as one list.
+
+    Raises: InvalidInput when an input is missing or unknown, or the digest is not 32 bytes long.
+    """
     if len(digest) != 32:
         raise InvalidInput(f"digest: got {len(digest)} bytes, expected 32")
     if len(facts) != len(labels):
@@ -122,7 +125,7 @@ def trace(app: type[ZkApp], spec: ActionSpec) -> TracedAction:
     """Run an action's method, record its constraints, and bind its facts to the public input.
 
     Raises: InvalidInput when a fact, a private input or a comparison has no constraint; Unsatisfied
-    when a statement about constants does not hold.
+    when an assertion about constants fails.
     """
     circuit = Circuit()
     circuit.public("digest.high")
@@ -154,8 +157,8 @@ def _refuse_idle(tx: Transaction, circuit: Circuit, spec: ActionSpec) -> None:
     given = {wire for element in tx.elements for wire in element.terms}
     for unused in circuit.unused_comparisons():
         raise InvalidInput(
-            f"{unused.file}:{unused.line}: a comparison whose answer nothing uses states nothing",
-            hint="call assert_true() on it, or combine it with another",
+            f"{unused.file}:{unused.line}: the result of this comparison is never used",
+            hint="call assert_true() on the result, or combine it with another condition",
         )
     touched = circuit.touched({*given, *range(circuit.n_public + 1)})
     used = {element.name for element in tx.elements if touched.intersection(element.terms)}
@@ -165,11 +168,11 @@ def _refuse_idle(tx: Transaction, circuit: Circuit, spec: ActionSpec) -> None:
         raise InvalidInput(
             f"{where} does not constrain {', '.join(idle[:8])}"
             + (f" and {len(idle) - 8} more" if len(idle) > 8 else ""),
-            hint="constrain each fact, or say tx.free(fact, reason)",
+            hint="constrain each fact, or call tx.free(fact, reason)",
         )
     needless = [name for name in tx.free_facts if name in used]
     if needless:
-        raise InvalidInput(f"{where} frees {', '.join(needless)} and constrains it too")
+        raise InvalidInput(f"{where} calls free() on {', '.join(needless)}, but constrains it too")
     idle = [
         name
         for name, field in tx.private_inputs
@@ -195,7 +198,8 @@ def _warn_of_renamed_tokens(tx: Transaction, circuit: Circuit, spec: ActionSpec)
             name = spec.kind(ref.kind).fields[ref.field][0]
             warnings.warn(
                 f"{spec.file}:{spec.line}: action {spec.name} may change {name}, which names a "
-                "token that it counts: whoever changes it can take the units of the old token. "
-                f"State that they are equal: new.id({name!r}).assert_equal(old.id({name!r}))",
+                "token that the action counts. A caller who changes the field can take the units "
+                "of the old token. Constrain the field to stay the same: "
+                f"new.id({name!r}).assert_equal(old.id({name!r}))",
                 stacklevel=3,
             )

@@ -136,7 +136,7 @@ def assigns(self: Any, tx: Call, order: Change.Order) -> None:
         ({"Named": Named}, "Named: whose"),
         ({"Large": Large}, "Large: 8 fields"),
         ({"Other": type("Other", (Escrow,), {})}, "has Order and Other"),
-        ({"act": action(assigns)}, "Order.least is set by its owner"),
+        ({"act": action(assigns)}, "Order.least is set by the escrow's owner"),
     ],
 )
 def test_what_cannot_work_is_refused_with_its_name(inside: dict[str, Any], said: str) -> None:

@@ -121,7 +121,7 @@ def test_a_number_that_is_never_compared_with_its_seal_does_not_compile() -> Non
 
     with (
         grail.local(proofs=False) as net,
-        pytest.raises(InvalidInput, match=r"a secret that is compared with no seal"),
+        pytest.raises(InvalidInput, match=r"uses a secret without comparing it with a seal"),
     ):
         net.wallet("ann").deploy(Careless)
 

@@ -75,8 +75,8 @@ REFUSED = [
     ("yield a", 10, "nobody would run"),
     ("(tx.require(x < 5) for x in (a, b))", 10, "nobody reads"),
     ("self.n = random.randrange(6)", 10, "the same for ever"),
-    ("ELSEWHERE.append(1)", 10, "on no chain"),
-    ("ELSEWHERE[0] = 1", 10, "on no chain"),
+    ("ELSEWHERE.append(1)", 10, "a change to it is not stored on chain"),
+    ("ELSEWHERE[0] = 1", 10, "a change to it is not stored on chain"),
     ("def g():\n    global a2\n    a2 = 5\ng()", 11, "not on chain"),
     ("with tx: pass", 10, "`with`"),
 ]

@@ -295,9 +295,7 @@ def test_Z5_the_state_of_a_port_cannot_be_left_free() -> None:
     def run(_: ZkApp, tx: Transaction) -> None:
         tx.free(tx.port_out(BOX).uint("n"), "nobody reads it")
 
-    refused(
-        run, r"state\(out,0,0,n\) is the state that a port is left with", gives={BOX: 1}, fresh=True
-    )
+    refused(run, r"state\(out,0,0,n\) is the state of an output port", gives={BOX: 1}, fresh=True)
 
 
 def test_Z5_a_port_without_statements_is_refused() -> None:
@@ -327,7 +325,7 @@ def test_freeing_what_is_constrained_is_refused() -> None:
         touch_all(tx)
         tx.free(tx.arg(0), "not true")
 
-    refused(run, "frees arg.* and constrains it too", **ISSUE)
+    refused(run, "calls free\\(\\) on arg.*, but constrains it too", **ISSUE)
 
 
 @pytest.mark.parametrize("reason", ["", "  "])
@@ -355,7 +353,7 @@ def test_Z19_a_comparison_without_assert_is_a_compile_error() -> None:
         touch_all(tx)
         _unused = tx.arg(0) >= 5
 
-    error = refused(run, "a comparison whose answer nothing uses", **ISSUE)
+    error = refused(run, "the result of this comparison is never used", **ISSUE)
     assert "assert_true" in error.hint
 
 
@@ -556,7 +554,7 @@ def test_state_by_name() -> None:
     assert BOX.read(charm)["note"] == b"hi"
     with pytest.raises(InvalidInput, match="expected"):
         BOX.state(n=1)
-    with pytest.raises(InvalidInput, match="no id"):
+    with pytest.raises(InvalidInput, match="not of type id"):
         BOX.token("n")
     with pytest.raises(InvalidInput, match="no field"):
         BOX.token("nothing")
