@@ -31,7 +31,7 @@ class CoinHandle:
     """Identifies a guarded coin by its class (`kind`) and its serial number, which never change.
 
     `contract` is the app of the coin, and `seen` is the coin as the user saw it. Both are None if
-    the user typed only the serial number. In that case, the coin may have changed.
+    the user typed only the serial number. Then the call uses the coin even if the coin has changed.
     """
 
     kind: int
@@ -44,8 +44,8 @@ class CoinHandle:
 class Arguments:
     """The arguments of a call.
 
-    - `coins`: the guarded coins, in the order of the method's parameters.
-    - `private`: the numbers, by the name of the parameter.
+    - `coins`: the guarded coins, in the order of the method's parameters. - `private`: all other
+      arguments as numbers, by parameter name; the proof's private inputs.
     - `escrows`: the outpoints of the escrows that the action settles.
     """
 
@@ -54,7 +54,11 @@ class Arguments:
     escrows: tuple[OutPoint, ...] = ()
 
     def details(self) -> list[object]:
-        """The arguments that identify a call. Signed values are left out, as they always differ."""
+        """The arguments that identify a call, so that a repeated call is recognised.
+
+        Parameters with several numbers, such as a signed price, are left out. An oracle's signature
+        may differ when the call is repeated.
+        """
         coins = [[coin.kind, coin.serial] for coin in self.coins]
         escrows = [outpoint.serialize() for outpoint in self.escrows]
         return [
@@ -65,7 +69,7 @@ class Arguments:
 
 
 class Reader:
-    """Reads arguments for one app on one network."""
+    """Checks and converts the arguments of calls to one app on one network."""
 
     def __init__(
         self, description: Description, labels: Labels, script_of: Callable[[Payee], bytes]
@@ -189,7 +193,7 @@ class Reader:
 
     @staticmethod
     def _seal(method: Method, name: str, value: object) -> int:
-        """The seal of a secret. The user may give the seal, the `Secret`, or its saved parts."""
+        """The seal (hash) of a secret. `value` is the seal, a `Secret`, or its saved fields."""
         if isinstance(value, Mapping) and set(value) == set(Secret.PARTS):
             value = Secret(**value)
         seal = getattr(value, "seal", value)
@@ -213,7 +217,7 @@ class Reader:
 
     @staticmethod
     def _parts(method: Method, name: str, value: object, type_: str) -> dict[str, int]:
-        """The numbers of a parameter that has several, such as a signed price."""
+        """The numbers of a parameter that consists of several numbers, such as a signed price."""
         inputs = [i for way in method.ways if isinstance(way, Way) for i in way.inputs]
         parts = [i for i in inputs if isinstance(i, str) and i.startswith(f"{name}.")]
         wanted = dict.fromkeys(part.removeprefix(f"{name}.") for part in parts)
@@ -240,7 +244,7 @@ _TYPES = {
 
 
 def _wrong(method: Method, name: str, value: object, expected: str, hint: str) -> NoReturn:
-    got = repr(value).partition("\n")[0][:60]  # of a table, only the title
+    got = repr(value).partition("\n")[0][:60]  # for a table, this is its title
     raise InvalidInput(
         f"{method.name}: {name}: got {got} ({type(value).__name__}), expected {expected}",
         hint=hint,

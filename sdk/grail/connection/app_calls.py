@@ -34,9 +34,9 @@ async def use(
 ) -> AppReceipt:
     """Carry out an action of an app: `alice.use(market.supply, 100)`.
 
-    If another user changes the app first, this builds the transaction again for the new state. The
-    action is refused if its result is then more than `slippage` hundredths of a percent worse. For
-    a preview, the result is compared with what the preview showed.
+    If another user changes the app first, the transaction is built again for the new state. The
+    action is refused if its result is then more than `slippage` hundredths of a percent worse. If
+    `action` is a preview, the result is compared with what the preview showed.
 
     If the app has too many unconfirmed uses, this waits up to `patience` seconds for a block, and
     then raises `ChainFull`. Raises `Unsatisfied` if the app refuses, with the line of the app's
@@ -71,17 +71,18 @@ async def use(
 def _keyed(
     method: Method, once: str | None, named: dict[str, object]
 ) -> tuple[str | None, dict[str, object]]:
-    """If the app has a parameter `once`, the value is for the app, not an idempotency key."""
+    """Pass `once` on to the app's method if the method has a parameter of that name."""
     if once is not None and "once" in method.parameters:
         return None, {**named, "once": once}
     return once, named
 
 
 async def _free(wallet: AsyncWallet, name: str, once: str | None) -> None:
-    """Raise `InvalidInput` if the name is taken, unless the key `once` was already used to pay.
+    """Raise `InvalidInput` if the name is taken, unless the call is a repeat (same `once` key).
 
-    On a network inside this process, a new app takes the name from an older app, because notebooks
-    run their cells again. The older app is renamed, for example to `LOCK.1`.
+    On a network inside this process, a new app may take the name of an older app, so that a
+    notebook cell that deploys an app can run again. The older app is renamed, for example to
+    `LOCK.1`.
     """
     if wallet.session.has_paid(wallet.script, once):
         return

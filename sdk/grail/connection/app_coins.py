@@ -1,4 +1,7 @@
-"""Shows an app's guarded coins: their fields by name, and what they hold."""
+"""Shows the coins that the operators guard for an app: their fields, and what they hold.
+
+The first of these coins, the app's pool, holds the app's own state and tokens.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +84,7 @@ class Positions(Table, list[CoinView]):
 
 
 class CoinViews:
-    """Makes views of an app's coins. Tokens and owners have their names on this machine."""
+    """Makes views of an app's coins, with this machine's names for tokens and owners."""
 
     def __init__(self, session: Session, app: AppOnChain, name: str) -> None:
         self._session = session
@@ -133,7 +136,7 @@ class CoinViews:
             gets = found.setdefault(self._owner(owner), {})
             held = self._app.units(outcome, output.units, pool)
             sats = outcome.value(output.sats)
-            # without tokens, the receiver can spend all the sats
+            # an output without tokens needs no carrier, so all of its sats count
             for token, units in (self._held(held, sats) if held else {"sats": sats}).items():
                 gets[token] = gets.get(token, 0) + units
         return found

@@ -37,8 +37,7 @@ NOWHERE = OutPoint(Txid(bytes(32)), 0)
 """Placeholder for the outpoint of an order that is not placed yet."""
 
 MUCH = 50_000
-"""An order with more sats than this gives a warning, because the user who fills the order keeps its
-sats."""
+"""An order with more sats than this causes a warning: the user who fills an order keeps its sats."""
 
 LIMIT = "least"
 """Name of the field with the minimum that the owner of an order accepts."""
@@ -59,8 +58,9 @@ async def place(
     """Place an escrow for an app, such as an order. This needs neither a proof nor an operator.
 
     `holding` maps tokens to units, and `numbers` are the fields of the escrow. The app's
-    `positions` list the escrow until an action settles it. The owner can take the escrow back
-    alone, `delay` blocks after it was confirmed. Raises `InvalidInput`, `InsufficientFunds`.
+    `positions` list the escrow until an action settles it. From `delay` blocks after the escrow was
+    confirmed, the owner can take it back without the operators. Raises `InvalidInput`,
+    `InsufficientFunds`.
     """
     if not isinstance(app, DeployedApp):
         raise WrongArguments(
@@ -130,7 +130,7 @@ def _check_limit(app: AsyncDeployedApp, placed: OpenEscrow) -> None:
     try:
         got = _gets(app, free, left.name)
     except Unsatisfied:
-        if len(coin.charms) == 1:  # the order may get something at another price
+        if len(coin.charms) == 1:  # the order may become fillable when the price changes
             return
         raise InvalidInput(
             f"{left.name}: nobody can fill one that sells {len(coin.charms)} tokens",
@@ -172,7 +172,7 @@ def _gets(app: AsyncDeployedApp, placed: OpenEscrow, name: str) -> dict[App, int
 
 
 def _chosen(left: CoinClass, numbers: Mapping[str, object]) -> list[int]:
-    """The owner's numbers, in the order of the escrow's fields. Raises `InvalidInput`."""
+    """Check the values that the owner gave for the escrow's fields; returns them in order."""
     names = [name for name, _ in left.fields[1:]]
     if wrong := sorted(set(numbers) ^ set(names)):
         raise InvalidInput(
@@ -204,8 +204,8 @@ async def take_back(
 ) -> Receipt:
     """Take back an escrow that no action has settled. This needs only the wallet's key.
 
-    The wallet needs some plain sats for the fee. Raises `InvalidInput` before the escrow's delay is
-    over.
+    The wallet needs a coin without tokens to pay the fee. Raises `InvalidInput` before the escrow's
+    delay is over.
     """
     if not isinstance(app, DeployedApp) or not isinstance(placed, CoinView):
         raise WrongArguments(

@@ -29,7 +29,7 @@ class AppEvent(Shown):
     state: CoinView
 
     def as_dict(self) -> dict[str, Any]:
-        """Plain values, with one for each field of the pool and for each token that it held."""
+        """Plain values, including each field of the pool and each token that the pool held."""
         told = {"height": self.height, "action": self.action, "txid": str(self.txid)}
         held = {f"holds {token}": units for token, units in self.state.holds.items()}
         return {**told, **self.state.fields, **held}
@@ -64,7 +64,7 @@ def _told(state: CoinView) -> str:
 
 
 async def history(app: AsyncDeployedApp, most: int | None = None) -> AppHistory:
-    """The actions since the app was deployed, or the `most` newest ones."""
+    """The actions since the app was deployed. With `most`, only that many of the newest."""
     await app.session.refresh()
     return AppHistory(reversed([*islice(_backwards(app), most)]))
 

@@ -1,11 +1,11 @@
 """An app on a network, for asynchronous programs.
 
-`grail.connection.deployed_app` has the same app, with methods that wait for their results.
+`grail.connection.deployed_app` has the blocking version of this class.
 
 An app keeps its state and its tokens in guarded coins. The operators sign a transaction that spends
 a guarded coin only if a proof shows that the app's rules hold. One guarded coin is the app's pool.
-The others belong to users, such as loans. An escrow, such as an order, is a coin that a user left
-for the app, until an action of the app settles it.
+The other guarded coins, such as loans, belong to users. An escrow, such as an order, is a coin that
+a user left for the app, until an action of the app settles it.
 
 An action is a method that changes the app. A query is a method that only computes an answer.
 """
@@ -61,9 +61,10 @@ from grail.wallet.coins import Coin
 from grail.wallet.payee import Payee, owner_here
 
 JUST_MOVED = 1_000
-"""An action is refused if its result is worse by this share than it would be with the app's state
-in the newest block, in hundredths of a percent. Somebody who moves a price gains from the next user
-who accepts the new price."""
+"""How much other users' unconfirmed actions may worsen a result, in hundredths of a percent.
+
+Beyond this limit, the action is refused. Without the limit, an attacker could move a price just before the action, and profit from the user who accepts the new price (front-running).
+"""
 
 HOW_TO_USE = "write alice.use(market.supply, 100): the action, then its arguments"
 
@@ -123,7 +124,7 @@ class AppReceipt(Receipt):
     - `opened`: the guarded coins that the action created.
     - `returned`: the return value of the app's method.
 
-    `opened` and `returned` are empty if the call only finished an interrupted one.
+    `opened` and `returned` are empty if the call only finished an earlier, interrupted call.
     """
 
     gets: Mapping[str, int] = field(default_factory=dict)
@@ -180,9 +181,9 @@ class Wish:
     """A wallet's request for an action of an app.
 
     - `action`: the name of the app's method.
-    - `what`, `details`: identify the call, so that the same call again can finish it.
+    - `what`, `details`: identify the call, so that repeating an interrupted call finishes it.
     - `arguments`: computes the arguments from the app's present state. Raises `Refused` if the
-      user's own limits do not allow them.
+      result would be outside the user's own limits.
     - `slippage`: how much worse the result may become before the operators sign, in hundredths of a
       percent. None if `arguments` already checks the user's limits.
     - `quoted`: the result that the user was shown. By default, it is the result at the time of the
@@ -215,7 +216,7 @@ class AsyncDeployedApp:
         self._latest: tuple[object, Planned] | None = None
 
     def for_wallet(self, wallet: Sender) -> AsyncDeployedApp:
-        """The same app in the wallet's connection. A notebook's cell may have connected again."""
+        """This app, bound to the wallet's connection, which is new if a notebook reconnected."""
         if wallet.session is self.session:
             return self
         return AsyncDeployedApp(wallet.session, self.description, self.contract)
@@ -225,8 +226,8 @@ class AsyncDeployedApp:
         """The name of the app's shares on this machine, or else the name of the app's class.
 
         The author of the app chose the class's name, and may have copied the name of an app that
-        you trust. So the result is `another NAME` if a token or app on this machine has a similar
-        name.
+        you trust. So if the class's name resembles the name of a token or app on this machine, the
+        result has the prefix "another ".
         """
         shown, chosen = self.labels.show(self.contract.token), self.description.name
         if "/" not in shown:
@@ -235,7 +236,7 @@ class AsyncDeployedApp:
         return f"another {chosen}" if at_a_glance(chosen) in known else chosen
 
     def _met(self, payee: Payee) -> bytes:
-        """A payee's script. The ledger keeps it, because the app's state has only a hash of it."""
+        """A payee's script. The ledger stores the script, as the app's state has only its hash."""
         script = self.session.payee(payee)
         self.session.ledger.meet(script)
         return script
@@ -321,7 +322,10 @@ class AsyncDeployedApp:
         return {escrow.coin.outpoint: escrow for escrow in found}
 
     def _escrows(self, outpoints: Sequence[OutPoint]) -> tuple[OpenEscrow, ...]:
-        """The open escrows among these. Raises `InvalidInput` if none is open or one is too old."""
+        """The escrows at these outpoints that are still open.
+
+        Raises `InvalidInput` if none is open, or if an open escrow is unconfirmed or too old.
+        """
         if not outpoints:
             return ()
         there = self.escrows()
@@ -374,7 +378,7 @@ class AsyncDeployedApp:
         return Positions([*coins, *map(views.escrow, escrows.values())])
 
     def _answers(self, chain: AppOnChain, coin: CoinView) -> dict[str, int]:
-        """The answers of all queries about this coin alone, such as what a loan owes now."""
+        """The results of all queries whose only parameter is this coin, such as a loan's debt."""
         found: dict[str, int] = {}
         assert isinstance(coin.handle, CoinHandle)
         assert coin.handle.seen is not None
@@ -456,7 +460,7 @@ class AsyncDeployedApp:
     ) -> Planned:
         """Build the transaction for an action on the app's present state.
 
-        `pool` replaces the present pool by an earlier one. Raises `InvalidInput`,
+        With `pool`, the action is planned on that earlier state of the pool. Raises `InvalidInput`,
         `InsufficientFunds`, `ChainFull` if the app's deployment is unconfirmed, and `Unsatisfied`
         if the app refuses. `Unsatisfied` names the line of the app's code.
         """
@@ -473,7 +477,7 @@ class AsyncDeployedApp:
             chain = chain if pool is None else replace(chain, pool=pool)
         asked, simulated = self._asked(method, arguments), self.session.apps.token.simulated
         known, given = self._latest, (chain, asked, purse, simulated)
-        if known is None or known[0] != given:  # a call is planned twice, mostly on the same state
+        if known is None or known[0] != given:  # cached, because each call is planned twice
             with self.naming(method.name):
                 planned = draft_app_call(chain, asked, purse, self._script_of, simulated=simulated)
             known = self._latest = given, planned
@@ -507,7 +511,7 @@ class AsyncDeployedApp:
         before.check(now, f"{self.name}: {method.name}", max(slippage, JUST_MOVED))
 
     def _check_size(self, method: Method, arguments: Arguments, purse: Purse, now: Quoted) -> None:
-        """Warn if a hundredth of the `amount` would be traded at a far better price."""
+        """Warn if the trade is so large that a hundredth of it would get a far better price."""
         if not (whole := arguments.private.get("amount", 0) // 100):
             return
         few = replace(arguments, private={**arguments.private, "amount": whole})
@@ -520,7 +524,7 @@ class AsyncDeployedApp:
                 check_size(-paid, gets, less, (gives, wanted))
 
     def _note_fee(self, action: str, planned: Planned) -> None:
-        """Tell the user if the fee is higher than the bitcoin that the action moves."""
+        """Tell the user if the fee is higher than the sats or zkBTC that the action moves."""
         gets = self.views(planned.app).gets(planned)
         names = "sats", self.labels.show(self.session.zkbtc.token)
         moved = {name: abs(gets[name]) for name in names if name in gets}
@@ -529,7 +533,7 @@ class AsyncDeployedApp:
             notebook.note(f"{self.name} {action} moves {told}, for a fee of {planned.built.fee:,}")
 
     def _warn_of_sealed(self, method: Method, arguments: Arguments) -> None:
-        """Warn if a coin of the app already has the same sealed secret."""
+        """Warn if a coin of the app already stores the seal (hash) of a secret in `arguments`."""
         given = [arguments.private[n] for n, type_ in method.parameters.items() if type_ == "Seal"]
         for coin in self._guarded() if given else ():
             kind, *fields = coin.charms[self.contract.nft]
@@ -592,7 +596,7 @@ class AsyncDeployedApp:
         as long as the result stays within the user's limits.
         """
         method, deploys = self.description.method(wish.action), wish.action == DEPLOY
-        slippage = None if deploys else wish.slippage  # nobody else can use the app before
+        slippage = None if deploys else wish.slippage  # nobody can use an app before its deploy
         planned: Planned | None = None
         expected = wish.quoted
 
@@ -644,7 +648,7 @@ class AsyncDeployedApp:
     def _receipt(self, sent: Receipt, account: Account, planned: Planned | None) -> AppReceipt:
         """The receipt of an action. `planned` is None if an earlier program began the action."""
         about = {name: getattr(sent, name) for name in Receipt.__dataclass_fields__}
-        # a restored wallet may have two names on this machine: take the one in `flow`
+        # a restored wallet may have two names on this machine: use the name that `sent.flow` has
         who = self.labels.owners.get(account.script, account.name)
         gets = sent.flow.gets(who, sent.fee) if sent.flow else {}
         if planned is None:
@@ -652,7 +656,7 @@ class AsyncDeployedApp:
         outcome, views = planned.outcome, self.views(planned.app)
         stayed = {serial_of(views.of(coin)) for coin in planned.asked.coins}
         left = views.after(outcome)[1:]
-        with suppress(GrailError):  # The call is paid, so its receipt must not be lost.
+        with suppress(GrailError):  # the transaction is published, so always return a receipt
             left = self._left_by(planned)
         opened = [coin for coin in left if serial_of(coin) not in stayed]
         answer = outcome.way.answer

@@ -1,4 +1,7 @@
-"""Shows a spell of the original Charms protocol, and whether its proof is valid."""
+"""Shows a spell of the original Charms protocol, and whether its proof is valid.
+
+Charms is a separate project with its own format of spells. `net.spell()` uses this module.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +24,8 @@ VALID, INVALID, ABSENT = "valid", "invalid", "absent"
 """Results of checking a proof."""
 
 UNCHECKED, REFUSED = "unchecked", "refused"
-"""More results. `unchecked`: the proof's key or the spell's version is unknown here. `refused`: the
-proof is valid, but its version is retired (threat C5)."""
+"""More results. `unchecked`: this machine lacks the verifying key, or does not know the spell's
+version. `refused`: the proof is valid, but the spell's version is no longer accepted (threat C5)."""
 
 _FATES = {"ProofAbsent": ABSENT, "VersionUnknown": UNCHECKED, "VersionRetired": REFUSED}
 
@@ -31,8 +34,8 @@ _FATES = {"ProofAbsent": ABSENT, "VersionUnknown": UNCHECKED, "VersionRetired": 
 class CharmsView(Shown):
     """A transaction with a spell of the Charms protocol.
 
-    `enchanted` is None if the spell cannot be read. A valid proof says nothing about earlier
-    transactions of the same charms.
+    `enchanted` is the parsed spell with its proof, or None if the spell cannot be read. A valid
+    proof says nothing about earlier transactions of the same charms.
     """
 
     txid: Txid
@@ -112,7 +115,7 @@ def _compact(data: item.Item) -> str:
 
 
 def is_of_charms(tx: Tx) -> bool:
-    """Whether a transaction has a spell of Charms, and not one of this project.
+    """Whether a transaction has a spell in the format of Charms, not in the format of Grail Pro.
 
     An unreadable spell counts as a spell of Charms, because Charms itself may be able to read it.
     """

@@ -1,12 +1,12 @@
-"""`grail.connect()`: a running network as one object, whose methods wait for their results.
+"""`grail.connect()`: a running network as one object, with blocking methods.
 
     net = grail.connect()
     alice = net.wallet("alice")
     net.faucet(alice, 1_000_000)
 
-`connect` looks for networks only in the user's state folder. It ignores a network's file in the
-current folder, which may come from a stranger (threat D22). Before anything else, it compares the
-network's file with the chain.
+`connect` looks for networks only in the user's state folder. A network file lists a network's node
+and operators. `connect` ignores such a file in the current folder, because a stranger may have put
+it there (threat D22). It checks the file that it finds against the chain before using it.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ HIDDEN = frozenset({"inner", "keep_key", "network_id", "portal"})
 
 
 class Wallet(Shown, Face[AsyncWallet]):
-    """A user's wallet. Its methods wait for their results; `AsyncWallet` has them as coroutines."""
+    """A user's wallet, with blocking methods. `AsyncWallet` has the same methods as coroutines."""
 
     @property
     def name(self) -> str:
@@ -105,7 +105,7 @@ class Wallet(Shown, Face[AsyncWallet]):
         """The twelve words from which `net.restore(name, words)` restores this wallet.
 
         Anybody who has the words can spend the wallet's coins. Raises `InvalidInput` if the wallet
-        has no words, because an earlier version made it.
+        has no words, as is the case for wallets from early versions of Grail Pro.
         """
         return self.inner.account.words()
 
@@ -115,7 +115,7 @@ class Wallet(Shown, Face[AsyncWallet]):
         return self.inner.network_id
 
     def keep_key(self) -> None:
-        """Write the wallet's key to its file if there is no file. See `AsyncWallet.keep_key`."""
+        """Write the wallet's key file if that file is missing. See `AsyncWallet.keep_key`."""
         self.inner.keep_key()
 
     def _title(self) -> str:
@@ -284,7 +284,7 @@ class Connection(Shown, StaysHere):
         return Receipts(self.session.receipts)
 
     def wallet(self, name: str) -> Wallet:
-        """The wallet with this name. If there is none, this creates one and prints a note."""
+        """The wallet with this name. A missing wallet is created, and a note is printed."""
         if name in self._wallets:
             try:
                 self._wallets[name].keep_key()
@@ -323,11 +323,11 @@ class Connection(Shown, StaysHere):
         """Restore a wallet from its seed words or from a passkey, and call it `name` here.
 
         Without `words`, the operators return the key that `wallet.backup()` stored with them. The
-        browser then asks for the passkey, unless `passkey` is a security key.
+        browser then asks for the passkey, unless you pass a security key as `passkey`.
 
         The wallet's coins, tokens, deposits and orders are found on the chain. The names of tokens
         are not restored. There is a warning if other wallet programs left coins at other addresses
-        of the same words.
+        derived from the same words.
 
         Raises `InvalidInput` for invalid words, or if another wallet has this name. With a passkey,
         it also raises the same errors as `keystore.get`.
@@ -368,7 +368,7 @@ class Connection(Shown, StaysHere):
         return self.wallet(name)
 
     def learn(self, bundle: Bundle) -> None:
-        """Add the rules of one of your apps, so that tokens of its contracts can be checked."""
+        """Register an app's bundle, so that this connection can check the app's tokens."""
         self.session.ledger.learn(bundle)
 
     def _opened(self, account: Account) -> Wallet:
@@ -386,7 +386,7 @@ class Connection(Shown, StaysHere):
         )
 
     def _other_names(self) -> Callable[[Wallet], tuple[str, ...]]:
-        """Returns a function for a wallet's other names. This reads the files of all wallets."""
+        """Read all wallet files; returns a function that lists a wallet's other names."""
         found = namesakes(self.session.store, self.session.network.chain)
 
         def of(wallet: Wallet) -> tuple[str, ...]:
@@ -431,7 +431,7 @@ class Connection(Shown, StaysHere):
         return self.labels.token(name)
 
     def pool(self, contract: Pool) -> PoolView:
-        """The present state of a pool, given by its name, its contract, or the contract's text."""
+        """The present state of a pool, given by its name, its contract, or its contract's id."""
         from grail.connection.views import pool_view
 
         return self.portal.call(pool_view, self.session, self.contract(contract))
@@ -447,7 +447,7 @@ class Connection(Shown, StaysHere):
         return DeployedApp(inner, self.portal)
 
     def contract(self, which: Pool) -> Contract:
-        """The contract with this name or text, or the contract of an app. Raises `InvalidInput`."""
+        """The contract with this name or id, or the contract of an app. Raises `InvalidInput`."""
         return self.labels.contract(which)
 
     def spell(self, txid: Txid | str) -> SpellView | CharmsView:
@@ -516,7 +516,7 @@ class Connection(Shown, StaysHere):
     def roster(self) -> RosterView:
         """The operators, their builds, and whether they agree with each other.
 
-        Raises `Unavailable` if no operator shows a roster.
+        Raises `Unavailable` if no operator reports a roster.
         """
         from grail.connection.roster_view import roster_view
 
@@ -537,7 +537,7 @@ class Connection(Shown, StaysHere):
         return self.portal.call(self.session.fate, txid_of(receipt))
 
     def lost(self) -> Listed[Fate]:
-        """The transactions of this machine that lost an input to another transaction in a block."""
+        """This machine's transactions that can never confirm: a block has a conflicting spend."""
         self.portal.call(self.session.refresh)
         fates = [self.session.last_fate(sent.tx.txid) for sent in self.session.outbox]
         return Listed(
@@ -650,7 +650,7 @@ def check_history(history: HistoryKind) -> None:
 
 
 def _warn_of_planted(folder: Path) -> None:
-    """Warn if the current folder has a network's file, which may be a stranger's (D22)."""
+    """Warn that a network file in the current folder is ignored (threat D22)."""
     planted = folder / network_file.FILE
     if planted.exists():
         warnings.warn(

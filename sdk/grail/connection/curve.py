@@ -17,7 +17,8 @@ CLOSE = 40
 """If two points are closer than this number of pixels, their labels would overlap."""
 
 LONGEST = 24
-"""Maximum number of characters of a name beside an axis. Only the table shows longer names."""
+"""Maximum length of a token's name beside an axis. A longer name becomes "the first token" or "the
+second token"."""
 
 
 def points(state: PoolState, count: int, spread: float) -> list[tuple[float, float]]:
@@ -57,7 +58,7 @@ def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None)
         parts += [
             path(f"M{LEFT},{y} H{x} V{bottom}", colour, width=1, stroke_dasharray="3 4"),
             tag("circle", cx=x, cy=y, r=6, fill=colour),
-            # of two values side by side, the larger one is above its line, or right of it
+            # against overlaps, the larger value's label goes above or right of its dashed line
             text(LEFT + 6, y - 5 if state.b == highest else y + 15, f"{state.b:,}"),
             text(x + 4, bottom + 18, f"{state.a:,}")
             if state.a == rightmost

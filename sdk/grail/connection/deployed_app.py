@@ -28,7 +28,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
     """An app on a network.
 
     Each action of the app is an attribute: `wallet.use(app.action, ..)` carries it out. The app's
-    queries are methods, which compute their answer from the app's present state.
+    queries, which change nothing, are methods that compute a result from the present state.
     """
 
     if TYPE_CHECKING:
@@ -58,17 +58,17 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
 
     @property
     def network(self) -> int:
-        """The network's id as a number, as it is in signed prices."""
+        """The network's id as the number that an oracle signs together with a price."""
         return fe(self.inner.session.network.id)
 
     @property
     def state(self) -> CoinView:
-        """The present fields of the pool, and what it holds."""
+        """The fields and tokens of the app's pool, the coin that holds the app's own state."""
         return self.portal.call(self.inner.state)
 
     @property
     def positions(self) -> Positions:
-        """The app's guarded coins except the pool, such as loans, then the open escrows."""
+        """The users' guarded coins, such as loans, followed by the open escrows."""
         return self.portal.call(self.inner.positions)
 
     @property

@@ -2,7 +2,7 @@
 
 A deposit's address depends on its terms: the maximum fee of the peg-in, and the delay after which
 the owner can take the deposit back. Without the terms, nobody can find the deposit again. So the
-wallet stores them before it pays to the address.
+wallet stores the terms before it pays to the address.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class PendingDeposit(Shown):
 
     @property
     def confirmations(self) -> int:
-        """Number of confirmations of the deposit. The operators require `k` of them."""
+        """Number of confirmations of the deposit. The operators require `k`, 6 on a devnet."""
         return 0 if self.coin.height is None else self.tip - self.coin.height + 1
 
     @property
@@ -94,7 +94,7 @@ class PendingDeposit(Shown):
         }
 
     def check_served(self, height: int) -> None:
-        """Raise `InvalidInput` if no operator would serve the deposit in a block at this height."""
+        """Raise `InvalidInput` if the operators would not sign a peg-in for a block at `height`."""
         back = self.recoverable_at
         if self.coin.charms:
             raise InvalidInput(
@@ -126,7 +126,7 @@ class PendingDeposit(Shown):
 
     @property
     def _back(self) -> int | None:
-        """As `recoverable_at`, but for the present state."""
+        """As `recoverable_at`, but computed from the present chain, not from the chain at `tip`."""
         depth, height = self._fate.depth, self._fate.height
         return height - depth + 1 + self.deposit.delay if depth else None
 
@@ -148,7 +148,7 @@ class PendingDeposit(Shown):
         return f"deposit: peg_in() makes zkBTC of it {when}"
 
     def _rows(self) -> list[tuple[Cell, Cell]]:
-        # the first column has at most 12 characters, so that an outpoint fits a line of 80
+        # the first column has at most 12 characters, so that an outpoint fits in 80 columns
         back, end = self._back, self.spent.now if self.spent and self._end else None
         left = [
             (
@@ -205,8 +205,8 @@ class Terms:
     def _addresses(self, context: Context, account: Account, ledger: Ledger) -> Iterator[Deposit]:
         """All deposit addresses of the account, for each roster and all known terms.
 
-        Other machines may have used the same wallet with other terms. The transaction of a deposit
-        has a note with its terms, so this also reads the notes on the chain.
+        Other machines may have used the same wallet with other terms. A deposit's transaction
+        states such terms in an OP_RETURN note, so this method also reads the notes on the chain.
         """
         notes = map(escrow.Terms.told, ledger.beside(script.op_return(escrow.NOTE)))
         told = {

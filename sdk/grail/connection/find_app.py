@@ -17,10 +17,10 @@ async def find_app(
 ) -> AsyncDeployedApp:
     """Open an app on this network.
 
-    A new version of a class can list earlier versions in `_earlier`, by the hashes of their rules.
-    An app of an earlier version is opened with its own description, not with the new class.
+    The class `app` can list its earlier versions in `_earlier`, by the hashes of their rules. A
+    contract of such a version is opened with the description that it was deployed with.
 
-    Raises `InvalidInput` if the contract is no app, or if `app` is not its class. Raises
+    Raises `InvalidInput` if the contract is not an app, or if `app` is not its class. Raises
     `Unavailable` if no operator has the app's description.
     """
     await session.refresh()

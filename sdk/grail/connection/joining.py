@@ -22,8 +22,8 @@ from grail.types import XOnlyKey
 from grail.wallet.account import Account
 
 LINE = re.compile(r"(http://[^\s/#]+)/?#(\S+)")
-"""Pattern of the line that `grail devnet share` prints. It has the address of the teacher's
-machine, and the secret code of the network."""
+"""Pattern of the URL that `grail devnet share` prints: the address of the teacher's machine, then
+`#` and the network's secret code."""
 
 FUNDS = 100_000_000
 """Number of sats that each new wallet gets."""
@@ -36,14 +36,14 @@ MAX_ANSWER = 1 << 20
 
 
 def join(line: str, *, funds: int = FUNDS) -> Connection:
-    """Open a shared network. `line` is the line that `grail devnet share` printed.
+    """Open a shared network. `line` is the URL that `grail devnet share` printed.
 
         net = grail.join("http://192.168.1.5:8765/#aB3dE6gH")
 
     Wallets are stored on this machine. Each new wallet gets `funds` sats of play money. To open the
-    same wallets again, use the same line, or a newer line of the same network.
+    same wallets again, use the same URL, or a newer URL with the same code after the `#`.
 
-    Raises `InvalidInput` for a malformed line, `Unavailable` if nobody answers, and `Refused` for a
+    Raises `InvalidInput` for a malformed URL, `Unavailable` if nobody answers, and `Refused` for a
     wrong code.
     """
     found = LINE.fullmatch(line.strip().strip("\"'"))

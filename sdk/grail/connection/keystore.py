@@ -54,17 +54,18 @@ WALLET: Final = "wallet "
 """Prefix in the names of wallet backups. Users see these names when they choose a passkey."""
 
 Reader = Authenticator | Policy
-"""Who may read a value: the owner of a new passkey, or the enclaves that a policy accepts."""
+"""Who may read a value: the holder of a new passkey, or the enclaves that a policy accepts."""
 
 Credential = Authenticator | Attestor
-"""What a reader shows: a passkey, or an attestation by an enclave's security module."""
+"""How a reader authenticates: with a passkey, or with an attestation by an enclave's security
+module."""
 
 
 @dataclass(frozen=True, repr=False)
 class Kept(Shown):
     """A value that the operators store.
 
-    Use `id` in place of the name on other machines, which do not know the name.
+    Only this machine maps `name` to the value. On another machine, an enclave must ask by `id`.
     """
 
     name: str
@@ -109,9 +110,9 @@ class AsyncKeystore:
     async def put(self, name: str, value: bytes, *readers: Reader) -> Kept:
         """Store a value with the operators, for these readers. The default is a new passkey.
 
-        If the name is taken, this replaces the value, after the user has shown a passkey or another
-        credential for the old value. Raises `InvalidInput`, `QuorumNotReached`, and `Unavailable`
-        if no passkey was created.
+        With both a passkey and a policy, reading needs both. If the name is taken, the new value
+        replaces the old value, after the user has authenticated as a reader of the old value.
+        Raises `InvalidInput`, `QuorumNotReached`, and `Unavailable` if no passkey was created.
         """
         _check(name, value)
         owner = self._notes.find(name)
@@ -132,7 +133,7 @@ class AsyncKeystore:
         """Read a value. By default, the browser asks for the passkey.
 
         `name` is the name or the `id` of the value. Raises `InvalidInput` if there is no such
-        value, and `QuorumNotReached` if the operators do not open it; the error has their reason.
+        value, and `QuorumNotReached` with the operators' reason if they do not release the value.
         """
         contents = (await self._open(name, self._notes.find(name), credentials))[1]
         if name not in (contents.name, str(KeyPair(contents.secret).public)):
@@ -143,7 +144,7 @@ class AsyncKeystore:
         return contents.value
 
     async def opened(self, name: str, *credentials: Credential) -> Contents:
-        """Open the entry of a passkey, whatever its name is. The browser shows `name`."""
+        """Open the entry that belongs to the user's passkey. `name` is only shown in the prompt."""
         return (await self._open(name, None, credentials))[1]
 
     async def create(self, name: str, value: bytes, *readers: Reader) -> Kept:
@@ -171,7 +172,7 @@ class AsyncKeystore:
     async def _written(
         self, contents: Contents, readers: Readers, version: int, prf: bytes | None
     ) -> Kept:
-        """Encrypt and store an entry. With `prf`, also encrypt its value for the passkey alone."""
+        """Encrypt and store an entry. With `prf`, a passkey's secret, encrypt the value twice."""
         network = self._session.network.id
         held = contents if prf is None else hardened(network, contents, prf)
         entry = written_entry(network, await self._group_key(), held, readers, version)
@@ -291,7 +292,7 @@ def _check(name: str, value: bytes) -> None:
 async def _shown(
     name: str, opening: Opening, credentials: Sequence[Any]
 ) -> tuple[Answered | None, bytes | None]:
-    """Get the passkey's answer and the enclave's attestation, as far as they are needed."""
+    """Get a passkey's answer, an enclave's attestation, or both, depending on `credentials`."""
     modules = [each for each in credentials if hasattr(each, "document")]
     holders = [each for each in credentials if not hasattr(each, "document")]
     answered = document = None

@@ -22,7 +22,7 @@ LINE = 15
 """Minimum distance between two labels, in pixels."""
 
 DRAWN = 8
-"""Maximum number of loans in the picture. It shows the loans that are liquidated first."""
+"""Maximum number of loans in the picture. The picture has those that would be liquidated first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +43,7 @@ class Loan:
 
 @dataclass(frozen=True, repr=False)
 class LoansView(Table):
-    """The loans of a bank. The loans that are liquidated first are at the top.
+    """The loans of a bank. The loans that a falling price would liquidate first are at the top.
 
     `used` has all prices that the bank has used, in order. `coming` has the future prices that the
     caller asked about. A price is the number of units of the `asset` for 10^8 units of the
@@ -95,7 +95,7 @@ class LoansView(Table):
             return round(BOTTOM - (price - low) / (high - low) * (BOTTOM - TOP), 1)
 
         def line(first: int, last: int, **more: str) -> Html:
-            """The part of the line for the prices from `first` to `last`."""
+            """The segment of the price line for `prices[first:last]`."""
             pieces = [f"V{level(prices[at])} h{step:.1f}" for at in range(first, last)]
             begin = f"M{LEFT + step * first:.1f},{level(prices[max(0, first - 1)])}"
             return path(" ".join([begin, *pieces]), "var(--blue)", width=3, **more)

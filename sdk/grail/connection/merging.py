@@ -1,4 +1,4 @@
-"""Merges a wallet's small coins, because one transaction can spend only a limited number."""
+"""Merges a wallet's small coins, because a transaction can have only so many inputs."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ WHAT = "merge"
 
 @dataclass(frozen=True)
 class Merging:
-    """A merge of a wallet's plain coins, or of its coins of a token.
+    """A merge of a wallet's coins that hold only sats, or of its coins that hold `token`.
 
-    `fee_limit` is the maximum fee of each transaction. `once` is the user's idempotency key.
+    `fee_limit` is the maximum fee of each transaction. `once` is the user's idempotency key: a
+    second call with the same key does not merge again.
     """
 
     sender: Sender
@@ -49,7 +50,7 @@ class Merging:
                 break
             try:
                 self._check(batch, purse)
-            except InvalidInput:  # the largest coins come first, so the rest is worth less
+            except InvalidInput:  # largest coins come first, so later batches would fail too
                 if not done:
                     raise
                 break

@@ -54,8 +54,8 @@ HINT = "ask again, or say the least that you take: least=, or --least"
 class SwapReceipt(Receipt):
     """The receipt of a swap.
 
-    - `gave`, `got`: the units that the user paid and received.
-    - `overtaken`: the results of earlier quotes, which other users' transactions made obsolete.
+    - `gave`, `got`: the units that the user paid and received. - `overtaken`: the units that
+      earlier quotes promised, before other users changed the pool.
     - `pool_fee`: the part of the payment that stays in the pool as its fee.
     - `names`: the names of the paid and of the received token.
     """
@@ -108,7 +108,7 @@ class _Market:
 
 
 def _check_least(got: int, least: int, token: str, more: str = "", *, first: bool) -> None:
-    """Raise `Refused` (StaleTip) below the user's limit; at first, warn if the limit is too low."""
+    """Raise `Refused` (StaleTip) if `got < least`. With `first`, warn if `least` is far too low."""
     if got < least:
         raise stale(
             f"not done: you would get {amount(got, token)}, and take no less than {least:,}{more}",
@@ -136,13 +136,14 @@ async def swap(
     """Pay units of `give` into a pool, for at least `least` units of the pool's other token.
 
     Without `least`, or if it is 0, the limit is half a percent below the quote. The swap is then
-    refused in two more cases: if the amount is so large that the user would get less than a quarter
-    of what the pool's price promises, and if a stranger has just moved the price by a tenth. Below
-    nine tenths of the promised result, there is a warning. `least=1` accepts any price, with a
-    warning below half of the pool's price.
+    also refused if a stranger has just moved the price by a tenth.
 
-    If the other token has few units, a part of the payment may buy nothing. If this part is more
-    than a tenth, it is not paid.
+    A large swap moves the price, so it gets less than the pool's present price suggests. Without
+    `least`, there is a warning below nine tenths of that amount, and a refusal below a quarter.
+    `least=1` accepts any price, with a warning below half of that amount.
+
+    The result is rounded down to whole units, so a part of the payment may buy nothing. If this
+    part is more than a tenth of the payment, it stays in the wallet.
 
     If the pool has too many unconfirmed uses, this waits up to `patience` seconds for a block, and
     then raises `ChainFull`. Raises `Refused` (StaleTip) if the result would be below `least`, or
@@ -172,7 +173,7 @@ async def swap(
     wish = Wish(
         "swap",
         "swap",
-        # earlier versions had the deadline in place of None
+        # None keeps the format of earlier versions, which stored the deadline here
         [bytes(contract), str(token), amount, None],
         arguments,
         FeeLimit(fee_limit, amount if token == session.zkbtc.token else 0),
@@ -223,9 +224,9 @@ async def add_liquidity(
     """Pay at most `a` and `b` units into a pool's reserves, for as many shares as they buy.
 
     Raises `Refused` (StaleTip) if the user would get fewer than `least` shares, or after the height
-    `deadline`. Without `least`, or if it is 0, this is also refused if a stranger has just moved
-    the price by a tenth. There is then a warning if the shares are worth far less than they cost,
-    which happens if a token has few units.
+    `deadline`. Without `least`, or if it is 0, the call is also refused if a stranger has just
+    moved the price by a tenth, and it warns if the shares are worth far less than they cost.
+    Rounding causes such a loss if the pool holds few units of a token.
     """
     a, b = whole(a, "units"), whole(b, "units")
     least, deadline = at_least(least, "shares"), limit(deadline, "blocks")
@@ -264,7 +265,7 @@ async def remove_liquidity(
 
     `least` has the minimum for each of the two tokens. Raises `Refused` (StaleTip) if the user
     would get less, or after the height `deadline`. Without `least`, or if one of the two numbers is
-    0, this is also refused if a stranger has just moved the price by a tenth.
+    0, the call is also refused if a stranger has just moved the price by a tenth.
     """
     shares, first, second = whole(shares, "shares"), *both_at_least(least, "units")
     deadline, fee_limit = limit(deadline, "blocks"), limit(fee_limit)

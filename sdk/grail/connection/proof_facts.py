@@ -36,8 +36,8 @@ signer, are listed under `AFTER`."""
 class ProofView(Table):
     """A proof, its public inputs, and the facts behind them, before and after the action.
 
-    `left_out` is the number of facts that are not shown. They are 0, or the number of sats that
-    every guarded coin has (`CARRIER`).
+    `left_out` counts the facts that are hidden because they tell nothing. A fact is hidden if its
+    value is 0, or if it only states the sats that every guarded coin has (`CARRIER`).
     """
 
     txid: Txid
@@ -117,7 +117,7 @@ def _is_idle(what: str, values: tuple[Cell, Cell]) -> bool:
 
 
 async def _coins(session: Session, contract: Contract) -> Sequence[str]:
-    """The names of an app's classes of coins; empty if the app's description is unavailable."""
+    """The names of an app's coin types, such as `Loan`; empty without the app's description."""
     try:
         app = await find_app(session, contract)
     except GrailError:
@@ -131,7 +131,7 @@ class Words:
     def __init__(
         self, session: Session, checked: CheckedTx, found: CheckedContract, coins: Sequence[str]
     ) -> None:
-        """`coins` has the names of the app's classes of coins."""
+        """`coins` has a name for each type of coin that the app guards, such as `Loan`."""
         assert found.action is not None
         self._labels, self._coins = session.labels, coins
         self._own, self._zkbtc = found.contract, session.zkbtc

@@ -22,13 +22,13 @@ COLOURS = {
     OWNER: "#2f8f5755",
     SIGNATURE: "#7d828b55",
 }
-"""The background colour for each kind of bytes. They are readable on light and on dark pages."""
+"""The background colour for each kind of bytes. The colours suit both light and dark pages."""
 
 UNREPLACED = 0xFFFFFFFE
 """An input with this sequence number or a higher one does not allow a replacement (BIP 125)."""
 
 MOST = 2_000
-"""Maximum number of bytes in a notebook's picture. The table has all fields."""
+"""Maximum number of bytes in the coloured hex dump in a notebook. The table is never cut."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,14 +24,15 @@ SEARCHED = 100
 
 
 def restored(store: Store, file: str, chain: Chain, words: str) -> Account:
-    """Store the key of these words. Raises `InvalidInput` if another wallet has this name."""
+    """Store the key derived from these seed words. Raises `InvalidInput` if another wallet has this
+    name."""
     account = Account(Path(file).stem, KeyPair(secret_of(words, chain)), chain, words)
     account.keep_in(store, file)
     return account
 
 
 async def from_passkey(session: Session, name: str, passkey: Authenticator | None) -> Account:
-    """Store the key that a passkey opens as the wallet `name`.
+    """Fetch a wallet's backup from the operators with a passkey, and store it as wallet `name`.
 
     Raises `InvalidInput` if another wallet has this name, and the same errors as
     `AsyncKeystore.get`.
@@ -51,9 +52,9 @@ async def from_passkey(session: Session, name: str, passkey: Authenticator | Non
 
 
 def coins_elsewhere(ledger: Ledger, account: Account, words: str) -> str:
-    """A warning about coins at other addresses of these words; empty if there are none.
+    """A warning about coins at other addresses derived from the seed words; empty if none exist.
 
-    Other wallet programs use a new address for each payment. This one always uses the same address.
+    Other wallet programs use a new address for each payment. This wallet has only one address.
     """
     scripts = {
         taproot.output(KeyPair(secret).public).script_pubkey

@@ -1,8 +1,8 @@
 """Shows the roster of operators, and what the operators report about each other.
 
-The chain has the digest of the roster's text, so a false text is recognised. The operators' reports
-are not signed. So this module shows the median of the reported ages, and decides other questions by
-majority.
+The chain has the digest of the roster text, so a forged roster text is detected. The operators'
+reports are not signed, and some may be false. So for a number, such as the age of a heartbeat, this
+module shows the median of the reports. For other values, it shows what most operators report.
 
 A member is expelled only if it signed two contradicting heartbeats. This module checks both
 signatures, so nobody can accuse a member falsely (threat R6).
@@ -50,9 +50,9 @@ class Member:
     - `image`: identifies the member's build (PCR0 of its attestation document). It is the value
       that most linked operators report. Without a link, it is the value that the member reports
       itself.
-    - `machine`: the machine on which the member runs, determined like `image`.
-    - `cut_off`: whether the member hears from less than a quorum. Until this changes, it signs
-      nothing.
+    - `machine`: the machine on which the member runs, determined like `image`. - `cut_off`: whether
+      the member has recent heartbeats of fewer members than a quorum, counting itself. A member
+      signs nothing while it is cut off.
     """
 
     name: str
@@ -76,7 +76,7 @@ class Member:
 
 @dataclass(frozen=True, repr=False)
 class RosterView(Table):
-    """The roster that the chain names, and what its operators report about each other.
+    """The roster whose digest is on the chain, and what its operators report about each other.
 
     `links` has the open links of each member that answered. It leaves out links with an overdue
     answer, and links to expelled members.
@@ -88,7 +88,7 @@ class RosterView(Table):
 
     @property
     def shares(self) -> dict[str, Counter[str]]:
-        """Number of seats by owner, account and zone, and number of members by machine."""
+        """Number of seats by owning organisation, cloud account and zone; members by machine."""
         said = {what: self.state.shares(what) for what in ("owner", "account", "zone")}
         return {**said, "machine": Counter(m.machine for m in self.members if m.machine)}
 
@@ -151,7 +151,7 @@ class RosterView(Table):
 
     @property
     def _shared(self) -> list[str]:
-        """What some seats have in common, such as the owner. Each has a column in the table."""
+        """The properties that get a column in the table, mostly those that several seats share."""
         spread = any(len(seat.zones) > 1 for seat in self.state.seats)
         return [
             what for what, count in self.largest.items() if count > 1 or (what == "zone" and spread)
@@ -271,7 +271,7 @@ def _most(said: Iterable[bool]) -> bool:
 
 
 def _common(shown: Iterable[RosterShown]) -> bytes | None:
-    """The most common view. If there are several, the view with the most proofs."""
+    """The most common `view` digest. A tie goes to the view with most proofs of equivocation."""
     views = Counter[bytes]()
     known = dict[bytes, int]()
     for each in shown:
@@ -288,7 +288,7 @@ def _usual(said: Iterable[Said | None]) -> Said | None:
 
 async def roster_view(session: Session) -> RosterView:
     """Ask all operators for their roster. Raises `Unavailable` if none of them has one."""
-    with contextlib.suppress(Unavailable):  # to find operators that have joined since
+    with contextlib.suppress(Unavailable):  # a refresh finds newly joined operators
         await session.refresh()
     operators = session.file.operators
     transport = session.ranked([operator.key for operator in operators])
@@ -314,10 +314,10 @@ async def roster_view(session: Session) -> RosterView:
 
 
 def newest_on_chain(shown: Iterable[RosterShown], digests: Sequence[bytes]) -> RosterState | None:
-    """The newest roster that an operator shows, and whose digest the chain has.
+    """The newest roster that an operator reports and whose digest is on the chain.
 
     Returns None if the chain has no digest of a roster's text. Raises `Unavailable` if no operator
-    shows a roster that belongs to a digest on the chain.
+    reports a roster that matches a digest on the chain.
     """
     texts = {each.state.digest: each.state for each in shown if each.state}
     if not texts:
@@ -340,9 +340,9 @@ def together(
     names: Mapping[XOnlyKey, str],
     state: RosterState | None = None,
 ) -> RosterView:
-    """Combine the operators' answers in one view. `state` is the roster that the chain names.
+    """Combine the operators' answers in one view. `state` is the roster on the chain.
 
-    Without `state`, this takes the roster that most operators show.
+    Without `state`, the view has the roster that most operators report.
     """
     if state is None:
         states = Counter(each.state for each in shown.values() if each.state is not None)

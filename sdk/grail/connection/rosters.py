@@ -73,12 +73,12 @@ class Reserves(Table):
 
     @property
     def old(self) -> int:
-        """Sats at addresses of earlier rosters: always 0, because addresses never change."""
+        """Sats at addresses of earlier rosters: always 0, as all rosters use the same addresses."""
         return 0
 
     @property
     def shelves(self) -> tuple[Shelf, ...]:
-        """The reserves by roster: always one entry, because addresses never change."""
+        """The reserves by roster: always one entry, as all rosters use the same addresses."""
         sums = self.vault, self.port_sats
         return (Shelf(self.epoch, self.start, None, self.vault_coins, self.ports, *sums),)
 
@@ -107,7 +107,7 @@ class Reserves(Table):
 
 
 Books = Reserves
-"""An earlier name of this class."""
+"""An earlier name of `Reserves`."""
 
 
 async def books(session: Session) -> Reserves:

@@ -19,7 +19,7 @@ ORDER = 0xFFFFFFFF_FFFFFFFF_FFFFFFFF_FFFFFFFE_BAAEDCE6_AF48A03B_BFD25E8C_D036414
 
 HALF = 32
 """Number of bytes in each half of a signature. The first half is the signers' common nonce point,
-the second half is a number."""
+the second half is the sum of the shares."""
 
 
 @dataclass(frozen=True, repr=False)

@@ -1,8 +1,9 @@
 """Compares the result of an action with the result that the user was shown.
 
-Other people may use the app in between, including its author. It is not enough to compare what the
-sender receives and pays. For example, he may pay the same amount into a coin, while less of it
-arrives there. `SLIPPAGE` in `grail.user_input` is the default limit.
+Other people, including the app's author, may change the app's state before the action is signed. It
+is not enough to compare what the sender receives and pays. For example, the sender may still pay
+the same amount, but a smaller part of it may end up in the coin that he opens. `SLIPPAGE` in
+`grail.user_input` is the default limit.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ Units = Mapping[tuple[str, str], int]
 class Quoted:
     """The result of an action at a certain height. Negative numbers are payments.
 
-    - `own`: what the sender gets, and what the coins hold that the sender opens.
+    - `own`: what the sender gets, and the contents of the new guarded coins that the action opens.
     - `others`: what other people get, and how the contents of existing coins change.
     - `fields`: the fields of all these coins.
     """
@@ -36,7 +37,7 @@ class Quoted:
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
-        """The result of a planned action, without settled orders, which have their own limits."""
+        """The result of a planned action. Payouts to orders are left out: each has its own limit."""
         before = {serial_of(coin): coin.holds for coin in map(views.of, planned.asked.coins)}
         own = {("", token): units for token, units in views.gets(planned).items()}
         others = {
@@ -75,9 +76,10 @@ class Quoted:
     def _same(self, was: Value, now: Value, slippage: int, blocks: int) -> bool:
         """Whether a field still has the value that the user was shown, within the limit.
 
-        A number may rise by one in each block. The field may also be the height at which something
-        ends. Half a percent of a height is a month, so the limit applies to the distance from the
-        present height.
+        The field may count blocks, so a change of one for each new block is always allowed. The
+        field may also be a deadline, given as a block height. Half a percent of Bitcoin's height is
+        a month, which is too lax. So `slippage` applies to the value's distance from the quote's
+        height, if that distance is smaller than the value.
         """
         if isinstance(was, bool | str) or isinstance(now, bool | str):
             return was == now

@@ -164,7 +164,8 @@ class SpellView(Shown):
     labels: Mapping[App, str]
     proof: str = UNCHECKED
     """`valid` if all rules hold, `invalid` if not, `absent` without a spell. It is `unchecked` if
-    the transaction is from a file, or if it was accepted because a quorum signed it."""
+    the transaction is from a file, or if the ledger accepted it without a check because a quorum
+    signed it."""
     flow: Flow | None = None
     """The transaction's coins and signers; None without a network."""
 

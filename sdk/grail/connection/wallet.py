@@ -1,6 +1,6 @@
 """A user's wallet on a network, for asynchronous programs.
 
-`grail.connection.connection` has the same wallet, with methods that wait for their results.
+`grail.connection.connection` has the blocking version of this class.
 """
 
 from __future__ import annotations
@@ -72,23 +72,23 @@ class AsyncWallet(Sender):
         return self.session.network.id
 
     def keep_key(self) -> None:
-        """Write the wallet's key to its file if there is no file.
+        """Write the wallet's key file if that file is missing.
 
-        This happens before each payment to the wallet, and before a backup. Raises `InvalidInput`
-        if another wallet has the same name.
+        This method runs before each payment to the wallet, and before a backup. Raises
+        `InvalidInput` if another wallet has the same name.
         """
         store, name = self.session.store, self.account.name
-        if isinstance(store, DiskStore):  # a store in memory lasts as long as the key itself
+        if isinstance(store, DiskStore):  # a store in memory cannot lose the file
             self.account.keep_in(store, f"{WALLETS}/{name}.json")
 
-    # ---- its key
+    # ---- backup
 
     async def backup(self, passkey: Authenticator | None = None) -> Kept:
         """Store the wallet's key with the operators, encrypted for a new passkey.
 
         With this passkey, `net.restore(name)` restores the wallet on any machine. The browser
-        creates the passkey, unless `passkey` is a security key. Each call creates another passkey
-        and a separate backup. Raises `Unavailable` if no passkey was created, and
+        creates the passkey, unless you pass a security key as `passkey`. Each call creates another
+        passkey and a separate backup. Raises `Unavailable` if no passkey was created, and
         `QuorumNotReached`.
         """
         self.keep_key()
@@ -124,7 +124,8 @@ class AsyncWallet(Sender):
         """What the wallet holds, including unconfirmed coins.
 
         Two kinds of coins cannot be spent now, and are listed separately: recent mining rewards,
-        and the change of payments that the node dropped. Dropped payments are sent again.
+        and the change of payments that the node dropped from its mempool. Dropped payments are sent
+        again.
         """
         session = self.session
         await session.refresh()
@@ -151,11 +152,11 @@ class AsyncWallet(Sender):
 
     @pays
     async def retry(self) -> Receipts:
-        """Complete all unfinished transactions, without building new ones.
+        """Complete the transactions that interrupted calls left unfinished; build no new ones.
 
-        This tries all of them before it raises the first error: `QuorumNotReached` if too few
+        All transactions are tried before the first error is raised: `QuorumNotReached` if too few
         operators are running, `Superseded` if a block has another spend of one of the inputs. A
-        superseded transaction can never confirm, so this deletes its record.
+        superseded transaction can never confirm, so the wallet forgets it.
         """
         return await finish_all(self.session, self.script)
 
@@ -174,12 +175,13 @@ class AsyncWallet(Sender):
 
     @pays
     async def give_up(self) -> Receipts:
-        """Cancel all unfinished transactions, for example after a mistake.
+        """Cancel the transactions that interrupted calls left unfinished, as after a mistake.
 
         A new transaction spends one coin of each unfinished transaction, and pays it back to this
         wallet, less a fee. After the new transaction is confirmed, the unfinished ones can never
-        complete. If one of them was already published, the result has its receipt, with `earlier`
-        set to True. Unfinished peg-ins are not cancelled, because they pay only this wallet.
+        complete. If an unfinished transaction was already published, the result has its receipt,
+        with `earlier` set to True. Unfinished peg-ins are not cancelled, because they pay only this
+        wallet.
 
         Raises `CoinsTaken` if a call is still running, and `InsufficientFunds`.
         """
@@ -197,12 +199,12 @@ class AsyncWallet(Sender):
     ) -> Receipt:
         """Raise the fee rate of an unconfirmed transaction to `rate` sat/vB.
 
-        There are two ways, and `by` selects one. By default, a new transaction spends an output
-        that this wallet received, and pays the missing fee. If there is no such output, a
-        replacement pays a higher fee and has less change.
+        `by` selects one of two methods. By default, a child transaction spends an output that this
+        wallet received, and pays the missing fee (CPFP). If there is no such output, a replacement
+        pays a higher fee and has less change (RBF).
 
-        `which` may also be an app. This then raises the fee of the wallet's newest use of the app,
-        and of all unconfirmed uses before it.
+        `which` may also be an app. The fee is then raised for the wallet's newest transaction with
+        that app, and for the app's unconfirmed transactions before it.
 
         `fee_limit` is the maximum cost in sats. Without it, there is a warning if the fee is
         unusual. Raises `InvalidInput` if the fee cannot be raised, `InsufficientFunds`,
@@ -279,10 +281,10 @@ class AsyncWallet(Sender):
         fee_limit: int | None = None,
         once: str | None = None,
     ) -> Receipts:
-        """Merge the wallet's plain coins, or its coins of a token, into as few coins as possible.
+        """Merge the wallet's coins of sats, or its coins of a token, into as few as possible.
 
         A wallet with thousands of small coins needs this, because one payment cannot spend them
-        all. Plain coins that cost more to spend than they are worth are left out. Raises
+        all. Coins of sats that cost more to spend than they are worth are left out. Raises
         `InvalidInput` if the fees would be more than half of the merged sats, and the same errors
         as `pay`.
         """
@@ -366,7 +368,7 @@ class AsyncWallet(Sender):
         ledger, at = self.session.ledger, pending.coin.outpoint
         paid = self.session.outlook(at.txid).now
         if paid.state == REPLACED and paid.by is not None:
-            at = OutPoint(paid.by, at.vout)  # its fee was raised
+            at = OutPoint(paid.by, at.vout)  # a payment with a higher fee replaced the deposit's
         coin = ledger.coin(at)
         if coin is None:
             by = ledger.spender(at)
@@ -381,7 +383,7 @@ class AsyncWallet(Sender):
     async def peg_in(self, pending: PendingDeposit, *, once: str | None = None) -> Receipt:
         """Turn a deposit into zkBTC: the sats go to the vault, and this wallet gets the units.
 
-        If a call is interrupted, the same call again finishes it. Raises `InvalidInput` if the
+        If a call is interrupted, repeating the call finishes it. Raises `InvalidInput` if the
         deposit has fewer than `k` confirmations, or if its owner can soon take it back. Raises
         `Refused` if the operators refuse.
         """
@@ -395,8 +397,8 @@ class AsyncWallet(Sender):
                 session.context(), session.apps.zkbtc, pending.deposit, coin, purse.rate
             )
 
-        session.unfinished.drop(pending.txid)  # its owner knows that it is paid
-        most = FeeLimit(pending.deposit.max_fee)  # the limit that its owner set when he paid it
+        session.unfinished.drop(pending.txid)  # the owner knows that the deposit was paid
+        most = FeeLimit(pending.deposit.max_fee)  # the limit that was set with the deposit
         details = [outpoint.serialize()]
         return await self.carry_out("peg-in", details, build, fee_limit=most, once=once)
 
@@ -404,7 +406,7 @@ class AsyncWallet(Sender):
     async def recover(
         self, pending: PendingDeposit, *, fee_limit: int | None = None, once: str | None = None
     ) -> Receipt:
-        """Take back a deposit that no operator served. This needs only the wallet's key.
+        """Take back a deposit that has not become zkBTC. This needs only the wallet's key.
 
         Raises `InvalidInput` before the deposit's delay is over.
         """
@@ -436,8 +438,9 @@ class AsyncWallet(Sender):
     ) -> Receipt:
         """Burn zkBTC. The vault then pays the same number of sats, less the fee.
 
-        The sats go to the address `to`, or by default to this wallet. If a call is interrupted, the
-        same call again finishes it, and burns nothing twice. Raises `InsufficientFunds`, `Refused`.
+        The sats go to the address `to`, or by default to this wallet. If a call is interrupted,
+        repeating the call finishes it, and burns nothing twice. Raises `InsufficientFunds`,
+        `Refused`.
         """
         fee_limit = limit(fee_limit)
         units = whole(units)
@@ -460,7 +463,7 @@ class AsyncWallet(Sender):
         return await self.carry_out("peg-out", [units, pay_to], build, fee_limit=most, once=once)
 
     async def move(self, most: int = 40) -> Receipts:
-        """Does nothing: a change of operators no longer changes their addresses."""
+        """Does nothing. Early versions moved the guarded coins after a change of operators."""
         whole(most, "outputs")
         return Receipts([])
 
@@ -534,7 +537,7 @@ class AsyncWallet(Sender):
         return Issued(**await self.named(receipt), token=token)
 
     async def check_free(self, name: str, once: str | None = None) -> None:
-        """Raise `InvalidInput` if the name is taken. The error says what has the name.
+        """Raise `InvalidInput` if the name is taken. The error says which token or app has it.
 
         If a payment under the idempotency key `once` was already made, any name is accepted,
         because the name may belong to the result of that payment.
@@ -564,7 +567,7 @@ class AsyncWallet(Sender):
             return token
         try:
             self.labels.give(name, token)
-        except InvalidInput as exc:  # another program took the name, but the token is paid
+        except InvalidInput as exc:  # another program took the name, but the token exists now
             warnings.warn(f"{exc}: the new one is called {token}", stacklevel=2)
             return token
         return self.labels.find(name)

@@ -6,8 +6,8 @@
     course.fee.hint()        # the next hint
     course.fee.solution()    # one way to do it
 
-Each check runs on a separate network in this process, so your network stays as it is. Teachers see
-with `course.collect("handed-in")` who solved what.
+Each check runs on a separate network in this process, so your network stays as it is.
+`course.collect("handed-in")` shows a teacher which student solved which exercise.
 """
 
 from __future__ import annotations

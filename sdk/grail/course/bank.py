@@ -1,4 +1,4 @@
-"""Lessons 4 and 5: a bank whose author forgot one line."""
+"""Exercises of lessons 4 and 5: rob and mend a bank whose author forgot one line of code."""
 
 from __future__ import annotations
 
@@ -191,12 +191,12 @@ def _promised(promise: Callable[[Any, Step], bool]) -> Iterator[Tried]:
 
 
 def _told(found: Audit) -> str:
-    """The steps by which a promise is broken, without the heights of blocks."""
+    """The steps by which the audit broke the invariant, without the heights of blocks."""
     return "; then ".join(re.sub(r", with a height of \d+ blocks ago", "", s) for s in found.story)
 
 
 def _audited(app: type[PooledApp], promise: Callable[[Any, Step], bool]) -> Audit:
-    """Audit the app with this promise."""
+    """Audit the app with `promise`, the student's function, added as an invariant."""
     made = type(app.__name__, (app,), {"promise": grail.invariant(promise)})
     return cast(type[PooledApp], made).audit()
 

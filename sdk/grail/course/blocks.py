@@ -1,4 +1,4 @@
-"""Lesson 2: blocks, and when a payment is certain."""
+"""Exercises of lesson 2: blocks, and when a payment is certain."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lesson 1: coins, change and the fee."""
+"""Exercises of lesson 1: coins, change and the fee."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lesson 7: how an exchange without a dealer finds its prices."""
+"""Exercises of lesson 7: how a pool (an automated market maker) sets its prices."""
 
 from __future__ import annotations
 

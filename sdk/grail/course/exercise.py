@@ -15,7 +15,7 @@ from grail.display import Cell, Html, Shown, tag
 from grail.errors import GrailError
 
 PROJECT = str(Path(__file__).parents[1])
-"""The folder of this project's code. A line of code in another file is the student's."""
+"""The folder of this project's code. In a traceback, code outside it counts as the student's."""
 
 GOOD, BAD = "\N{CHECK MARK}", "\N{BALLOT X}"
 
@@ -96,11 +96,11 @@ class Exercise:
         """Check an answer, and record in `course-results.json` whether it was right."""
         tried = list[Tried]()
         try:
-            with notebook.quiet():  # the check makes wallets, which are not the student's
+            with notebook.quiet():  # hide the notes about wallets that the check creates
                 tried.extend(self.test(*given, **named))
         except GrailError as refusal:
             tried.append(Tried("your code was refused", str(refusal)))
-        except Exception as error:  # noqa: BLE001 -- a student's own mistake, told in one line
+        except Exception as error:  # noqa: BLE001 -- report a student's mistake in one line
             tried.append(Tried("your code stopped with an error", _said(error)))
         result = Result(self.title, tried)
         results.keep(self.name, solved=result.solved, hints=self._hinted)

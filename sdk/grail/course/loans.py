@@ -1,4 +1,4 @@
-"""Lesson 11: a bank that lends against bitcoin, and sells it when the price falls too far."""
+"""Exercises of lesson 11: a bank lends against bitcoin, and liquidates when the price falls."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lesson 10: a locker that opens for a proof, and the constraints behind it."""
+"""Exercises of lesson 10: a locker that opens for a proof, and the proof's constraints."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ NAMES = ("x", "a", "b")
 """The names of the secret numbers."""
 
 LINES = ("x * x == a", "a * x == b", "b + x == door")
-"""The constraints. Each can contain one multiplication at most."""
+"""The constraints, which the lesson calls lines. Each can contain one multiplication at most."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -41,7 +41,7 @@ class OpeningProof(Shown):
 def _made(forgotten: int) -> tuple[bytes, groth16.KeyPair]:
     """The circuit without the constraint `forgotten`, and its keys.
 
-    All lockers with this gap share them.
+    All lockers that lack the same constraint share these keys.
     """
     circuit = Circuit()
     door, x, a, b = circuit.public("door"), *map(circuit.private, NAMES)
@@ -79,7 +79,7 @@ class Locker(Shown):
         return {n: line for n, line in enumerate(shown, 1) if n != self.forgotten}
 
     def prove(self, x: int, a: int, b: int) -> OpeningProof:
-        """Make a proof that keeps the numbers secret. Raises `InvalidInput` if a line is false."""
+        """Make a proof that keeps the numbers secret. Raises `InvalidInput` for wrong numbers."""
         r1cs, keys = _made(self.forgotten)
         witness = [1, *(whole(each, "") % MODULUS for each in (self.door, x, a, b))]
         try:

@@ -1,4 +1,4 @@
-"""Lesson 13: apps that a student writes from an empty class."""
+"""Exercises of lesson 13: apps that a student writes from scratch."""
 
 from __future__ import annotations
 

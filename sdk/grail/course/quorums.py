@@ -1,4 +1,4 @@
-"""Lessons 3 and 6: how many operators may fail, and how many may be bribed."""
+"""Exercises of lessons 3 and 6: how many operators may fail, and how many may be bribed."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ STATEMENTS = {
     "twelve_operators_steal": "12 dishonest operators {} empty the vault",
     "five_switched_off_stop_it": "5 operators that are switched off {} stop the network",
 }
-"""Statements about a network of 16 operators, by the arguments of `trust.check()`."""
+"""Statements about a network of 16 operators. The keys are the keywords of `trust.check()`."""
 
 
 def _beliefs(**beliefs: bool) -> Iterator[Tried]:
@@ -145,7 +145,7 @@ trust = Exercise(
 )
 
 WISHES = ((1, 2), (1, 3), (2, 2), (4, 11))
-"""Number of operators that may be off, and number of dishonest operators that must not succeed."""
+"""What a student's design must withstand: operators switched off, and dishonest operators."""
 
 
 def _designs(design: Callable[[int, int], tuple[int, int]]) -> Iterator[Tried]:

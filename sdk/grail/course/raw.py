@@ -1,4 +1,4 @@
-"""Lesson 9: the bytes of a transaction."""
+"""Exercises of lesson 9: the bytes of a transaction."""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ def keep(name: str, *, solved: bool, hints: int) -> None:
 
 
 def _read(path: Path) -> dict[str, Any]:
-    """The results in a file. A missing file has none. Raises `ValueError` for other content."""
+    """The results in a file. Raises `ValueError` if it is malformed; a missing file is empty."""
     if not path.exists():
         return {}
     found = json.loads(path.read_text("utf-8"))

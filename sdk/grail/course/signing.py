@@ -1,4 +1,4 @@
-"""Lesson 12: how operators sign as one, and why they never sign two rival transactions."""
+"""Exercises of lesson 12: how shares make one signature, and why no double-spend gets signed."""
 
 from __future__ import annotations
 
@@ -48,7 +48,8 @@ join = Exercise(
 def _both_win(count: int, quorum: int, liars: int) -> bool:
     """Whether two rival transactions can both get a quorum if `liars` operators vote for both.
 
-    The honest operators vote only once. The function tries each split of their votes.
+    The honest operators vote only once. The function tries each way to split their votes between
+    the two transactions.
     """
     honest = count - liars
     return any(

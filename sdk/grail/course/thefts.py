@@ -1,4 +1,4 @@
-"""Lesson 8: five thefts, and the rules that stop them."""
+"""Exercises of lesson 8: five thefts, and the rules that stop them."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def scene() -> Iterator[tuple[LocalConnection, Thefts]]:
 
 
 def _successes(net: LocalConnection, thefts: Thefts, off: Collection[str]) -> list[str]:
-    """The thefts that succeed while the rules `off` are off. The network stays as it is."""
+    """The thefts that succeed if the operators skip the rules in `off`. Each theft is undone."""
     found = []
     for name, attempt in thefts.items():
         with net.undo(), net.without(*off):

@@ -40,7 +40,7 @@ def _kind(session: Session, contract: Contract) -> str:
 
 
 def _name(session: Session, contract: Contract) -> str:
-    """The app's name on this machine, or its full id. A shortened id could be another app's."""
+    """The app's name on this machine, or its full id. A shortened id could match another app."""
     shown = session.labels.show(contract.token)
     return str(contract) if shown == str(contract.token) else shown
 

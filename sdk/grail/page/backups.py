@@ -36,7 +36,7 @@ class _Call:
 
 
 _CALLS: WeakKeyDictionary[Session, dict[str, _Call]] = WeakKeyDictionary()
-"""The calls of each open network, by random names."""
+"""The backups and restores of each open network, by the random id in the path of their view."""
 
 
 def backup_form(wallet: str) -> Html:

@@ -17,7 +17,7 @@ BLOCKS = 12
 """Number of the newest blocks that are shown."""
 
 MARKS = 24
-"""Maximum number of marks for the transactions of a block."""
+"""Maximum number of coloured marks in a block's tile. Each mark stands for a transaction."""
 
 
 async def chain(visit: Visit) -> Sheet:

@@ -1,8 +1,8 @@
 """Checks each request to the page's server before a view or an action runs (threats D1, D2, D3).
 
-The first part of each path is a secret token. So links also work in a notebook's frame, where
-browsers store no cookies. A caller without the token learns nothing, not even which views there
-are.
+The first segment of each path is a secret token. A cookie would not do, because browsers store no
+cookies for a notebook's iframe. A caller without the token learns nothing, not even which views
+there are.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ LOST = (
 )
 
 NOTEBOOKS = "http://localhost:* http://127.0.0.1:* https://localhost:* vscode-webview:"
-"""The sites that may show the page in a frame: notebooks on this machine."""
+"""The sites that may show the page in an iframe: notebooks on this machine."""
 
 
 class Gate:
@@ -34,8 +34,8 @@ class Gate:
     It removes the token from the path of an accepted request, and adds security headers to each
     answer.
 
-    The browser is started with an address from `ticket()`, which works only once. Other programs
-    can read a browser's command line, and would find the token there.
+    Other programs can read a browser's command line, so the token must not appear there. The
+    browser is therefore started with an address from `ticket()`, which works only once.
     """
 
     def __init__(self, app: ASGIApp, *, port: int, style_hashes: Sequence[str] = ()) -> None:

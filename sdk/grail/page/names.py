@@ -17,13 +17,13 @@ from grail.user_input import pasted
 from grail.wallet.payee import learn_owners
 
 LEAST = 6
-"""Minimum number of digits for finding a txid or a block hash."""
+"""Minimum number of leading hex digits by which a search finds a txid or a block hash."""
 
 HEX = re.compile(r"[0-9a-f]+")
 
 
 def view_of(session: Session, name: str) -> str:
-    """The path of the view for this name. Returns an empty text if there is none."""
+    """The path of the view for a wallet, a token, an app or an address; "" if there is none."""
     labels, hrp = session.labels, session.network.chain.hrp
     learn_owners(labels, session.network.chain)
     if name == VAULT:
@@ -45,9 +45,10 @@ def view_of(session: Session, name: str) -> str:
 
 
 def search(session: Session, text: str) -> str:
-    """The path of the view for a text that the user typed. Returns an empty text if there is none.
+    """The path of the view for a search that the user typed; "" if there is none.
 
-    The text can be anything that `view_of()` accepts, a block, or the beginning of a txid.
+    The text can be anything that `view_of()` accepts, a block height, or the beginning of a block
+    hash or txid.
     """
     text = pasted(text)
     ledger, number = session.ledger, text.replace(",", "")

@@ -43,7 +43,7 @@ RP_ID: Final = "localhost"
 
 
 class PasskeyPage:
-    """Creates passkeys and asks them for answers, on a page in this machine's browser.
+    """Creates passkeys and has them sign challenges, on a page in this machine's browser.
 
     `shown` is called with the address of the page. Without `shown`, the address is printed if the
     browser cannot be opened.
@@ -74,7 +74,7 @@ class PasskeyPage:
         return self._ask(f"Make a passkey for {name}", challenge, options, read)
 
     def answer(self, challenge: bytes, name: str) -> Answered:
-        """Ask for a passkey's answer. Raises `Unavailable` if there is none in time."""
+        """Have a passkey sign the challenge. Raises `Unavailable` after the timeout."""
 
         def read(said: Mapping[str, Any]) -> Answered:
             names = "credential", "authenticator", "client", "signature"
@@ -122,7 +122,7 @@ class PasskeyPage:
         return found[0]
 
     def _opened(self, portal: Portal, view: View, action: Action) -> Page:
-        # The server takes a title and an event loop from its network. This object has only these.
+        # `Page` needs only a name and an event loop from its network, so a stand-in is enough.
         nowhere: Any = SimpleNamespace(name="Grail", portal=portal)
         until = time.monotonic() + CLOSING_SECONDS
         while True:

@@ -20,7 +20,7 @@ class Follower:
         self._lock = threading.Lock()
 
     def __call__(self) -> Connection:
-        """The connection, a new one after a restart. Raises `Unavailable` if no devnet runs."""
+        """The connection, reopened if the devnet restarted. Raises `Unavailable` if none runs."""
         with self._lock:
             file = network_file.find(self._name)
             if self._open is None or self._manager != file.manager:

@@ -1,4 +1,4 @@
-"""The views of the operators, and of their answers to each request."""
+"""The page's views of the operators, and of their answers to each request for a signature."""
 
 from __future__ import annotations
 

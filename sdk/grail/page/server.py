@@ -52,8 +52,8 @@ TABS = 200
 """Maximum number of views that get updates at the same time."""
 
 SHARE = 10
-"""After making a view, the server pauses this many times as long, to leave time for the
-network's own work."""
+"""The pause between two updates of a view is at least this many times the time to render the view.
+This leaves processor time for the network's own work."""
 
 STOP_SECONDS = 5.0
 
@@ -170,7 +170,7 @@ class Page(Shown):
         return Response(text, status, media_type="text/html")
 
     def _made(self, view: View, request: Request) -> tuple[int, Sheet | str]:
-        """The HTTP status, and the sheet. If the view fails, the sheet describes the error."""
+        """The HTTP status and the view's content (`Sheet`), which describes the error on failure."""
         try:
             return 200, self._call(view.make, request, request.query_params)
         except GrailError as exc:
@@ -219,7 +219,7 @@ class Page(Shown):
 
 
 async def _sent(request: Request, *, script: bool) -> Mapping[str, Any]:
-    """The fields of a form, or the JSON object of a script. Raises `InvalidInput`."""
+    """The fields of a form, or the JSON object that a script sent. Raises `InvalidInput`."""
     raw = b""
     async for part in request.stream():
         raw += part
@@ -253,8 +253,8 @@ def _hash(style: str) -> str:
 def _sockets(port: int) -> list[socket.socket]:
     """Open a socket on 127.0.0.1, and reserve the same port on ::1.
 
-    Browsers try ::1 first for localhost. A program that listens there would get the token. Raises
-    `Unavailable` if the port is taken.
+    Browsers try ::1 first for localhost. Another program that listened there would get the token.
+    Raises `Unavailable` if the port is taken.
     """
     for _ in range(TRIES):
         listening = socket.socket(socket.AF_INET, socket.SOCK_STREAM)

@@ -1,4 +1,4 @@
-"""The building blocks of the page: views, actions, and the HTML around them.
+"""The building blocks of the web page: views (GET), actions (POST), and the HTML around them.
 
 To add a view, write a coroutine function that takes a `Visit` and returns a `Sheet`. List it in
 `grail.page.views.VIEWS`.
@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Visit:
-    """A request: the network, the path with its named parts, and the fields of a form or query."""
+    """An HTTP request: the network, the path and its parameters, and the form or query fields."""
 
     net: Connection
     path: str
@@ -79,7 +79,7 @@ def section(name: str, *parts: str, title: str = "") -> Html:
 
 
 def link(text: str, *to: str, **attributes: str) -> Html:
-    """A link to another view. `to` are the parts of the view's path."""
+    """A link to another view. `to` are the segments of the view's path."""
     return tag("a", text, href="/".join(quote(part, safe="") for part in to), **attributes)
 
 
@@ -125,8 +125,8 @@ def framed(
 ) -> str:
     """The HTML document with the sheet.
 
-    It has a menu and a search, unless no view has a menu entry. Sheets with `live=False` get no
-    updates.
+    The document has a menu and a search field if at least one view has a menu entry. Sheets with
+    `live=False` get no updates.
     """
     menu = [
         tag("a", view.menu, href=view.path[1:], **_current(view.path, path))

@@ -36,7 +36,7 @@ LARGEST = 10
 """Maximum number of coins in the table of a wallet or an app."""
 
 COINS = 50
-"""Maximum number of coins in each part of a transaction's table."""
+"""Maximum number of inputs, and of outputs, in a transaction's table."""
 
 
 def cards(visit: Visit, txs: Iterable[Tx], name: str, title: str) -> Html:
@@ -146,7 +146,7 @@ async def transaction(visit: Visit) -> Sheet:
 
 
 def checked(verdict: Judged | None) -> str:
-    """The result of checking a spell here, by the rules of the enclaves (threat D19)."""
+    """The result of this machine's own check of a spell, by the enclaves' rules (threat D19)."""
     if verdict is None or (
         verdict.checked is None and verdict.refusal is None and not verdict.signed
     ):

@@ -1,4 +1,4 @@
-"""Raises bitcoin for somebody. If the goal is not met by a certain block, all gifts go back.
+"""A crowdfunding app. If the goal is not met by a certain block, givers take their gifts back.
 
 Beware: the receiver can add to the fund himself, from another wallet. So a met goal does not prove
 that many people gave.
@@ -13,7 +13,7 @@ import grail
 from grail import SATS, U64, Call, Owner, Step, action, invariant, where
 
 WEEK = 1_008
-"""After the end, the receiver has this number of blocks to collect the gifts."""
+"""After block `until`, the receiver has this many blocks to collect before givers may withdraw."""
 
 YEAR = 52 * WEEK
 """A fund has to end within this number of blocks."""
@@ -51,12 +51,12 @@ class Fund(grail.PooledApp):
     @action
     def take_back(self, tx: Call, gift: Gift) -> None:
         """Take a gift back: after the end, or a week later if the goal was met."""
-        tx.pay_out(SATS, gift.sats)  # first, so that after `collect` the error says what is wrong
+        tx.pay_out(SATS, gift.sats)  # first, so that a collected fund fails here, as empty
         last = self.until + where(self.given < self.goal, 0, WEEK)
         tx.require(tx.height > last, "it is not over yet")
         tx.require(tx.sender == gift.owner, "only who gave it takes it back")
         tx.close(gift)
-        self.given -= gift.sats  # `give` may follow, since tx.height may be old
+        self.given -= gift.sats  # tx.height may lag, so a `give` can still follow this
 
     @action
     def collect(self, tx: Call) -> None:

@@ -1,4 +1,7 @@
-"""Every test begins with the same network and state; `pytest` runs them in a few seconds."""
+"""Tests of the app in fund.py: giving, collecting, taking gifts back, and an audit of its rules.
+
+Every test begins with the same network and state. `pytest` runs all tests in a few seconds.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,8 @@ def test_gifts_go_back_when_the_goal_is_missed(w: SimpleNamespace) -> None:
     w.net.mine(15)
     with pytest.raises(grail.GrailError, match="only who gave it takes it back"):
         w.carol.use(w.app.take_back, gift)
-    assert w.bob.use(w.app.take_back, gift).gets == {"sats": 61_000}  # and its own 1,000
+    # Bob gets his 60,000 sats back, and the 1,000 sats that he paid for the gift's own coin.
+    assert w.bob.use(w.app.take_back, gift).gets == {"sats": 61_000}
 
 
 def test_what_was_taken_back_does_not_count(w: SimpleNamespace) -> None:
@@ -72,7 +76,8 @@ def test_nothing_is_given_to_a_fund_that_was_collected(w: SimpleNamespace) -> No
     w.alice.use(w.app.collect)
     with pytest.raises(grail.GrailError, match="it was collected"):
         w.carol.use(w.app.give, 5_000)
-    with pytest.raises(grail.GrailError, match="more than is there"):  # not: "not over yet"
+    # The error says that the fund is empty. "It is not over yet" would suggest that waiting helps.
+    with pytest.raises(grail.GrailError, match="more than is there"):
         w.bob.use(w.app.take_back, 1)
 
 

@@ -32,20 +32,21 @@ Loot = Pool | PendingDeposit | HasScript
 wallet."""
 
 NO_PROOF, HALF = "no proof", "half"
-"""The values of `how`: take an app's tokens without a proof, or serve a deposit and keep half."""
+"""The values of `how`: take an app's tokens without a proof, or peg in somebody's deposit and keep
+half of the zkBTC."""
 
 SILENT = "no answer"
-"""Stands for the refusal of an operator that is down."""
+"""The value in `Theft.answers` for an operator that gave no valid answer."""
 
 BITCOIN = "Bitcoin"
-"""Stands for the Bitcoin nodes, which check signatures before any operator is asked."""
+"""The key in `Theft.answers` if the Bitcoin node refused the theft, and no operator was asked."""
 
 
 @dataclass(frozen=True, repr=False)
 class Theft(Shown):
     """The result of an attempted theft.
 
-    - `answers`: for each operator, the name of its refusal, or "" if it agreed
+    - `answers`: for each operator, the name of the rule by which it refused, or "" if it agreed
     - `why`, `got`, `expected`: details of the first refusal
     - `receipt`: receipt of the theft, if a quorum agreed and the theft took place
     """
@@ -121,7 +122,7 @@ class Theft(Shown):
 
 
 async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> Theft:
-    """Try a theft on all operators. Raises `InvalidInput` if the theft cannot be tried."""
+    """Ask all operators to sign a theft. Raises `InvalidInput` if the theft cannot be built."""
     if session.network.chain != REGTEST:
         raise InvalidInput("thefts can be tried on networks of play money alone")
     await session.refresh()

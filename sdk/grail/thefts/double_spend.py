@@ -1,8 +1,8 @@
 """Asks the operators to sign a double-spend: `alice.spend_twice(deposit)`.
 
-Two transactions spend the same deposit, and turn it into zkBTC. Each is valid if it is alone. As a
-cheat would do, this module sends the first transaction first to half of the operators, and the
-second one first to the others.
+Two transactions, the rivals A and B, each turn the same deposit into zkBTC. Either would be valid
+without the other. To split the votes as a cheat would, this module sends A and then B to half of
+the operators, and B and then A to the other half.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ class DoubleSpend(Shown):
     """The result of a double-spend. The first rival was signed, and `receipt` is its receipt.
 
     - `refusals`: for each operator, the rule by which it refused the second rival afterwards
-    - `dishonest`: operators that voted for both rivals. If they are enough, both rivals get a
-      `quorum`.
+    - `dishonest`: operators that voted for both rivals. With enough of them, both rivals get the
+      votes of a quorum.
     """
 
     rivals: tuple[Rival, Rival]
@@ -101,7 +101,7 @@ def _narrow(shown: Html) -> Html:
 
 
 async def spend_twice(session: Session, account: Account, pending: PendingDeposit) -> DoubleSpend:
-    """Ask for two peg-ins of one deposit. Raises `InvalidInput` if the deposit cannot be served."""
+    """Ask for two peg-ins of one deposit. Raises `InvalidInput` if no peg-in is possible now."""
     if session.network.chain != REGTEST:
         raise InvalidInput("this can be tried on networks of play money alone")
     if not isinstance(pending, PendingDeposit):
@@ -147,7 +147,7 @@ def _units(session: Session, built: Assembled) -> int:
 
 
 async def _race(transport: Transport, scope: Scope, frames: Sequence[Frame]) -> list[list[bool]]:
-    """Ask all operators to vote for both rivals, and half of them in reverse order.
+    """Ask each operator to vote for both rivals. Half of the operators get the second rival first.
 
     Returns the votes for each rival, in the order of the operators.
     """

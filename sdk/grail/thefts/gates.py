@@ -1,7 +1,7 @@
-"""Shows the checks of an operator as a row of gates.
+"""Draws an operator's checks as a row of gates, for the result of `wallet.steal()`.
 
-A request passes the gates in order, up to the first gate that refuses it. Each gate stands for
-several refusals of docs/protocol.md, section 9, and is explained without the terms of Bitcoin.
+A request passes the gates in order, up to the first gate that refuses it. Each gate groups related
+refusals of docs/protocol.md, section 9. Its text is for students, and avoids technical terms.
 """
 
 from __future__ import annotations

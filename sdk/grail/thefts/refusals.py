@@ -19,12 +19,11 @@ BEHIND = frozenset({"NotConfirmed", "ViewStale"})
 """Refusals of an operator that has not seen the newest block yet."""
 
 LAG_SECONDS, LAG_PAUSE = 60.0, 0.1
-"""Maximum number of seconds to wait for such an operator, and seconds between two requests to
-it."""
+"""Seconds to wait at most for an operator that is behind, and seconds between two retries."""
 
 STRAGGLER_SECONDS = 2.0
-"""After a quorum has answered, the other operators get as much time again, and this many seconds
-more."""
+"""Once a quorum has answered, the wait for the other operators is limited to the time that the
+quorum took, plus this many seconds."""
 
 
 @dataclass(frozen=True)
@@ -46,8 +45,7 @@ async def ask_all(
 ) -> Answers:
     """Send a frame to operators 0 to `operators` - 1, and verify the signatures of their refusals.
 
-    The session lists the answers under the title `what`, together with the answers to honest
-    requests.
+    The answers are stored in the session's request log, under the title `what`.
     """
     keys = session.context().roster.keys
     refusals, agreed = dict[int, Refusal](), set[int]()
@@ -72,9 +70,9 @@ async def ask_all(
 
 
 async def to_each(operators: int, quorum: int, ask: Callable[[int], Awaitable[object]]) -> None:
-    """Run `ask` for all operators in parallel. Stop waiting for operators far slower than a quorum.
+    """Run `ask` for all operators in parallel. Give up on those far slower than the quorum.
 
-    Otherwise a paused operator would delay the result until the transport's timeout.
+    Without this cut-off, a paused operator would delay the result until the transport's timeout.
     """
     started, answered = anyio.current_time(), 0
     async with anyio.create_task_group() as group:

@@ -26,8 +26,8 @@ PROOF = "ProofInvalid"
 """The rule that checks proofs."""
 
 LEFT = 100_000
-"""Number of sats that a thief leaves in the vault. Smaller vault outputs are refused for their
-size."""
+"""Number of sats that a thief leaves in the vault. Operators would refuse a smaller vault output
+for its amount, before they notice the theft."""
 
 
 def emptied_app(
@@ -74,7 +74,7 @@ def _looks_right(built: Assembled) -> bool:
 def emptied_vault(
     context: Context, app: CompiledApp, vault: Sequence[Coin], purse: Purse
 ) -> Assembled:
-    """Take the largest coin of the vault without burning zkBTC."""
+    """Take all but `LEFT` sats of the vault's largest coin, without burning zkBTC."""
     coin = max(vault, key=lambda each: each.sats, default=None)
     if coin is None or coin.sats <= 2 * LEFT:
         raise InvalidInput(
@@ -93,7 +93,7 @@ def emptied_vault(
 def diverted_deposit(
     context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, purse: Purse
 ) -> Assembled:
-    """Serve somebody's deposit, but pay the zkBTC to the thief."""
+    """Peg in somebody's deposit, but pay the zkBTC to the thief."""
     honest = draft_peg_in(context, app, deposit, coin, purse.rate)
     outputs = [
         replace(output, script=purse.keep_at)
@@ -107,7 +107,7 @@ def diverted_deposit(
 def halved_deposit(
     context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, purse: Purse
 ) -> Assembled:
-    """Serve somebody's deposit, but keep half of the zkBTC."""
+    """Peg in somebody's deposit, but keep half of the zkBTC."""
     minted, token = coin.sats - 2 * CARRIER, context.zkbtc.token
     draft = Draft(context)
     draft.pay_guard(context.zkbtc, minted)
@@ -129,9 +129,9 @@ def unsigned_payment(context: Context, coin: Coin, purse: Purse) -> Assembled:
 
 
 def proven_unchecked(built: Assembled) -> Assembled:
-    """Add proofs to a transaction, whichever rules it breaks.
+    """Add proofs to a transaction, even if the transaction breaks rules.
 
-    No proof can be made for a false statement. Such a proof consists of zeros.
+    No proof can be made for a false statement, so zero bytes take the place of such a proof.
     """
     checked = _facts(built)
     spell = built.spell
