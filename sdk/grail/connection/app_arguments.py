@@ -97,9 +97,11 @@ class Reader:
                 for name in unknown
             ]
             wrong += [f"{name} is given twice" for name in twice]
-            wrong += [f"{len(given)} values are given"] * (len(given) > len(names))
+            wrong += [f"{len(given)} values are given, which is too many"] * (
+                len(given) > len(names)
+            )
             listed = ", ".join(f"{n} ({_TYPES.get(t, t)})" for n, t in types.items())
-            raise InvalidInput(f"{method.name}: {', '.join(wrong)}", hint=f"it takes {listed}")
+            raise InvalidInput(f"{method.name}: {', '.join(wrong)}", hint=f"give {listed}")
         coins: list[CoinHandle] = []
         private: dict[str, int] = dict(left_out)
         escrows: list[OutPoint] = []
@@ -141,7 +143,7 @@ class Reader:
         found = [handle for handle in handles if isinstance(handle, OutPoint)]
         if len(found) != len(handles) or not 1 <= len(found) <= most:
             expected = f"1 to {most} of {what} in a list" if most > 1 else f"one {what}"
-            _wrong(method, name, value, expected, "app.positions has them")
+            _wrong(method, name, value, expected, "choose from app.positions")
         return found
 
     def _coins(
@@ -149,7 +151,9 @@ class Reader:
     ) -> list[CoinHandle]:
         values = [value] if len(kinds) == 1 and not isinstance(value, list | tuple) else value
         if not isinstance(values, list | tuple) or len(values) != len(kinds):
-            _wrong(method, name, value, f"{len(kinds)} coins in a list", "app.positions has them")
+            _wrong(
+                method, name, value, f"{len(kinds)} coins in a list", "choose from app.positions"
+            )
         return [self._coin(method, name, v, kind) for v, kind in zip(values, kinds, strict=True)]
 
     def _coin(self, method: Method, name: str, value: object, kind: int) -> CoinHandle:
@@ -158,7 +162,7 @@ class Reader:
             return CoinHandle(kind, handle)
         if not isinstance(handle, CoinHandle) or handle.kind != kind:
             what = self._description.coins[kind].name
-            _wrong(method, name, value, f"a {what}", "app.positions has them")
+            _wrong(method, name, value, f"a {what}", "choose from app.positions")
         return handle
 
     def _number(self, method: Method, name: str, value: object, type_: str) -> int:
@@ -166,7 +170,7 @@ class Reader:
             try:
                 number = whole(value, "units")
             except InvalidInput:
-                _wrong(method, name, value, "a whole number", "amounts are in the smallest units")
+                _wrong(method, name, value, "a whole number", "give amounts in the smallest units")
             if not 0 <= number < 1 << 64:
                 _wrong(method, name, value, "0 to 2^64 - 1", "")
             return number
@@ -188,7 +192,7 @@ class Reader:
             return self._seal(method, name, value)
         key = getattr(value, "key", value)
         if not isinstance(key, int) or isinstance(key, bool) or not 0 < key < MAX_ID:
-            _wrong(method, name, value, "an oracle's key", "oracle.key has it")
+            _wrong(method, name, value, "an oracle's key", "give oracle.key")
         return key
 
     @staticmethod
@@ -199,7 +203,7 @@ class Reader:
         seal = getattr(value, "seal", value)
         # A small number is probably the secret itself, not its seal.
         if not isinstance(seal, int) or not 1 << 64 <= seal < MAX_ID:
-            _wrong(method, name, value, "a secret", "grail.Secret(7) makes one of a number")
+            _wrong(method, name, value, "a secret", "wrap the number: grail.Secret(7)")
         return seal
 
     def _token(self, method: Method, name: str, value: object) -> int:
@@ -207,7 +211,7 @@ class Reader:
         if isinstance(value, str):
             value = self._labels.find(value)
         if not isinstance(value, App) or value.tag != TOKEN:
-            _wrong(method, name, value, "a token", "its name here, or what alice.issue(..) gave")
+            _wrong(method, name, value, "a token", "give its name, or the result of issue()")
         return value.fe
 
     def _owner(self, method: Method, name: str, value: object) -> int:
@@ -222,7 +226,7 @@ class Reader:
         parts = [i for i in inputs if isinstance(i, str) and i.startswith(f"{name}.")]
         wanted = dict.fromkeys(part.removeprefix(f"{name}.") for part in parts)
         if not isinstance(value, Mapping) or not set(wanted) <= set(value):
-            hint = "an oracle signs one: oracle.sign(app, value)"
+            hint = "have an oracle sign the value: oracle.sign(app, value)"
             if type_ == "Secret":
                 hint = "give the grail.Secret(..) that was sealed"
             _wrong(method, name, value, f"a {type_}", hint)

@@ -44,10 +44,14 @@ async def use(
     """
     slippage, quoted = whole(slippage, "hundredths of a percent"), None
     if not 0 <= slippage <= 10_000:
-        raise InvalidInput(f"slippage: got {slippage}, expected 0 to 10000", hint="100 is 1 %")
+        raise InvalidInput(
+            f"slippage: got {slippage}, expected 0 to 10000", hint="write 100 for 1 %"
+        )
     if isinstance(action, Preview):
         if given or named:
-            raise InvalidInput("a preview has its arguments", hint="alice.use(preview)")
+            raise InvalidInput(
+                "a preview has its arguments already", hint="give no others: alice.use(preview)"
+            )
         wanted, arguments, quoted = action.action, action.arguments, action.quoted
     else:
         wanted = AppAction.checked(action)
@@ -107,7 +111,8 @@ async def deploy(
     """Deploy an app. See `Wallet.deploy`."""
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app", hint="wallet.deploy(Lending)"
+            f"got {as_given(app, 60)}, expected a class of an app",
+            hint="give the class itself: wallet.deploy(Lending)",
         )
     if name is not None:
         await _free(wallet, name, once)

@@ -37,7 +37,7 @@ NOWHERE = OutPoint(Txid(bytes(32)), 0)
 """Placeholder for the outpoint of an order that is not placed yet."""
 
 MUCH = 50_000
-"""An order with more sats than this causes a warning: the user who fills an order keeps its sats."""
+"""An order with more sats than this causes a warning, as whoever fills it keeps its sats."""
 
 LIMIT = "least"
 """Name of the field with the minimum that the owner of an order accepts."""
@@ -64,19 +64,20 @@ async def place(
     """
     if not isinstance(app, DeployedApp):
         raise WrongArguments(
-            f"got {as_given(app)}, expected an app", hint="give what deploy() or net.app() gave"
+            f"got {as_given(app)}, expected an app", hint="give the result of deploy() or net.app()"
         )
     here = app.inner.for_wallet(wallet)
     left = here.description.escrow
     if left is None:
         raise InvalidInput(
-            f"{here.name} has no orders", hint="wallet.use() carries out its actions"
+            f"{here.name} has no orders", hint="call the app's actions with wallet.use()"
         )
     chosen = _chosen(left, numbers)
     terms = Terms.of(wallet.account, *chosen, delay=whole(delay, "blocks"))
     if not isinstance(holding, Mapping):
         raise InvalidInput(
-            f"{left.name}: got {as_given(holding, 40)}, expected units by token", hint="{usd: 100}"
+            f"{left.name}: got {as_given(holding, 40)}, expected units by token",
+            hint="give a dict, such as {usd: 100}",
         )
     held = {
         token if isinstance(token, Sats) else here.labels.token(token): whole(units, "units")
@@ -92,7 +93,7 @@ async def place(
         raise InvalidInput(
             f"{left.name}: got "
             + (", ".join(f"{n} {here.labels.show(token)}" for token, n in units.items()) or "none"),
-            hint=f"it holds units of {named}",
+            hint=f"give at least one unit, and only of these tokens: {named}",
         )
 
     context = here.session.context()
@@ -107,8 +108,8 @@ async def place(
             _check_limit(here, OpenEscrow(coin, terms, output))
             if sats > MUCH:
                 warnings.warn(
-                    f"{left.name}: whoever fills it keeps the {amount(sats)} in it: some 1,500 "
-                    "are enough for his fee",
+                    f"{left.name}: whoever fills it keeps the {amount(sats)} in it; about 1,500 "
+                    "sats are enough to pay the filler's fee",
                     stacklevel=2,
                 )
         return built
@@ -133,8 +134,8 @@ def _check_limit(app: AsyncDeployedApp, placed: OpenEscrow) -> None:
         if len(coin.charms) == 1:  # the order may become fillable when the price changes
             return
         raise InvalidInput(
-            f"{left.name}: nobody can fill one that sells {len(coin.charms)} tokens",
-            hint="place one for each token",
+            f"{left.name}: nobody can fill an order that sells {len(coin.charms)} tokens",
+            hint="place a separate order for each token",
         ) from None
     if len(coin.charms) != 1 or len(got) != 1:
         return
@@ -177,7 +178,7 @@ def _chosen(left: CoinClass, numbers: Mapping[str, object]) -> list[int]:
     if wrong := sorted(set(numbers) ^ set(names)):
         raise InvalidInput(
             f"{left.name}: {', '.join(wrong)} missing or unknown",
-            hint=f"it takes {', '.join(names)}",
+            hint=f"give {', '.join(names)}",
         )
     chosen = [whole(numbers[name], name) for name in names]
     for name, number in zip(names, chosen, strict=True):
@@ -186,8 +187,8 @@ def _chosen(left: CoinClass, numbers: Mapping[str, object]) -> list[int]:
         if name == LIMIT and not number:
             raise InvalidInput(
                 f"{left.name}: {name}=0 takes any price: whoever fills it can move the price "
-                "just before, and keep all",
-                hint=f"say the {name} that you take for it",
+                "just before, and so keep all that you sell",
+                hint=f"set {name} to the minimum that you accept in return",
             )
     return chosen
 
@@ -210,17 +211,20 @@ async def take_back(
     if not isinstance(app, DeployedApp) or not isinstance(placed, CoinView):
         raise WrongArguments(
             f"got {as_given(app)} and {as_given(placed)}, expected an app and its order",
-            hint="the app's positions have it",
+            hint="give the app, and an order from app.positions",
         )
     outpoint, here = placed.handle, app.inner.for_wallet(wallet)
     if not isinstance(outpoint, OutPoint):
-        raise InvalidInput(f"{placed.what} is the app's", hint="use an action of the app")
+        raise InvalidInput(
+            f"{placed.what} is a guarded coin of the app, not an order",
+            hint="use an action of the app",
+        )
     session = here.session
 
     def build(purse: Purse) -> Assembled:
         escrow = here.escrows().get(outpoint)
         if escrow is None:
-            raise InvalidInput(f"{here.name}: {outpoint} was answered, or taken back")
+            raise InvalidInput(f"{here.name}: {outpoint} was already settled, or taken back")
         return draft_take_back(session.context(), escrow, purse, wallet.account)
 
     details, most = [bytes(here.contract), outpoint.serialize()], FeeLimit(limit(fee_limit))

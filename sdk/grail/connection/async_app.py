@@ -63,7 +63,8 @@ from grail.wallet.payee import Payee, owner_here
 JUST_MOVED = 1_000
 """How much other users' unconfirmed actions may worsen a result, in hundredths of a percent.
 
-Beyond this limit, the action is refused. Without the limit, an attacker could move a price just before the action, and profit from the user who accepts the new price (front-running).
+Beyond this limit, the action is refused. Without the limit, an attacker could move a price just
+before the action, and profit from the user who accepts the new price (front-running).
 """
 
 HOW_TO_USE = "write alice.use(market.supply, 100): the action, then its arguments"
@@ -199,7 +200,7 @@ class Wish:
     fee_limit: FeeLimit
     slippage: int | None
     quoted: Quoted | None = None
-    hint: str = "ask again, or allow more: slippage=100 is one percent"
+    hint: str = "try again, or allow a worse result: slippage=100 is one percent"
     sized: bool = False
 
 
@@ -249,7 +250,7 @@ class AsyncDeployedApp:
         if len(pools) != 1:
             raise InvalidInput(
                 f"{self.name} is not on this network",
-                hint="it is of another one, or its deployment was undone: deploy it here",
+                hint="deploy it here: it belongs to another network, or its deployment was undone",
             )
         return self._on_chain(pools[0])
 
@@ -278,7 +279,7 @@ class AsyncDeployedApp:
         if handle.contract not in {None, self.contract}:
             raise InvalidInput(
                 f"this {held.name} belongs to another app, not to {self.name}",
-                hint=f"take one from the positions of {self.name}",
+                hint=f"choose from the positions of {self.name}",
             )
         at = 1 + [name for name, _ in held.fields].index("serial")
         for coin in self._guarded():
@@ -289,7 +290,7 @@ class AsyncDeployedApp:
                 return coin
         raise InvalidInput(
             f"{self.name} has no {held.name} {handle.serial}: it was closed, or never existed",
-            hint="app.positions lists those that exist",
+            hint="choose from app.positions",
         )
 
     def _check_unchanged(self, seen: Coin, now: Coin) -> None:
@@ -335,7 +336,7 @@ class AsyncDeployedApp:
         if not found:
             raise InvalidInput(
                 f"{self.name}: this {what} is no longer open: it was settled, or taken back",
-                hint="app.positions lists those that are open",
+                hint="choose an open one from app.positions",
             )
         height = self.session.ledger.height + 1
         if None in [escrow.take_back_at for escrow in found]:
@@ -344,8 +345,8 @@ class AsyncDeployedApp:
             raise InvalidInput(
                 f"{self.name}: one {what} is too old: its owner can soon take it back alone, so "
                 "the operators no longer settle it",
-                hint="leave it out. The owner's call is wallet.take_back(app, it); app.positions "
-                "says from which height on",
+                hint="leave it out. Its owner can call wallet.take_back(), from the height that "
+                "app.positions shows as take_back_at",
             )
         return found
 
@@ -542,7 +543,7 @@ class AsyncDeployedApp:
             if any(seal.to_bytes(32, "big") in seals for seal in given):
                 warnings.warn(
                     f"{self.name} {method.name}: another {held.name} has the same sealed secret. "
-                    "Once one of the two is opened, everybody knows the number in the other: use a "
+                    "Revealing the secret for one of the two reveals it for both: use a "
                     "new grail.Secret(..)",
                     stacklevel=2,
                 )
@@ -564,8 +565,8 @@ class AsyncDeployedApp:
         raise InvalidInput(
             f"{self.name} would pay an owner whose address is unknown: it was never used, and the "
             f"app has only its hash, {owner:064x}",
-            hint="ask the owner for the address, and pay something to it, as by "
-            "alice.pay(1_000, address). Then the action works, for everybody",
+            hint="ask the owner for the address, and pay something to it: "
+            "alice.pay(1_000, address). The address is then on the chain, and the action works",
         )
 
     @pays

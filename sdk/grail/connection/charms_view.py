@@ -25,7 +25,7 @@ VALID, INVALID, ABSENT = "valid", "invalid", "absent"
 
 UNCHECKED, REFUSED = "unchecked", "refused"
 """More results. `unchecked`: this machine lacks the verifying key, or does not know the spell's
-version. `refused`: the proof is valid, but the spell's version is no longer accepted (threat C5)."""
+version. `refused`: the proof is valid, but the spell's version is retired (threat C5)."""
 
 _FATES = {"ProofAbsent": ABSENT, "VersionUnknown": UNCHECKED, "VersionRetired": REFUSED}
 

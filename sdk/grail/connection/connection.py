@@ -352,7 +352,6 @@ class Connection(Shown, StaysHere):
         return wallet
 
     def _place(self, name: str) -> tuple[Store, str, Chain]:
-        """The arguments of `Account.find` for the wallet with this name."""
         return self.session.store, f"{WALLETS}/{name}.json", self.session.network.chain
 
     def existing(self, name: str) -> Wallet:
@@ -607,7 +606,7 @@ async def _wait(session: Session, txid: Txid, confirmations: int, seconds: float
             raise Unavailable(
                 f"transaction {txid} has {depth} of {confirmations} confirmations after "
                 f"{seconds:.0f} s",
-                hint="on a devnet: mine()",
+                hint="wait longer; on a devnet, call net.mine()",
             )
         await anyio.sleep(POLL_SECONDS)
 
@@ -646,7 +645,7 @@ def check_history(history: HistoryKind) -> None:
     """Raise `InvalidInput` unless `history` is "full" or "anchored"."""
     kinds = get_args(HistoryKind)
     if history not in kinds:
-        raise InvalidInput(f"history {history!r}, expected {' or '.join(kinds)}")
+        raise InvalidInput(f"history: got {history!r}, expected {' or '.join(kinds)}")
 
 
 def _warn_of_planted(folder: Path) -> None:

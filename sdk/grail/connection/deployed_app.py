@@ -82,7 +82,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
     def action(self, name: str) -> AppAction:
         """The action with this name. Raises `InvalidInput`."""
         if not self.inner.description.method(name).is_action:
-            raise InvalidInput(f"{name} is a question", hint=f"call it: app.{name}(..)")
+            raise InvalidInput(f"{name} is a query, not an action", hint=f"call it: app.{name}(..)")
         return AppAction(self.inner, name)
 
     def preview(self, wallet: Any, action: AppAction, *given: object, **named: object) -> Preview:
@@ -90,14 +90,14 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
         if not isinstance(getattr(wallet, "inner", None), AsyncWallet):
             raise InvalidInput(
                 f"got {as_given(wallet, 60)}, expected a wallet",
-                hint="market.preview(alice, market.buy, 5)",
+                hint="give the wallet first: market.preview(alice, market.buy, 5)",
             )
         wanted = AppAction.checked(action)
         if wanted.app.contract != self.contract:
             raise InvalidInput(
                 f"{wanted.name} is an action of another app: {wanted.app.name} "
                 f"{wanted.app.contract}",
-                hint="each app previews its own: app.preview(alice, app.buy, 5)",
+                hint="call preview on the action's own app: app.preview(alice, app.buy, 5)",
             )
         name = wanted.name
         app = self.inner.for_wallet(wallet.inner)

@@ -98,15 +98,15 @@ class PendingDeposit(Shown):
         back = self.recoverable_at
         if self.coin.charms:
             raise InvalidInput(
-                "tokens were sent to this deposit address, and no operator serves them there",
-                hint="wallet.recover(deposit), or `grail recover`, takes them back"
+                "tokens were sent to this deposit address, so it cannot become zkBTC",
+                hint="take the tokens back with wallet.recover(deposit), or `grail recover`"
                 + (f" from height {back:,} on" if back else ""),
             )
         if back is not None and back < height + SERVICE_MARGIN:
             raise InvalidInput(
-                "operators no longer serve this deposit: its owner can take it back alone from "
+                "operators no longer peg in this deposit: its owner can take it back alone from "
                 f"height {back:,} on; the next block is {height:,}",
-                hint="use wallet.recover(deposit), or `grail recover`, then make a new one",
+                hint="use wallet.recover(deposit), or `grail recover`, then make a new deposit",
             )
         needed, depth = self.deposit.context.network.k, self.confirmations
         if depth < needed:
@@ -235,8 +235,8 @@ class Terms:
         """Raise `InvalidInput` if `payee` is a deposit address of this account."""
         if any(payee == each.script for each in self._addresses(context, account, ledger)):
             raise InvalidInput(
-                f"this is a deposit address of {account.name}'s, for bitcoin alone: no operator "
-                "serves tokens there",
+                f"this is a deposit address of {account.name}'s, for bitcoin alone: the "
+                "operators do not accept tokens there",
                 hint=f"send them to the wallet: {account.name!r}, or {account.address}",
             )
 
@@ -252,6 +252,6 @@ def check_worthwhile(session: Session, deposit: Deposit, sats: int) -> None:
     if (units := sats - CARRIER - fee) < 2 * fee:
         warnings.warn(
             f"of {amount(sats)} only {units:,} would become zkBTC, and a peg-out costs about "
-            f"{fee:,}: they may never come back. Deposit {CARRIER + 3 * fee:,} or more",
+            f"{fee:,}: a peg-out may never be worth its fee. Deposit {CARRIER + 3 * fee:,} or more",
             stacklevel=2,
         )

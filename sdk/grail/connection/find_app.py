@@ -33,12 +33,12 @@ async def find_app(
             return AsyncDeployedApp(session, description, contract)
         raise InvalidInput(
             f"{app.__name__} is not the class that {shown} was made of",
-            hint="a class with another rule or error message is another app",
+            hint="give the unchanged class: a changed rule or error message makes another app",
         )
     if contract.vk == session.apps.first_pool.vk:
         raise InvalidInput(
             f"{shown} is a pool of the first release: no operator signs for it any more",
-            hint="net.pool(..) shows it; what its users' wallets hold can be transferred",
+            hint="view it with net.pool(..); tokens and shares in wallets can still be transferred",
         )
     bundle = session.ledger.bundles.get(contract.vk)
     if bundle is None:

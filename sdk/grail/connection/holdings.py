@@ -103,7 +103,7 @@ class Holdings(Table):
             if n
         ]
         if self.immature:
-            what = f"sats of mined blocks, to spend by block {self.mature_at:,}"
+            what = f"sats of mined blocks, spendable from block {self.mature_at:,}"
             rows.append((what, self.immature))
         return rows + [  # apps accept unconfirmed coins if the operators signed them
             (f"of {name}, in no block yet{'' if waits else ': usable'}", n)

@@ -50,7 +50,7 @@ def join(line: str, *, funds: int = FUNDS) -> Connection:
     if found is None:
         raise InvalidInput(
             f"got {line!r:.80}, expected the teacher's whole line",
-            hint="it looks like http://192.168.1.5:8765/#aB3dE6gH",
+            hint="copy all of it, as in http://192.168.1.5:8765/#aB3dE6gH",
         )
     url, code = found[1], found[2]
     name = hashlib.sha256(code.encode()).hexdigest()[:12]
@@ -89,7 +89,7 @@ def _enter(url: str, code: str, folder: Path) -> None:
             token=token,
         )
     except (KeyError, TypeError, ValueError) as exc:
-        raise DecodeError(f"{url}: this is no shared network") from exc
+        raise DecodeError(f"{url}: this is not a shared network") from exc
     store = DiskStore(folder)
     faucet = Account.find(store, FAUCET, REGTEST) or Account.create_in(store, FAUCET, REGTEST)
     _asked(url, "fund", {"address": faucet.address}, token)
@@ -109,7 +109,7 @@ def _asked(url: str, what: str, body: dict[str, str], token: str = "") -> dict[s
             for piece in answer.iter_raw():
                 raw += piece
                 if len(raw) > MAX_ANSWER:
-                    raise DecodeError(f"{url}: this is no shared network")
+                    raise DecodeError(f"{url}: this is not a shared network")
         told = json.loads(raw)
     except (httpx.HTTPError, httpx.InvalidURL) as exc:
         raise Unavailable(
@@ -117,9 +117,9 @@ def _asked(url: str, what: str, body: dict[str, str], token: str = "") -> dict[s
             hint="is `grail devnet share` still running there, and are you in the same network?",
         ) from exc
     except (ValueError, RecursionError) as exc:
-        raise DecodeError(f"{url}: this is no shared network") from exc
+        raise DecodeError(f"{url}: this is not a shared network") from exc
     if not isinstance(told, dict):
-        raise DecodeError(f"{url}: this is no shared network")
+        raise DecodeError(f"{url}: this is not a shared network")
     if answer.status_code != httpx.codes.OK:
         title, detail = str(told.get("title", "Refused")), str(told.get("detail", ""))
         raise Refused(title[:40], detail[:200], hint=str(told.get("hint", ""))[:200])

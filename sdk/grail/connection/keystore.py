@@ -57,8 +57,7 @@ Reader = Authenticator | Policy
 """Who may read a value: the holder of a new passkey, or the enclaves that a policy accepts."""
 
 Credential = Authenticator | Attestor
-"""How a reader authenticates: with a passkey, or with an attestation by an enclave's security
-module."""
+"""How a reader authenticates: by a passkey, or by an enclave's attestation."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -122,7 +121,7 @@ class AsyncKeystore:
             return kept
         if any(isinstance(each, Policy) for each in readers):
             raise InvalidInput(
-                f"{name!r} is kept already, and who may read it never changes",
+                f"{name!r} is stored already, and its readers cannot be changed",
                 hint="choose another name",
             )
         entry, contents, prf = await self._open(name, owner, readers)
@@ -139,7 +138,7 @@ class AsyncKeystore:
         if name not in (contents.name, str(KeyPair(contents.secret).public)):
             raise InvalidInput(
                 f"this passkey is for {contents.name!r}, not for {name!r}",
-                hint="choose the other passkey, or ask by the other name",
+                hint=f"choose the passkey of {name!r}, or ask for {contents.name!r}",
             )
         return contents.value
 
@@ -153,7 +152,9 @@ class AsyncKeystore:
         policies = [each for each in readers if isinstance(each, Policy)]
         holders: list[Any] = [each for each in readers if not isinstance(each, Policy)]
         if len(policies) > 1 or len(holders) > 1:
-            raise InvalidInput("keystore: one passkey, one policy of enclaves, or one of each")
+            raise InvalidInput(
+                "keystore: got too many readers, expected at most one passkey and one policy"
+            )
         contents = Contents(secrets.token_bytes(32), name, value, hardened=False)
         created = None
         if holders or not policies:
@@ -172,7 +173,10 @@ class AsyncKeystore:
     async def _written(
         self, contents: Contents, readers: Readers, version: int, prf: bytes | None
     ) -> Kept:
-        """Encrypt and store an entry. With `prf`, a passkey's secret, encrypt the value twice."""
+        """Encrypt and store an entry. `prf` is a secret that only the passkey can compute.
+
+        With `prf`, the value is also encrypted with that secret, so that no quorum can read it.
+        """
         network = self._session.network.id
         held = contents if prf is None else hardened(network, contents, prf)
         entry = written_entry(network, await self._group_key(), held, readers, version)
@@ -193,19 +197,19 @@ class AsyncKeystore:
             if answered is not None:
                 if owner not in (None, answered.owner):
                     raise InvalidInput(
-                        f"this passkey is not the one of {name!r}", hint="choose the other passkey"
+                        f"this passkey does not belong to {name!r}", hint="choose another passkey"
                     )
                 owner = answered.owner
             if owner is None:
                 raise InvalidInput(
-                    f"nothing is kept here under {name!r}",
-                    hint="on another machine an enclave asks by the id that put() returned",
+                    f"this machine knows no entry called {name!r}",
+                    hint="if another machine stored the entry, give the id that put() returned",
                 )
             entry = await newest(asking, owner)
             if entry is None:
                 raise InvalidInput(
-                    f"the operators of this network keep nothing for the passkey of {name!r}",
-                    hint="choose another passkey, or open the network that it was made on",
+                    f"the operators of this network store nothing for the passkey of {name!r}",
+                    hint="choose another passkey, or open the network on which this one was made",
                 )
             answer, prf = (None, None) if answered is None else (answered.answer, answered.prf)
             shared = await opening.opened(entry, answer, document)
@@ -216,8 +220,9 @@ class AsyncKeystore:
         roster = (await self._session.refresh()).roster
         if not roster.has_group_key:
             raise InvalidInput(
-                "the operators of this network hold no key together, so nobody could open it again",
-                hint="start a new network: this one is of the first version",
+                "the operators of this network have no group key, which the keystore needs to "
+                "encrypt secrets",
+                hint="start a new network: this network was created by the first version",
             )
         return roster.internal_key
 
@@ -232,7 +237,10 @@ class AsyncKeystore:
             raise session.in_names(exc, scope) from exc
         if asking.report.lying:
             named = session.named(", ".join(asking.report.lying), scope)
-            warnings.warn(f"false answers from {named}: the others were enough", stacklevel=2)
+            warnings.warn(
+                f"false answers from {named} were ignored: enough other operators answered",
+                stacklevel=2,
+            )
 
 
 class Keystore(Face[AsyncKeystore]):
@@ -275,17 +283,18 @@ class _Notes:
 def _check(name: str, value: bytes) -> None:
     if not isinstance(name, str) or not 0 < len(name) <= MAX_NAME or not name.isprintable():
         raise InvalidInput(
-            f"keystore: name {as_given(name, 60)}",
-            hint=f"1 to {MAX_NAME} characters that can be read",
+            f"keystore: the name {as_given(name, 60)} is invalid",
+            hint=f"use 1 to {MAX_NAME} printable characters",
         )
     if not isinstance(value, bytes):
         raise InvalidInput(
-            f"keystore: got {type(value).__name__}, expected bytes", hint="text.encode()"
+            f"keystore: got {type(value).__name__}, expected bytes",
+            hint="convert a string with text.encode()",
         )
     if len(value) > MAX_VALUE:
         raise InvalidInput(
-            f"keystore: a value of {len(value):,} bytes, expected at most {MAX_VALUE:,}",
-            hint="encrypt it, store it elsewhere, and keep its key here",
+            f"keystore: got a value of {len(value):,} bytes, expected at most {MAX_VALUE:,}",
+            hint="encrypt the value, store it elsewhere, and put only its key in the keystore",
         )
 
 

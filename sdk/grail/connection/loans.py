@@ -133,8 +133,8 @@ async def loans_view(session: Session, contract: Contract, prices: Sequence[int]
     known = {*state, *app.description.methods}
     if not {"asset", "collateral", "last_price", "liquidated_at"} <= known:
         raise InvalidInput(
-            f"{app.name} lends nothing against a price",
-            hint="it is for apps of the class grail.apps.lending.bank.Bank",
+            f"{app.name} is not a bank that lends against collateral",
+            hint="give an app of the class grail.apps.lending.bank.Bank",
         )
     seen = [event.state.fields["last_price"] for event in await history(app)]
     used = [price for before, price in pairwise([0, *seen]) if price and price != before]

@@ -47,7 +47,7 @@ SHARES_SLIPPAGE = 1_000
 """How much worse the result may become when liquidity is added or removed, in hundredths of a
 percent."""
 
-HINT = "ask again, or say the least that you take: least=, or --least"
+HINT = "try again, or set the minimum that you accept with least= or --least"
 
 
 @dataclass(frozen=True, repr=False)
@@ -111,7 +111,8 @@ def _check_least(got: int, least: int, token: str, more: str = "", *, first: boo
     """Raise `Refused` (StaleTip) if `got < least`. With `first`, warn if `least` is far too low."""
     if got < least:
         raise stale(
-            f"not done: you would get {amount(got, token)}, and take no less than {least:,}{more}",
+            f"not done: you would get {amount(got, token)}, but you accept no less than "
+            f"{least:,}{more}",
             got,
             least,
             "give a smaller `least`, or wait for a better price",
@@ -185,11 +186,11 @@ async def swap(
     gave, got = -receipt.gets.get(gives, -amount), receipt.gets.get(gets, 0)
     if least is not None and got < least:
         raise stale(
-            f"this swap was asked for before with other limits, and is done: {receipt.txid} gave "
+            f"an earlier call with other limits already made this swap: {receipt.txid} gave "
             f"{got:,}",
             got,
             least,
-            "ask again if you want another one",
+            "call again if you want a second swap",
         )
     return SwapReceipt(
         **{name: getattr(receipt, name) for name in Receipt.__dataclass_fields__},
@@ -276,8 +277,8 @@ async def remove_liquidity(
         port = market.now()
         if shares > (there := port.state.lp - LOCKED):
             raise InsufficientFunds(
-                f"got {shares:,} shares to give back, and all wallets together have {there:,}",
-                hint="wallet.balance() shows yours",
+                f"got {shares:,} shares to give back, but all wallets together have {there:,}",
+                hint="look up your shares with wallet.balance()",
             )
         quote, names = quote_remove(port.state, shares), market.names()
         _check_least(quote.a, first or 0, names[0], first=not seen)

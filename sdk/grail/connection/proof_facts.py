@@ -58,7 +58,7 @@ class ProofView(Table):
 
     def _title(self) -> str:
         said = f"{self.what}: {len(self.proof)} bytes prove that its rules hold"
-        more = f"{self.left_out} more facts are 0, or the {CARRIER:,} sats that each coin has"
+        more = f"{self.left_out} more facts are hidden: each is 0, or a coin's {CARRIER:,} sats"
         return f"{said}\n{more}" if self.left_out else said
 
     def _id(self) -> str:
@@ -87,8 +87,7 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
     if checked is None or not wanted:
         raise InvalidInput(
             "there is no proof in this transaction",
-            hint="an app's action has one, and so has a deposit that becomes zkBTC; what wallets "
-            "pay each other needs none",
+            hint="give an app's action or a peg-in; a payment between wallets needs no proof",
         )
     found = wanted[0]
     assert found.action is not None

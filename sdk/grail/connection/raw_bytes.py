@@ -51,7 +51,7 @@ def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
         at = spent.outpoint
         yield Part(COIN, at.serialize(), f"output {at.vout} of transaction {at.txid}")
         script = compact_size(len(spent.script_sig)) + spent.script_sig
-        yield Part(FORM, script, "no old kind of signature" if len(script) == 1 else "a signature")
+        yield Part(FORM, script, "no old-style signature" if len(script) == 1 else "a signature")
         replaced = "may" if spent.sequence < UNREPLACED else "does not ask to"
         sequence = spent.sequence.to_bytes(4, "little")
         yield Part(FORM, sequence, f"{replaced} be replaced by one with a higher fee")

@@ -24,8 +24,7 @@ SEARCHED = 100
 
 
 def restored(store: Store, file: str, chain: Chain, words: str) -> Account:
-    """Store the key derived from these seed words. Raises `InvalidInput` if another wallet has this
-    name."""
+    """Store the key derived from the seed words. Raises `InvalidInput` if the name is taken."""
     account = Account(Path(file).stem, KeyPair(secret_of(words, chain)), chain, words)
     account.keep_in(store, file)
     return account
@@ -41,8 +40,8 @@ async def from_passkey(session: Session, name: str, passkey: Authenticator | Non
     kept = await AsyncKeystore(session).opened(f"{WALLET}{name}", *credentials)
     if not kept.name.startswith(WALLET):
         raise InvalidInput(
-            f"this passkey is for {kept.name!r}, which is no wallet",
-            hint=f"net.keystore.get({kept.name!r}) has it",
+            f"this passkey is for {kept.name!r}, which is not a wallet",
+            hint=f"read that entry with net.keystore.get({kept.name!r})",
         )
     file, before = f"{WALLETS}/{name}.json", kept.name.removeprefix(WALLET)
     found = Account.restore_in(session.store, file, session.network.chain, kept.value)
@@ -67,5 +66,6 @@ def coins_elsewhere(ledger: Ledger, account: Account, words: str) -> str:
     places = dict.fromkeys(to_address(coin.output.script, account.chain.hrp) for coin in coins)
     return (
         f"{amount(sum(coin.sats for coin in coins))} of these words lie at addresses that only "
-        f"other wallets use: {', '.join(places)}. Pay them from there to {account.address}"
+        f"other wallet programs use: {', '.join(places)}. With such a program, pay them to "
+        f"{account.address}"
     )

@@ -266,7 +266,6 @@ def _known(values: Iterable[int | None]) -> list[int]:
 
 
 def _most(said: Iterable[bool]) -> bool:
-    """Whether there are more True than False values."""
     return sum(1 if yes else -1 for yes in said) > 0
 
 
@@ -323,8 +322,8 @@ def newest_on_chain(shown: Iterable[RosterShown], digests: Sequence[bytes]) -> R
     if not texts:
         raise Unavailable(
             "no operator shows a roster",
-            hint="its operators are down, or do not attest to each other; those of "
-            "grail.local(attested=True) do",
+            hint="start the operators if they are down. Only operators that attest to each other "
+            "report a roster: use grail.local(attested=True)",
         )
     found = next((texts[digest] for digest in reversed(digests) if digest in texts), None)
     if found is None and any(digest != NO_TEXT for digest in digests):

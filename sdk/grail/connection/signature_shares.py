@@ -55,7 +55,9 @@ class SignatureShares(Table):
         count = len(self.shares)
         said = f"{count} shares make one signature, {count - 1} do not"
         if self.others:
-            said += f"\nof the first coin; the same operators signed for {self.others} more"
+            said += (
+                f"\nthis is for the first coin; the same operators signed for {self.others} more"
+            )
         return said
 
     def _id(self) -> str:
@@ -97,8 +99,8 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
     signed = sorted(spent_by_quorum(tx, spent, session.ledger.record, session.network))
     if not signed:
         raise InvalidInput(
-            "no operator signed this: its owners' keys were enough",
-            hint="operators sign what they guard, such as a swap, or a deposit that becomes zkBTC",
+            "no operator signed this transaction: the keys of the coins' owners were enough",
+            hint="give a transaction that spends guarded coins, such as a swap or a peg-in",
         )
     asked, first = session.request_log.about(str(txid)), signed[0]
     shares = asked.shares if asked else {}
@@ -113,6 +115,7 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
     if not found.holds(len(shares)):
         raise InvalidInput(
             "the shares of this signature are not on this machine",
-            hint=f"the machine that asked the operators has those of its newest {KEPT} requests",
+            hint="use the machine that sent the transaction; it stores the shares of its newest "
+            f"{KEPT} requests",
         )
     return found

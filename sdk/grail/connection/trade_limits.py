@@ -37,7 +37,7 @@ class Quoted:
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
-        """The result of a planned action. Payouts to orders are left out: each has its own limit."""
+        """The result of a planned action. Payouts to orders, which have limits, are left out."""
         before = {serial_of(coin): coin.holds for coin in map(views.of, planned.asked.coins)}
         own = {("", token): units for token, units in views.gets(planned).items()}
         others = {

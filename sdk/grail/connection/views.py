@@ -138,8 +138,8 @@ class Quote(Shown, SwapQuote):
         less = 1 - self.taken * before[0] / (self.paid * before[1])
         return [
             ("fee", f"{fee_text(self.fee, self._names[0])}, which stay in the pool"),
-            ("you get", f"{100 * less:,.2f} % less than at the price of now, fee included"),
-            ("the next pays", f"{100 * moved:,.2f} % more than the price of now"),
+            ("you get", f"{100 * less:,.2f} % less than at the present price, fee included"),
+            ("the next pays", f"{100 * moved:,.2f} % more than the present price"),
         ]
 
     def _picture(self) -> Html:
@@ -247,7 +247,8 @@ async def spell_view(session: Session, txid: Txid) -> SpellView | CharmsView:
         if exc.code != NOT_FOUND:
             raise
         raise InvalidInput(
-            f"no transaction {txid} is on this network", hint="is it of another network?"
+            f"no transaction {txid} is on this network",
+            hint="check that you opened the right network",
         ) from exc
     if is_of_charms(tx):
         # an unconfirmed spell is judged as part of the next block

@@ -362,8 +362,8 @@ class AsyncWallet(Sender):
     def _current(self, pending: PendingDeposit) -> Coin:
         if pending.deposit.context.network.id != self.session.network.id:
             raise InvalidInput(
-                f"the deposit {pending.coin.outpoint} is of another network",
-                hint="wallet.deposits() has those of this one",
+                f"the deposit {pending.coin.outpoint} belongs to another network",
+                hint="choose from wallet.deposits(), which lists the deposits on this network",
             )
         ledger, at = self.session.ledger, pending.coin.outpoint
         paid = self.session.outlook(at.txid).now
@@ -374,8 +374,8 @@ class AsyncWallet(Sender):
             by = ledger.spender(at)
             raise InvalidInput(
                 f"there is no deposit {at}: "
-                + (f"it was served or taken back by {by}" if by else "it was undone"),
-                hint="wallet.deposits() has those that wait",
+                + (f"it was pegged in or taken back by {by}" if by else "it was undone"),
+                hint="choose from wallet.deposits(), which lists the unspent deposits",
             )
         return coin
 
@@ -556,7 +556,7 @@ class AsyncWallet(Sender):
         units = (await self.balance()).units(app)
         raise InvalidInput(
             f"{known} is {kind} here already, and {self.account.name} holds {amount(units, known)}",
-            hint=f"go on with it by its name, {known!r}; or choose another name for a new one",
+            hint=f"refer to the existing one as {known!r}, or choose another name for a new one",
         )
 
     async def made(self, receipt: Receipt, vk: bytes, name: str | None) -> App:
@@ -568,7 +568,7 @@ class AsyncWallet(Sender):
         try:
             self.labels.give(name, token)
         except InvalidInput as exc:  # another program took the name, but the token exists now
-            warnings.warn(f"{exc}: the new one is called {token}", stacklevel=2)
+            warnings.warn(f"{exc}: the new token is known only by its id, {token}", stacklevel=2)
             return token
         return self.labels.find(name)
 

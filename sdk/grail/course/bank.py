@@ -45,7 +45,7 @@ withdraw = Exercise(
     "Take 400 of your own money.",
     _withdrawn,
     (
-        "mallory.use(bank.take, book, 400): an app's action, then its arguments.",
+        "Write mallory.use(bank.take, book, 400): the app's action, then its arguments.",
         "Your book is the entry of bank.positions whose owner is mallory.",
     ),
     """
@@ -67,7 +67,9 @@ def _robbed(net: Connection, bank: DeployedApp, thief: Wallet) -> Iterator[Tried
         for owner in receipt.flow.owners
     }
     others = ", ".join(sorted(signed - {thief.name}))
-    yield Tried(f"only {thief.name} signed for it", f"{others} signed too" if others else "")
+    yield Tried(
+        f"only {thief.name} signed the withdrawals", f"{others} signed too" if others else ""
+    )
 
 
 rob = Exercise(
@@ -77,7 +79,7 @@ rob = Exercise(
     (
         "What does your book say after you have taken 400?",
         "The bank pays out as much as the book says, each time.",
-        "Do it until nothing is left.",
+        "Take money until nothing is left.",
     ),
     """
     while left := sum(bank.state.holds.values()):
@@ -116,7 +118,7 @@ def _mended(app: type[PooledApp]) -> Iterator[Tried]:
         alice.use(bank.save, 4_000)
         net.mine()
         refused = attempt(mallory, "mallory", 1_000)
-        yield Tried("Mallory cannot take them twice", "" if refused else "he did")
+        yield Tried("Mallory cannot take his 1,000 twice", "" if refused else "he did")
         refused = attempt(mallory, "alice", 1_000)
         yield Tried("Mallory cannot use Alice's book", "" if refused else "he did")
 
@@ -175,7 +177,7 @@ class MendedBank(Bank):
 
 
 def _promised(promise: Callable[[Any, Step], bool]) -> Iterator[Tried]:
-    what, found = "the audit finds how the bank of lesson 4 breaks it", _audited(Bank, promise)
+    what, found = "the audit finds how lesson 4's bank breaks the promise", _audited(Bank, promise)
     if not found.broken:
         yield Tried(what, "it finds nothing: what does Mallory get that is not his?")
         return
@@ -183,11 +185,11 @@ def _promised(promise: Callable[[Any, Step], bool]) -> Iterator[Tried]:
         yield Tried("your function stopped with an error", found.broken)
         return
     if len(found.story) < 3:
-        yield Tried(what, "it is false already for a bank that nobody has used")
+        yield Tried(what, "your promise is false already for a bank that nobody has used")
         return
     yield Tried(f"{what}: {_told(found)}")
     found = _audited(MendedBank, promise)
-    yield Tried("the mended bank keeps it", _told(found) if found.broken else "")
+    yield Tried("the mended bank keeps the promise", _told(found) if found.broken else "")
 
 
 def _told(found: Audit) -> str:

@@ -28,7 +28,7 @@ depth = Exercise(
     _depths,
     (
         "A payment in the newest block is 1 deep, not 0.",
-        "With each new block it lies one deeper.",
+        "With each new block, the payment lies one block deeper.",
     ),
     """
     def depth(block, newest):
@@ -43,12 +43,12 @@ def _vanished(net: LocalConnection, payment: Receipt) -> Iterator[Tried]:
         block for block in chain.known.values() if payment.txid in {tx.txid for tx in block.txs}
     ]
     if not seen:
-        why = "it was in no block yet: net.mine() makes the next one"
+        why = "the payment was never in a block: make a block with net.mine()"
         yield Tried("Bob has seen the payment in a block", why)
         return
     yield Tried("Bob has seen the payment in a block")
     there = net.fate(payment).depth
-    yield Tried("and now it is in none", f"it is {there} blocks deep" if there else "")
+    yield Tried("and now the payment is in no block", f"it is {there} blocks deep" if there else "")
 
 
 vanish = Exercise(
@@ -58,7 +58,7 @@ vanish = Exercise(
     (
         "First the payment has to be in a block: net.mine().",
         "net.reorg(1) replaces the newest block by two others, as a stronger miner could.",
-        "net.reorg(1, drop=payment) leaves the payment out of the new ones.",
+        "net.reorg(1, drop=payment) leaves the payment out of the new blocks.",
     ),
     """
     payment = alice.pay(10_000, bob)

@@ -40,7 +40,7 @@ fee = Exercise(
     _fees,
     (
         "Compare what goes in with what comes out. Is it the same?",
-        "A transaction writes its fee down nowhere. The fee is what nobody was given.",
+        "A transaction does not state its fee. The fee is what goes in and does not come out.",
         "sum(spent) is all that goes in.",
     ),
     """
@@ -90,8 +90,8 @@ choose = Exercise(
     _choices,
     (
         "Is there a coin in your list that you could take out again?",
-        "With the largest coins first, no coin is needless.",
-        "sorted(coins, reverse=True) sorts them so.",
+        "If you take the largest coins first, you never take a coin that is not needed.",
+        "sorted(coins, reverse=True) puts the largest coin first.",
     ),
     """
     def choose(coins, amount):

@@ -45,9 +45,9 @@ quote = Exercise(
     "What does the pool give?",
     _quotes,
     (
-        "After the fee, paid * 997 / 1000 counts.",
+        "The pool keeps a fee. The part of the payment that counts is paid * 997 / 1000.",
         "x * y stays the same: (x + counts) * (y - given) == x * y. Solve it for given.",
-        "Whole numbers only, and never more than there is: divide last, with //.",
+        "The pool gives whole units, and rounds down: divide last, with //.",
     ),
     """
     def quote(x, y, paid):
@@ -77,8 +77,8 @@ double = Exercise(
     _doublings,
     (
         "The price of TOK is x / y: how many sats one unit costs.",
-        "When x grows by some factor, y shrinks by the same, so the price grows by its square.",
-        "The factor is the square root of 2, some 1.414.",
+        "When x grows by a factor, y shrinks by that factor, so the price grows by its square.",
+        "The factor is the square root of 2, about 1.414.",
     ),
     """
     def double(sats):

@@ -38,8 +38,8 @@ def compared(what: str, got: object, right: object) -> Tried:
         return Tried(what)
     said = f"your function returns {got!r}"
     if got is None:
-        said = "your function returns nothing: is there a `return`?"
-    return Tried(what, f"{said}; it is {right!r}")
+        said = "your function returns nothing (is there a `return`?)"
+    return Tried(what, f"{said}; the right answer is {right!r}")
 
 
 @dataclass(frozen=True, repr=False)

@@ -46,7 +46,7 @@ def _falls(falls_at: Callable[[int, int], float]) -> Iterator[Tried]:
     for owed, pledged in ((70_000, 1_000_000), (20_000, 400_000), (1_500_000, 20_000_000)):
         got, right = falls_at(owed, pledged), owed * 100_000_000 * 100 // (pledged * 80)
         near = isinstance(got, int | float) and abs(got - right) <= right / 1_000
-        why = "" if near else f"your function returns {got!r}; it is {right:,}"
+        why = "" if near else f"your function returns {got!r}; the right answer is {right:,}"
         yield Tried(f"{owed:,} dollars owed, {pledged:,} sats pledged", why)
 
 
@@ -56,7 +56,7 @@ falls_at = Exercise(
     _falls,
     (
         "What is the pledge worth at some price? price * pledged / 100_000_000 dollars.",
-        "The loan falls where 80 % of that is what is owed. Solve it for the price.",
+        "The loan is liquidated when 80 % of that worth equals the debt. Solve for the price.",
     ),
     """
     def falls_at(owed, pledged):
@@ -84,7 +84,10 @@ def _safe(safe: Callable[[int, int], float]) -> Iterator[Tried]:
             else:
                 falls_at = loan.fields["liquidated_at"]
                 if falls_at >= feared:
-                    why = f"with interest, you lose the pledge at {falls_at:,}, and fear {feared:,}"
+                    why = (
+                        f"with interest, you lose the pledge at a price of {falls_at:,}, "
+                        f"and the price falls to {feared:,}"
+                    )
                 elif dollars * 1.02 < min(worth * 0.75, worth * (100 - fall) / 100 * 0.8):
                     why = "more would be safe too"
             yield Tried(what, f"you borrow {dollars:,}: {why}" if why else "")
@@ -96,7 +99,7 @@ safe = Exercise(
     _safe,
     (
         "What is the pledge worth after the fall? 80 % of that is the limit.",
-        "And the bank lends at most 75 % of what the pledge is worth now: min(one, other).",
+        "The bank also lends at most 75 % of what the pledge is worth now. Take the smaller limit.",
         "Interest makes the debt grow. Compute with 79 % in place of 80 %.",
     ),
     """

@@ -145,7 +145,7 @@ forge = Exercise(
     partial(_opened, Locker(1_000, forgotten=2)),
     (
         "No line connects b with a any more.",
-        "Choose any x. Which b does the last line want?",
+        "Choose any x. Which b makes the last line true?",
     ),
     """
     course.forge.check(x=1, a=1, b=999)

@@ -80,7 +80,9 @@ def _dark(net: LocalConnection) -> Iterator[Tried]:
     yield Tried(what, "they still sign" if signs else "")
     if signs:
         return
-    yield Tried("no more than it takes", "fewer are enough" if len(off) > most + 1 else "")
+    yield Tried(
+        "no more are switched off than it takes", "fewer are enough" if len(off) > most + 1 else ""
+    )
 
 
 dark = Exercise(
@@ -123,7 +125,7 @@ def _beliefs(**beliefs: bool) -> Iterator[Tried]:
         if got is right:
             yield Tried(truth)
         else:
-            yield Tried(f"{name}={got}", f"it was tried: {truth}")
+            yield Tried(f"{name}={got}", f"the check tried it: {truth}")
 
 
 trust = Exercise(
@@ -180,8 +182,8 @@ design = Exercise(
     "How many operators does it take?",
     _designs,
     (
-        "One more than the thieves must sign, and so many must be there even when some are off.",
-        "More than two thirds: so those who sign are more than twice as many as may be off.",
+        "The quorum must outnumber the thieves, and a quorum must be left when some are off.",
+        "More than two thirds must sign: the quorum is more than twice the number that may be off.",
     ),
     """
     def design(off, thieves):

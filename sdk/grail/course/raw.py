@@ -11,7 +11,6 @@ from grail.course.exercise import Exercise, Tried, compared
 
 
 def _payments() -> Iterator[Tx]:
-    """Three payments on a network."""
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
         for amount in (50_000, 1, 70_000_000):
@@ -52,8 +51,8 @@ amounts = Exercise(
     _listed,
     (
         "raw[0] is the number of coins. Keep your place in a variable: the first amount is at 1.",
-        "An amount takes 8 bytes. The byte behind it, raw[at + 8], is the length of the condition.",
-        "So the next coin begins at at + 9 + raw[at + 8].",
+        "An amount takes 8 bytes. The next byte, raw[at + 8], is the length of the condition.",
+        "So the next coin begins at the position at + 9 + raw[at + 8].",
     ),
     """
     def amounts(raw):

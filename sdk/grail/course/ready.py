@@ -24,12 +24,12 @@ def _tried() -> Iterator[Tried]:
     try:
         with grail.local() as net:
             alice, bob = net.wallet("alice"), net.wallet("bob")
-            yield Tried(f"a network of its own, after {time.monotonic() - begun:.1f} s")
+            yield Tried(f"a network of its own started, after {time.monotonic() - begun:.1f} s")
             alice.pay(1_000, bob)
             deposit = alice.deposit(100_000)
             net.mine(6)
             signed = alice.peg_in(deposit).signers
-            yield Tried(f"a payment, and {signed} operators that sign")
+            yield Tried(f"a payment was made, and {signed} operators signed a peg-in")
     except GrailError as error:
         yield Tried("a network of its own", f"{error}. {error.hint}")
     memory = _memory()

@@ -39,7 +39,7 @@ def keep(name: str, *, solved: bool, hints: int) -> None:
         fresh.write_text(json.dumps(known, indent=1), encoding="utf-8")
         fresh.replace(path)
     except (OSError, ValueError) as error:
-        notebook.note(f"your result is not kept in {FILE}: {error}")
+        notebook.note(f"your result was not saved in {FILE}: {error}")
 
 
 def _read(path: Path) -> dict[str, Any]:
@@ -48,7 +48,7 @@ def _read(path: Path) -> dict[str, Any]:
         return {}
     found = json.loads(path.read_text("utf-8"))
     if not isinstance(found, dict) or not all(isinstance(each, dict) for each in found.values()):
-        raise ValueError(f"{path} holds something else")
+        raise ValueError(f"{path} does not hold results of the course")
     return found
 
 

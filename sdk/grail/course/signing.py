@@ -19,7 +19,8 @@ def _joined(join: Callable[[Sequence[int], int], object]) -> Iterator[Tried]:
             found = net.shares(alice.peg_in(deposit))
         got = join(list(found.shares.values()), ORDER)
         right = int.from_bytes(found.signature[32:], "big")
-        why = "" if got == right else f"your function returns {_told(got)}; it is {_told(right)}"
+        wrong = f"your function returns {_told(got)}; the right answer is {_told(right)}"
+        why = "" if got == right else wrong
         yield Tried(f"the shares of {quorum} operators", why)
 
 
@@ -36,7 +37,7 @@ join = Exercise(
     _joined,
     (
         "sum(shares) adds them up. Is the sum too large?",
-        "Numbers begin again at order: number % order is the remainder.",
+        "The sum wraps around to 0 at `order`: take the remainder, number % order.",
     ),
     """
     def join(shares, order):
@@ -64,9 +65,9 @@ def _lied(liars: Callable[[int, int], int]) -> Iterator[Tried]:
         if type(got) is not int or not 0 <= got <= count:
             why = f"your function returns {got!r}, expected 0 to {count}"
         elif not _both_win(count, quorum, got):
-            why = f"with {got} who vote for both, one of the two always has too few votes"
+            why = f"with {got} who vote for both, one of the two transactions has too few votes"
         elif got and _both_win(count, quorum, got - 1):
-            why = f"your function returns {got}, and {got - 1} are enough"
+            why = f"your function returns {got}, but {got - 1} are enough"
         yield Tried(what, why)
 
 

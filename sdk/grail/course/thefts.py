@@ -56,7 +56,7 @@ def _locks(**locks: Collection[str]) -> Iterator[Tried]:
             yield Tried(name, f"expected one of {', '.join(thefts)}")
         for name in thefts:
             off, one = sorted(locks.get(name, ())), {name: thefts[name]}
-            what = f"{name}, without {' and '.join(off) or 'no rule'}"
+            what = f"{name}, with {' and '.join(off) or 'no rule'} switched off"
             if not _successes(net, one, off):
                 yield Tried(what, "it is refused")
                 continue
@@ -70,8 +70,8 @@ locks = Exercise(
     "Which rules stand in the way of each theft?",
     _locks,
     (
-        "The red gate names the first rule. Switch it off, and see whether another one refuses.",
-        "Two of the five thefts are stopped twice.",
+        "A failed theft names the rule that refused it. Switch that rule off, and try again.",
+        "Two of the five thefts are each stopped by two rules.",
     ),
     """
     course.locks.check(
@@ -88,10 +88,12 @@ locks = Exercise(
 def _fewest(rules: Collection[str]) -> Iterator[Tried]:
     with scene() as (net, thefts):
         through = _successes(net, thefts, set(RULES) - set(rules))
-    what = f"with {', '.join(rules) or 'no rule'}, all five thefts are refused"
+    what = f"with {', '.join(rules) or 'no rule'} switched on, all five thefts are refused"
     yield Tried(what, f"{', '.join(through)}: succeeded" if through else "")
     if not through:
-        yield Tried("no rule could go", "fewer are enough" if len(set(rules)) > 3 else "")
+        yield Tried(
+            "you chose as few rules as possible", "fewer are enough" if len(set(rules)) > 3 else ""
+        )
 
 
 fewest = Exercise(
@@ -99,7 +101,7 @@ fewest = Exercise(
     "Which rules would be enough against all five?",
     _fewest,
     (
-        "What did you need to switch off for more than one theft?",
+        "Which rule did you have to switch off for more than one theft?",
         "Three are enough.",
     ),
     """

@@ -100,7 +100,6 @@ async def app(visit: Visit) -> Sheet:
 
 
 def _holders(session: Session, contract: Contract) -> Iterator[Html]:
-    """A section with the largest holders of a token."""
     outputs, total = Outputs(session.ledger, session.labels), Counter[str]()
     learn_owners(session.labels, session.network.chain)
     for coin in session.ledger.holders(contract.token):

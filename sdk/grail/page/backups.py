@@ -48,7 +48,7 @@ def backup_form(wallet: str) -> Html:
 def restore_form() -> Html:
     """A form that restores a wallet."""
     name = tag("input", name="wallet", required="", pattern="[a-z0-9][a-z0-9_-]*", maxlength=32)
-    label = tag("label", "Its name on this machine", name)
+    label = tag("label", "The wallet's name on this machine", name)
     button = tag("button", "Restore with a passkey")
     form = tag("form", label, button, method="post", action="restore")
     return section("restore", form, title="Get a lost wallet back")
@@ -108,7 +108,9 @@ async def passkey(visit: Visit) -> Sheet:
     """The progress of a backup or a restore, and then its result."""
     call = _CALLS.get(visit.session, {}).get(visit.named["name"])
     if call is None:
-        raise InvalidInput("nothing waits for a passkey here", hint="begin at the wallets' page")
+        raise InvalidInput(
+            "no backup or restore waits for a passkey here", hint="start one on the Wallets page"
+        )
     if isinstance(call.found, GrailError):
         said = [tag("p", str(call.found)), tag("p", call.found.hint)]
     elif call.found is not None:

@@ -93,7 +93,7 @@ async def block(visit: Visit) -> Sheet:
     await session.refresh()
     number = visit.named["height"]
     if not number.isdecimal() or len(number) > 9:
-        raise InvalidInput("this is no block's number", hint="count blocks from 0")
+        raise InvalidInput("this is not a block height", hint="give a whole number, from 0")
     height = int(number)
     name, txids = session.ledger.block(height)
     [when] = (await _times(session, height, height)).values()

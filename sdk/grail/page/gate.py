@@ -20,7 +20,7 @@ NAMES = ("localhost", "127.0.0.1")
 READING = ("GET", "HEAD")
 
 LOST = (
-    "This address is incomplete, or of a page that was closed.\n"
+    "This address is incomplete, or its page was closed.\n"
     "Open the page again: `grail devnet page` in a shell, or net.page() in Python.\n"
 )
 
@@ -97,9 +97,9 @@ class Gate:
 
         hosts, origins = values(b"host"), values(b"origin")
         if len(hosts) != 1 or hosts[0] not in self._hosts:
-            return 421, "This name is not served here. The page's address begins with localhost.\n"
+            return 421, "This host name is not served here. Use localhost in the page's address.\n"
         if any(origin not in self._origins for origin in origins):
-            return 403, "Another site's pages may not call this one.\n"
+            return 403, "Pages of other sites may not send requests to this page.\n"
         if method not in READING and len(origins) != 1:
-            return 403, "A change has to come from this page.\n"
+            return 403, "A request that changes something has to come from this page.\n"
         return None

@@ -82,7 +82,7 @@ class PasskeyPage:
             owner = _bytes(said, "owner")
             if len(owner) != XOnlyKey.SIZE:
                 raise InvalidInput(
-                    "this passkey is for something else than Grail", hint="choose another one"
+                    "this passkey was not made for Grail", hint="choose another passkey"
                 )
             return Answered(answer, XOnlyKey(owner), _bytes(said, "prf") or None)
 
@@ -132,8 +132,8 @@ class PasskeyPage:
             except Unavailable as exc:
                 if time.monotonic() > until:
                     raise Unavailable(
-                        f"port {PORT} of this machine is taken, and passkeys work at no other",
-                        hint="another call may wait for a passkey; answer it, or end it",
+                        f"port {PORT} of this machine is taken, and passkeys need this port",
+                        hint="if another call is waiting for a passkey, finish or cancel that call",
                     ) from exc
             time.sleep(0.1)
         seen = page.browse()

@@ -75,7 +75,9 @@ async def request(visit: Visit) -> Sheet:
     session = visit.session
     asked = session.request_log.get(visit.named["name"])
     if asked is None:
-        raise InvalidInput("this request is not kept any more", hint="the newest 200 are")
+        raise InvalidInput(
+            "this request is not stored any more", hint="choose one of the newest 200 requests"
+        )
     what = (
         [("transaction", link(asked.txid, "transactions", asked.txid, class_="code"))]
         if asked.txid and not asked.outcome
@@ -113,7 +115,7 @@ def _answers(session: Session, asked: LoggedRequest) -> Html:
             amiss["refused" if why else str(each), why][name] = False
     for (word, why), who in amiss.items():
         rows.append((tag("span", word, class_="bad"), tag("span", squares(who), class_="bad"), why))
-    hollow = tag("p", "Hollow: not needed, or it did not agree.", class_="soft")
+    hollow = tag("p", "Hollow: the operator was not needed, or did not agree.", class_="soft")
     spare = any(said != YES for said in asked.signatures.values()) or len(asked.signatures) < len(
         names
     )

@@ -170,7 +170,7 @@ class Page(Shown):
         return Response(text, status, media_type="text/html")
 
     def _made(self, view: View, request: Request) -> tuple[int, Sheet | str]:
-        """The HTTP status and the view's content (`Sheet`), which describes the error on failure."""
+        """The HTTP status and the view's content. If the view fails, the content is the error."""
         try:
             return 200, self._call(view.make, request, request.query_params)
         except GrailError as exc:
@@ -230,7 +230,7 @@ async def _sent(request: Request, *, script: bool) -> Mapping[str, Any]:
             return dict(parse_qsl(raw.decode(), keep_blank_values=True))
         asked = json.loads(raw)
     except (ValueError, RecursionError) as exc:
-        raise InvalidInput("what was sent cannot be read") from exc
+        raise InvalidInput("the body of the request cannot be read") from exc
     if not isinstance(asked, dict):
         raise InvalidInput(f"got {type(asked).__name__}, expected an object")
     return asked

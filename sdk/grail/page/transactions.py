@@ -105,12 +105,13 @@ async def transaction(visit: Visit) -> Sheet:
         txid = Txid.from_hex(visit.named["txid"])
     except InvalidInput as exc:
         raise InvalidInput(
-            "this is no txid", hint="a txid has 64 digits, 0 to 9 and a to f"
+            "this is not a txid", hint="give 64 hexadecimal digits, 0 to 9 and a to f"
         ) from exc
     tx = ledger.ever_seen(txid)
     if tx is None:
         raise InvalidInput(
-            f"no transaction {txid} is on this network", hint="was the network made anew since?"
+            f"no transaction {txid} is on this network",
+            hint="check whether the network was reset since you got this txid",
         )
     height, flow = ledger.confirmed_at(txid), flow_of(tx, ledger, session.labels)
     depth = ledger.confirmations(txid)

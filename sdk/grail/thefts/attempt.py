@@ -96,7 +96,7 @@ class Theft(Shown):
         passed = [gate.name for gate in gates.GATES[:stopped]]
         rows: list[Sequence[Cell]] = [("passed", ", ".join(passed) or "nothing")]
         if stopped is not None:
-            who = "the others asked" if self.succeeded else "stopped at"
+            who = "honest ones asked" if self.succeeded else "stopped at"
             rows.append((who, gates.GATES[stopped].asks))
         return rows
 
@@ -105,26 +105,25 @@ class Theft(Shown):
         parts = [gates.draw(stopped)]
         if stopped is not None:
             asks = gates.GATES[stopped].asks
-            parts.append(tag("div", f"What the others asked: {asks}" if self.succeeded else asks))
+            parts.append(tag("div", f"The honest ones asked: {asks}" if self.succeeded else asks))
         if BITCOIN not in self.answers:
             parts += [gates.lamps(self.answers), tag("div", self._count)]
         return Html("".join(parts))
 
     @property
     def _count(self) -> str:
-        """How many operators agreed, and how many must agree."""
         agreed = sum(not rule for rule in self.answers.values())
         if self.succeeded:
             return f"full: refused; hollow: agreed. {agreed} agreed, and {self.quorum} are enough."
         if agreed:
             return f"full: refused; hollow: agreed. {agreed} agreed, and it takes {self.quorum}."
-        return "All refused, each by itself."
+        return "All refused, each after its own check."
 
 
 async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> Theft:
     """Ask all operators to sign a theft. Raises `InvalidInput` if the theft cannot be built."""
     if session.network.chain != REGTEST:
-        raise InvalidInput("thefts can be tried on networks of play money alone")
+        raise InvalidInput("thefts can be tried only on networks of play money")
     await session.refresh()
     purse = Purse(session.usable(thief.script), thief.script, session.rate)
     if isinstance(loot, PendingDeposit):
@@ -163,12 +162,12 @@ def _deposit(
     context, app, deposit = session.context(), session.apps.zkbtc, pending.deposit
     coin = session.ledger.coin(pending.coin.outpoint)
     if coin is None:
-        raise InvalidInput("this deposit is gone: it was served, or its owner took it back")
+        raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
     if how == HALF:
         built = transactions.halved_deposit(context, app, deposit, coin, purse)
-        return "serves a deposit, and keeps half of its zkBTC", built
+        return "pegs in a deposit, and keeps half of its zkBTC", built
     built = transactions.diverted_deposit(context, app, deposit, coin, purse)
-    return "serves a deposit, and has its zkBTC paid to himself", built
+    return "pegs in a deposit, and has its zkBTC paid to himself", built
 
 
 def _check_way(how: str, known: Sequence[str]) -> None:
@@ -176,7 +175,7 @@ def _check_way(how: str, known: Sequence[str]) -> None:
         ways = " or ".join(repr(way) for way in known)
         raise InvalidInput(
             f"how: got {as_given(how, 60)}, expected {ways or 'nothing'}",
-            hint="leave out `how` to begin with",
+            hint="leave out `how` to try the default theft",
         )
 
 
@@ -205,7 +204,7 @@ async def _coins(session: Session, thief: Account, owner: HasScript, purse: Purs
     """Spend a coin of somebody's wallet without the owner's signature."""
     found = [coin for coin in session.usable(owner.script) if not coin.charms]
     if not found:
-        raise InvalidInput("there is nothing to take: this wallet has no plain coin")
+        raise InvalidInput("there is nothing to take: this wallet has no coin without tokens")
     built = transactions.unsigned_payment(session.context(), found[0], purse)
     name = getattr(owner, "name", "somebody")
     what = f"{thief.name} spends a coin of {name}'s without the signature for it"

@@ -103,16 +103,16 @@ def _narrow(shown: Html) -> Html:
 async def spend_twice(session: Session, account: Account, pending: PendingDeposit) -> DoubleSpend:
     """Ask for two peg-ins of one deposit. Raises `InvalidInput` if no peg-in is possible now."""
     if session.network.chain != REGTEST:
-        raise InvalidInput("this can be tried on networks of play money alone")
+        raise InvalidInput("a double-spend can be tried only on networks of play money")
     if not isinstance(pending, PendingDeposit):
         raise InvalidInput(
             f"got {as_given(pending, 60)}, expected a deposit",
-            hint="deposit = alice.deposit(1_000_000)",
+            hint="make one first: deposit = alice.deposit(1_000_000)",
         )
     await session.refresh()
     coin = session.ledger.coin(pending.coin.outpoint)
     if coin is None:
-        raise InvalidInput("this deposit is gone: it was served, or its owner took it back")
+        raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
     tip = session.ledger.height
     replace(pending, coin=coin, tip=tip).check_served(tip + 1)
     context, app, rate = session.context(), session.apps.zkbtc, session.rate
@@ -141,7 +141,6 @@ async def spend_twice(session: Session, account: Account, pending: PendingDeposi
 
 
 def _units(session: Session, built: Assembled) -> int:
-    """The units of zkBTC that a transaction makes."""
     assert built.spell is not None
     return sum(charms.get(session.zkbtc.token, 0) for charms in built.spell.outs)
 

@@ -94,7 +94,7 @@ GATES = (
     ),
     Gate(
         "no rival",
-        "Has nobody promised these coins to another request?",
+        "Are these coins still free, and not promised to another request?",
         ("OutpointTaken", "NotDecided"),
     ),
 )

@@ -26,8 +26,7 @@ PROOF = "ProofInvalid"
 """The rule that checks proofs."""
 
 LEFT = 100_000
-"""Number of sats that a thief leaves in the vault. Operators would refuse a smaller vault output
-for its amount, before they notice the theft."""
+"""Number of sats that a thief leaves in the vault."""
 
 
 def emptied_app(
@@ -79,7 +78,7 @@ def emptied_vault(
     if coin is None or coin.sats <= 2 * LEFT:
         raise InvalidInput(
             f"there is nothing to take: no vault coin has more than {2 * LEFT:,} sats",
-            hint="bring bitcoin into it first: alice.deposit, then alice.peg_in",
+            hint="bring bitcoin into the vault first: alice.deposit, then alice.peg_in",
         )
     draft = Draft(context)
     draft.spend_guarded(context.zkbtc, coin)

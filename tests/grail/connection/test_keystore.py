@@ -108,7 +108,7 @@ def test_W12_a_second_passkey_and_none(net: LocalConnection) -> None:
     with pytest.raises(Unavailable, match="0 passkeys"):
         net.restore("again-2", passkey=stranger)
     stranger.create(XOnlyKey(alice.inner.account.internal_key), "wallet again-2")
-    with pytest.raises(InvalidInput, match="keep nothing for the passkey"):
+    with pytest.raises(InvalidInput, match="store nothing for the passkey"):
         net.restore("again-2", passkey=stranger)
 
 
@@ -149,7 +149,7 @@ def test_a_value_is_changed_by_who_may_read_it(net: LocalConnection) -> None:
     net.keystore.put("token", b"two", key)
     assert net.keystore.get("token", key) == b"two"
     other.create(XOnlyKey(bytes(net.wallet("alice").inner.account.internal_key)), "token")
-    with pytest.raises(InvalidInput, match="not the one of 'token'"):
+    with pytest.raises(InvalidInput, match="does not belong to 'token'"):
         net.keystore.put("token", b"three", other)
     assert net.keystore.get("token", key) == b"two"
 
@@ -164,7 +164,7 @@ def test_an_attested_enclave_reads_it(net: LocalConnection) -> None:
     assert net.keystore.get(kept.id, module) == b"value"  # as on another machine
     with pytest.raises(QuorumNotReached, match="RootUnknown"):
         net.keystore.get("config", Attestation().module(net.session.configuration))
-    with pytest.raises(InvalidInput, match="never changes"):
+    with pytest.raises(InvalidInput, match="its readers cannot be changed"):
         net.keystore.put("config", b"other", policy)
 
 
@@ -208,7 +208,7 @@ def test_a_wallet_with_two_names_hears_what_its_swap_gave(net: LocalConnection) 
 def test_what_is_no_wallet_restores_none(net: LocalConnection) -> None:
     key = SecurityKey()
     net.keystore.put("deploy key", b"secret", key)
-    with pytest.raises(InvalidInput, match="'deploy key', which is no wallet"):
+    with pytest.raises(InvalidInput, match="'deploy key', which is not a wallet"):
         net.restore("alice", passkey=key)
     with pytest.raises(InvalidInput, match="for 'deploy key', not for 'other'"):
         net.keystore.get("other", key)

@@ -46,7 +46,7 @@ def test_a_quorum_of_shares_makes_the_signature_and_one_less_does_not(world) -> 
 
 @pytest.mark.devnet
 def test_shares_that_are_not_here_are_asked_for_in_vain(world) -> None:
-    with pytest.raises(InvalidInput, match="its owners' keys were enough"):
+    with pytest.raises(InvalidInput, match="the keys of the coins' owners were enough"):
         world.net.shares(world.alice.pay(1_000, world.bob))
     store = world.net.session.store
     with world.net.undo():
@@ -136,5 +136,5 @@ def test_a_loan_falls_at_the_price_that_is_drawn_and_not_above(world) -> None:
         shown = net.loans(bank, 9_000_000, loan.falls_at)
         assert "1 of 1 loans would be liquidated" in str(shown)
         assert f"Loan 1 (bob) {loan.falls_at:,}" in shown._repr_html_()
-    with pytest.raises(InvalidInput, match="lends nothing"):
+    with pytest.raises(InvalidInput, match="is not a bank that lends"):
         world.net.loans(world.bank)
