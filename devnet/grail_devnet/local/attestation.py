@@ -1,7 +1,7 @@
 """Emulated security modules for enclaves in this process.
 
 No files are measured here. All enclaves attest to the same invented image. The modules are for
-testing how enclaves use documents, links and heartbeats.
+testing how enclaves use attestation documents, links and heartbeats.
 """
 
 from __future__ import annotations

@@ -71,7 +71,7 @@ class _Request:
 
 
 class Traces:
-    """The checks of a network's newest requests. The key is the request's digest."""
+    """The checks of a network's newest requests, stored by each request's digest."""
 
     def __init__(self) -> None:
         self._requests: OrderedDict[bytes, _Request] = OrderedDict()
@@ -106,7 +106,7 @@ class Traces:
         if txid is None or not found:
             raise InvalidInput(
                 "no operator here checked this transaction",
-                hint=f"plain payments ask no operator; the newest {KEPT} requests are remembered",
+                hint=f"trace one of the last {KEPT} requests; plain payments ask no operator",
             )
         return RequestTrace(txid, found)
 

@@ -87,7 +87,7 @@ class LocalConnection(Connection):
             self.revert(before)
 
     def read_again(self) -> None:
-        """Read the users' files again, and discard all other data."""
+        """Read the users' files again, and discard cached data that a revert made outdated."""
         self.labels.read()
         self.session.outbox.read()
         with contextlib.suppress(Unavailable):  # the node may be off in this snapshot
@@ -99,7 +99,8 @@ class LocalConnection(Connection):
     def new_account(self, name: str) -> Account:
         """Return a new key, or the key that a wallet of this name had before an undo.
 
-        So a wallet in a variable and `net.wallet(name)` have the same key.
+        A variable may still hold the wallet from before the undo. With the old key, that wallet and
+        `net.wallet(name)` stay the same wallet.
         """
         self.network.bring_back_key(name)
         return Account.find(*self._place(name)) or super().new_account(name)
@@ -113,9 +114,9 @@ class LocalConnection(Connection):
             with net.undo(), net.without("ProofInvalid"):
                 mallory.steal(pool)
 
-        A rule has the same name as its refusal. Transactions that were signed in the block stay
-        valid, so put an `undo()` around the block. Raises `InvalidInput` for a rule that cannot be
-        switched off.
+        A rule has the same name as its refusal. Transactions that were signed in the `with` block
+        stay valid after it, so put an `undo()` around it. Raises `InvalidInput` for a rule that
+        cannot be switched off.
         """
         self.network.switch_off(rules)
         try:
@@ -187,11 +188,11 @@ def local(
     With `attested`, the operators attest to each other by emulated security modules, and keep a
     roster (`net.roster`). This takes some more seconds.
 
-    With `proofs=False`, constraints are still checked, but valid proofs are made from the secrets
-    of the devnet's keys. This is a hundred times faster. The proof of the network's own first
-    transaction is always made in this way.
+    With `proofs=False`, constraints are still checked, but proofs are simulated from the secrets of
+    the Groth16 setup, which a test network knows. Such proofs are valid, and take a hundredth of
+    the time. The proof of the network's own first transaction is always made in this way.
 
-    If a notebook cell runs again, the network that it started before ends first. Raises
+    Running a notebook cell again first ends the network that the cell started before. Raises
     `InvalidInput` for an impossible quorum or an unknown `history`.
     """
     check_history(history)

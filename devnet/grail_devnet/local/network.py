@@ -93,7 +93,7 @@ class LocalNetwork:
         """Start the network. When this returns, the operators can sign.
 
         With `attested`, enclaves attest to each other by emulated security modules, and keep a
-        roster. With `simulated`, proofs are made from the secrets of the keys. Raises
+        roster. With `simulated`, proofs are simulated from the secrets of the Groth16 setup. Raises
         `InvalidInput` for an impossible quorum.
         """
         self.portal = Portal()
@@ -129,7 +129,7 @@ class LocalNetwork:
         await self.operators.start()
         enclaves, public = EnclavesHere(found), [key.public for key in keys]
         roster = await genesis.agree_on_roster(enclaves, self.configuration, public)
-        # This proof is made from the secrets of the devnet's keys, because that is faster.
+        # The deploy's proof is simulated from the secrets of the Groth16 setup, which is faster.
         app = replace(self.apps.zkbtc, simulated=True)
         await genesis.deploy(faucet, enclaves, self.configuration, app, roster)
         if attested:
@@ -209,7 +209,7 @@ class LocalNetwork:
         )
 
     def revert(self, to: Moment) -> None:
-        """Return to a saved state. Operators that were dead or paused then are so again.
+        """Return to a saved state. This also restores which operators were dead or paused.
 
         Raises `InvalidInput` for the state of another network, whose operators have other keys.
         """
@@ -224,7 +224,7 @@ class LocalNetwork:
     async def _revert(self, to: Moment) -> None:
         await self.operators.aclose()  # new hosts continue from the journals, as after a restart
         self.line.restore(to.bitcoin)
-        if self.line.up != to.node_up:  # switching off clears the mempool: it was empty then, too
+        if self.line.up != to.node_up:  # switching off clears the mempool, as in the snapshot
             self.line.up = to.node_up
         self._ahead = to.ahead
         self._shown.clear()
@@ -263,7 +263,7 @@ class LocalNetwork:
             step = frame_end(height + 1, height + blocks) - height
             self.line.use(partial(self._mine, script, step))
             blocks -= step
-            await asyncio.sleep(0)  # lets Ctrl-C interrupt, and hosts follow
+            await asyncio.sleep(0)  # lets Ctrl-C interrupt, and lets hosts read the new blocks
 
     def _mine(self, script: bytes, blocks: int, bitcoin: Bitcoin) -> None:
         for _ in range(blocks):
@@ -275,7 +275,7 @@ class LocalNetwork:
     # ---- rules
 
     def switch_off(self, rules: Sequence[str]) -> None:
-        """Have all operators and wallets follow all rules except these. Raises `InvalidInput`."""
+        """Switch these rules off, and all others on, everywhere. Raises `InvalidInput`."""
         self.portal.call(self._follow, shared_rules(rules), rules)
 
     async def _follow(self, shared: tuple[RequestRule, ...], off: Sequence[str]) -> None:
@@ -286,7 +286,7 @@ class LocalNetwork:
             connection.session.ledger.judge_by([each for each in RULES if each.name not in off])
 
     def corrupt(self, count: int) -> None:
-        """Have the first `count` operators skip spells' rules, and vote for double spends."""
+        """Have the first `count` operators accept invalid spells, and vote for double spends."""
         total = len(list(self.operators))
         if not 0 <= count <= total:
             raise InvalidInput(f"operators: got {count}, expected 0 to {total}")
@@ -331,9 +331,9 @@ class LocalNetwork:
         operator, part = self._part(name)
         if part == "enclave" or operator.line.enclave is None:
             raise InvalidInput(
-                f"{name}: its key was in its memory alone, and is gone with it",
-                hint=f'make a new network; kill("{operator.name}/host") ends the host alone, '
-                "which can be started again",
+                f"{name} cannot restart: its key was only in the enclave's memory, and is gone",
+                hint=f"make a new network; to test a restart, end only the host: "
+                f'kill("{operator.name}/host")',
             )
         if operator.host is not None:
             raise InvalidInput(f"{name} is running already")
@@ -361,7 +361,7 @@ class LocalNetwork:
     def _part(self, name: str) -> tuple[Operator, str]:
         operator, _, part = name.partition("/")
         if part not in ("", "host", "enclave"):
-            raise InvalidInput(f"{name[:60]!r}: an operator has a host and an enclave")
+            raise InvalidInput(f"got {name[:60]!r}, expected NAME, NAME/host or NAME/enclave")
         return self.operators.named(operator), part
 
     def close(self) -> None:

@@ -109,7 +109,8 @@ class Operators:
         if found is None:
             names = list(self._by_name)
             raise InvalidInput(
-                f"no operator is called {name[:60]!r}", hint=f"{names[0]} to {names[-1]}"
+                f"no operator is called {name[:60]!r}",
+                hint=f"choose one of {names[0]} to {names[-1]}",
             )
         return found
 
@@ -126,7 +127,7 @@ class Operators:
     async def start_host(self, operator: Operator) -> None:
         """Start an operator's host, or let a paused host continue.
 
-        A new host continues from the journal.
+        A new host continues the unfinished transactions in the operator's journal.
         """
         operator.going_on.set()
         if operator.name in self._running:
@@ -208,7 +209,7 @@ class HostsHere:
 
     @contextlib.asynccontextmanager
     async def _asking(self, place: int) -> AsyncIterator[OperatorHost]:
-        """Wait while a host is paused, then yield the host. It logs and refuses as over HTTP.
+        """Wait while a host is paused, then yield it. Its errors become refusals, as over HTTP.
 
         Raises `Unavailable` if the host is dead.
         """

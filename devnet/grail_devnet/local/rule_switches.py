@@ -1,8 +1,9 @@
 """The signing rules of a network in this process. `net.without()` switches some of them off.
 
-The enclaves also share the result of the most expensive check. In a real network, each operator
-makes this check on its own machine. An enclave uses another enclave's result only if all inputs are
-equal. Refusals are never shared, and an enclave with other rules shares no results.
+To save time, the enclaves share the result of the most expensive check, that of the spell. In a
+real network, each operator makes this check on its own machine. An enclave uses another enclave's
+result only if all inputs are equal. Refusals are never shared, and an enclave with other rules
+shares no results.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ KEPT = 64
 
 
 def _shared(rule: RequestRule) -> RequestRule:
-    """Return the rule for steps 8 to 12, whose results the enclaves of a network share.
+    """Return the rule that checks the spell, with a cache that the network's enclaves share.
 
     The result depends on the transaction, its charms and the roster record.
     """
@@ -65,5 +66,5 @@ def shared_rules(off: Collection[str] = ()) -> tuple[RequestRule, ...]:
 
 
 SWITCHES = tuple(dict.fromkeys(each.name for each in SPELL_RULES))
-"""The rules that can be switched off: the rules for a correct spell. All other rules also compute
-values that later rules need."""
+"""The rules that can be switched off: those that check a spell. The other rules must run, because
+they compute values that later rules need."""

@@ -26,7 +26,7 @@ _SHOWING = _NO_HEADERS[:-1]
 """The first bytes of every frame with headers."""
 
 ShownHeaders: TypeAlias = dict[tuple[BlockHash, bytes], Checked]
-"""Checked headers. The key has the enclave's previous tip, and the digest of the frame."""
+"""Checked headers. The dict's key is the enclave's previous tip and the digest of the frame."""
 
 
 class SharingEnclave(Enclave):
@@ -57,7 +57,8 @@ class SharingEnclave(Enclave):
     def reply(self, raw: bytes) -> Reply:
         """Do the same as `Enclave.reply()`, but reuse headers that another enclave has checked.
 
-        An attested enclave checks all headers itself, because it compares them with its own date.
+        An attested enclave checks all headers itself, because it compares their times with its
+        clock.
         """
         if self._peers is not None or not raw.startswith(_SHOWING):
             return super().reply(raw)

@@ -59,7 +59,7 @@ def test_the_node_is_killed_and_started_by_an_undo_too(net, operators) -> None:
         off = net.snapshot()
     assert (net.height, off.height) == (height, height)
     net.revert(off)
-    with pytest.raises(grail.errors.Unavailable, match="it is off"):
+    with pytest.raises(grail.errors.Unavailable, match="the node is off"):
         net.mine()
 
 

@@ -26,7 +26,7 @@ def btc(sats: int) -> Decimal:
 
 
 def work(height: int) -> str:
-    """Return the work of all blocks up to a height. On regtest, each block has a work of 2."""
+    """Return the chainwork in hex, up to a height. On regtest, each block has a work of 2."""
     return f"{2 * height + 2:064x}"
 
 

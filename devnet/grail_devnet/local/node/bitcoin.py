@@ -107,7 +107,7 @@ class Bitcoin:
         txs: list[Tx] = []
         left_out: set[Txid] = set()
         for part in self.mempool.best_first():
-            if part.fee * 4_000 < part.weight:  # below 1 sat for 1,000 vB, so from an undone block
+            if part.fee * 4_000 < part.weight:  # below 1 sat/kvB: only undone blocks add these
                 break
             if part.weight >= room or part.txids & left_out:
                 left_out |= self.mempool.cluster(part.txids)
@@ -142,7 +142,7 @@ class Bitcoin:
         self._follow_best()
 
     def reconsider(self, name: BlockHash) -> None:
-        """Undo `invalidate()` for a known block, and for the blocks below and above it."""
+        """Undo `invalidate()` for a known block, and for its ancestors and descendants."""
         self.chain.reconsider(self.chain.known[name])
         self._follow_best()
 
@@ -157,7 +157,7 @@ class Bitcoin:
             self.chain.put_back(block)
             self._mined(block, self.now)
             if undone and (block.height > old.height or block is branch[-1]):
-                # Later blocks of the branch take their transactions out of the mempool again.
+                # If a later block of the branch has one of these, `_mined()` removes it again.
                 mined = self.chain.holds
                 self._wait_again([t for t in undone if not mined(self.chain.places[t.txid][1])])
                 undone = []
@@ -168,7 +168,7 @@ class Bitcoin:
         for tx in txs:
             try:
                 accepted = relay.judge(tx, undone=True) if keep else None
-            except Rejected:  # such as the block's reward
+            except Rejected:  # for example, the block's coinbase
                 accepted = None
             if accepted is None:
                 spends = (self.mempool.spenders.get(tx.outpoint(n)) for n in range(len(tx.outputs)))
@@ -181,7 +181,7 @@ class Bitcoin:
         self.mempool.tidy(self.now)
 
     def _fits(self, txid: Txid) -> bool:
-        """Return whether a transaction in the mempool may still be in the next block."""
+        """Return whether a transaction's lock times and coinbase maturity allow the next block."""
         tx, tip = self.mempool.entries[txid].tx, self.chain.tip
         waiting = self.mempool.entries
         coins = [

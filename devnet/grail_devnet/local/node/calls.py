@@ -251,7 +251,7 @@ class Calls:
         return [str(txid) for txid in self._mempool.entries]
 
     def getmempoolentry(self, txid: str) -> object:
-        """Return the size, the fee and the relatives of a transaction in the mempool."""
+        """Return the size, fee, ancestors and descendants of a transaction in the mempool."""
         name = Txid(read_hash(txid))
         if name not in self._mempool.entries:
             raise CallError(-5, "Transaction not in mempool")

@@ -157,7 +157,7 @@ class Chain:
     # ---- branches
 
     def take_off(self) -> Block:
-        """Undo the last block. Its transactions stay in `places`, as in a node's index."""
+        """Undo the last block. Its transactions stay in `places`, as in bitcoind's txindex."""
         block = self.blocks.pop()
         for tx, spent in reversed(list(zip(block.txs, ((), *block.spent), strict=True))):
             for vout in range(len(tx.outputs)):
@@ -176,7 +176,7 @@ class Chain:
         self._invalid[block.hash] = block
 
     def reconsider(self, block: Block) -> None:
-        """Remove the invalid marks of this block, and of the blocks below and above it."""
+        """Remove the invalid marks of this block, and of its ancestors and descendants."""
         for other in list(self._invalid.values()):
             low, high = sorted((block, other), key=lambda each: each.height)
             while high.height > low.height:

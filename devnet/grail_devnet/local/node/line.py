@@ -158,7 +158,7 @@ class MemoryLine:
 
     def _check_up(self, method: str) -> None:
         if not self._up:
-            raise Unavailable(f"node {self.url}: {method}: it is off", hint="is the node up?")
+            raise Unavailable(f"node {self.url}: {method}: the node is off", hint="is the node up?")
 
     def _switch(self, wanted: bool) -> None:
         if wanted and not self._up:

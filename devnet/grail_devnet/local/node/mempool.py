@@ -43,7 +43,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Chunk:
-    """Transactions that pay best if they are mined together."""
+    """Transactions of one cluster that are mined together, because children pay for parents."""
 
     txids: frozenset[Txid]
     fee: int
@@ -81,7 +81,7 @@ class Mempool:
             other.__dict__[name] = value.copy() if isinstance(value, dict) else value
         return other
 
-    # ---- who depends on whom
+    # ---- dependencies
 
     def parents(self, tx: Tx) -> set[Txid]:
         """Return the unconfirmed transactions whose outputs a transaction spends."""
@@ -111,7 +111,7 @@ class Mempool:
             lambda txid: (self.children(txid) | self.parents(self.entries[txid].tx)) - without,
         )
 
-    # ---- in and out
+    # ---- adding and removing
 
     def add(self, entry: Entry) -> None:
         """Add a transaction. If it comes from an undone block, its children may be here already."""
@@ -153,7 +153,7 @@ class Mempool:
         for txid in self.cluster(txids):
             self._chunks.pop(txid, None)
 
-    # ---- what miners take
+    # ---- the order of mining
 
     def chunk(self, txid: Txid) -> Chunk:
         """Return the chunk that contains a transaction."""
@@ -191,13 +191,13 @@ class Mempool:
         found = dict.fromkeys(map(self.chunk, self.entries))
         return sorted(found, key=lambda part: -part.rate)
 
-    # ---- room
+    # ---- the size limit
 
     def least_rate(self, now: int) -> int:
-        """Return the minimum fee rate in sats per 1,000 vB. It is 0 until the mempool is full once.
+        """Return the minimum fee rate in sats per 1,000 vB. It is 0 until the mempool fills up.
 
-        After that, the rate falls again from the next block on. It falls faster while the mempool
-        is less than half full.
+        Evicting transactions raises the rate. From the next block on, the rate falls again, and
+        faster while the mempool is less than half full.
         """
         if self._rate_falls and self._rate and now > self._rate_since + 10:
             empty = 4 if self.usage < self.limit // 4 else 2 if self.usage < self.limit // 2 else 1

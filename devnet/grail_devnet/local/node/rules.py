@@ -20,7 +20,7 @@ FINAL = 0xFFFFFFFF
 class Rejected(Exception):
     """The node rejects a transaction.
 
-    `reason` is the reason as nodes name it, and `detail` is for people.
+    `reason` is Bitcoin Core's reject reason, and `detail` explains it.
     """
 
     def __init__(self, reason: str, detail: str = "") -> None:
@@ -123,7 +123,7 @@ def check_scripts(tx: Tx, coins: Sequence[Coin], where: str) -> None:
 def _why(script: bytes, witness: Sequence[bytes]) -> str:
     """Return why a script failed.
 
-    The interpreter does not say it, but for wallets' outputs the reason is known.
+    The script interpreter gives no reason, so this infers the reason for common types of output.
     """
     kind = classify(script)
     if kind in (ScriptType.P2TR, ScriptType.P2WSH) and not witness:
