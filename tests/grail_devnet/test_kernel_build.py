@@ -89,5 +89,5 @@ def test_an_option_that_linux_does_not_take_is_named(linux: Linux) -> None:
 
 def test_another_source_than_was_looked_at_is_refused(linux: Linux) -> None:
     linux.sources["net/core/Makefile"] = b"obj-y := sock.o"
-    with pytest.raises(Unavailable, match=r"Makefile: got another source"):
+    with pytest.raises(Unavailable, match=r"Makefile: the text to change does not occur"):
         linux.built()

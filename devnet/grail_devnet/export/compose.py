@@ -66,7 +66,7 @@ def _service(plan: Plan, container: Container, registry: str) -> dict[str, Any]:
         "pids_limit": 256,
         "volumes": [f"{container.name}:/state"] if container.keeps else [],
     }
-    if container.check:  # if empty, omit it: `up --wait` takes `disable: true` for a failed check
+    if container.check:  # never write `disable: true`: `up --wait` treats it as a failed check
         service["healthcheck"] = {"test": ["CMD", *map(_written, container.check)], **CHECKED}
     if container.port is None:
         return service | {"network_mode": "none"}

@@ -21,7 +21,7 @@ ROLE: Final = "grail/role"
 OPERATOR, NODE, KEYS, LAB = "operator", "node", "keys", "lab"
 
 CALLERS: Final = {NODE: (OPERATOR, LAB), KEYS: (OPERATOR,), OPERATOR: (OPERATOR, LAB), LAB: ()}
-"""The roles that may call each role."""
+"""For each role of a pod: the roles of the pods that may connect to it."""
 
 STORED: Final = "2Gi"
 MEMORY: Final = {OPERATOR: "1Gi", NODE: "1Gi", KEYS: "512Mi", LAB: "4Gi"}

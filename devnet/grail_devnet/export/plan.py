@@ -88,7 +88,7 @@ class Container:
 
     - `image`: `enclave` or `network`.
     - `command`: the complete command line.
-    - `check`: a command that tests whether the container serves. It runs every few seconds, so it
+    - `check`: a command that tests whether the container is ready. It runs every few seconds, so it
       does not start Python. It is empty for an enclave, whose container has no program for a check.
     - `port`: other containers call this container at this port of 127.0.0.1, through a relay.
     - `keeps`: whether the container's files outlive the container.
@@ -117,7 +117,8 @@ class Operator:
 class Plan:
     """All containers of a network.
 
-    The operators share `node` and `keys`. Users work in `lab`.
+    The operators share `node`, the Bitcoin node, and `keys`, the key service. `lab` runs JupyterLab
+    for users.
     """
 
     name: str
@@ -136,14 +137,15 @@ def exported(folder: StateFolder, out: Path) -> Plan:
     if not folder.stopped.exists():
         raise Unavailable(
             f"devnet {folder.path.name!r} is not stopped",
-            hint="grail devnet stop: what still runs cannot be copied whole",
+            hint="run `grail devnet stop` first: a running network keeps changing its files",
         )
     if any((folder.path / "hosts").glob("operator-*.?.json")):
         raise InvalidInput(
-            "an operator with several enclaves cannot be exported", hint="devnet up --replicas 1"
+            "an operator with several enclaves cannot be exported",
+            hint="start a network with `grail devnet up --replicas 1`",
         )
     if out.exists():
-        raise InvalidInput(f"{out} is there already", hint="name a new folder")
+        raise InvalidInput(f"{out} exists already", hint="name a new folder")
     beside = private_folder(out.absolute().with_name(f".{out.name}.part"))
     try:
         plan = _written(folder, load(folder.path), beside)
@@ -318,7 +320,7 @@ def _client_files(folder: StateFolder, seed: Path, password: str) -> None:
     shutil.copytree(folder.path / "wallets", seed / "wallets")
     write_private(seed / "node.cookie", f"{NODE_USER}:{password}".encode())
     body = json.loads((folder.path / "network.json").read_bytes())
-    body["node"]["cookie"] = os.fspath(Path(OWN, "node.cookie"))  # found beside the file
+    body["node"]["cookie"] = os.fspath(Path(OWN, "node.cookie"))  # found beside network.json
     body["configuration"] = os.fspath(Path(OWN, "configuration.json"))
     body["manager"] = {"pid": ELSEWHERE[0], "start_time": ELSEWHERE[1]}
     write_private(seed / "network.json", json.dumps(body, indent=1).encode())

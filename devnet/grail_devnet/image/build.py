@@ -1,4 +1,4 @@
-"""Writes an enclave's image: `python -I -S -c "..." FOLDER`. `launch.made()` runs this command.
+"""Writes an enclave's image into a folder. `launch.made()` runs this module in a new process.
 
     python3, python3._pth            the interpreter, and the list of folders that it imports from
     lib/                             the loader and all shared libraries, each under its DT_SONAME
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
 FILE_MODE, PROGRAM_MODE, FOLDER_MODE = 0o400, 0o500, 0o500
 
 PRELOAD = b"/etc/ld.so.preload"
-"""A file whose libraries the loader adds to every program. The image's loader has zeros in place of
-this path, so that it never reads the file."""
+"""A file that lists libraries which the dynamic loader adds to every program. The image's loader
+has zeros in place of this path, so that it never reads the file."""
 
 UNCHECKED = 1
 """The flag of PEP 552 for bytecode that Python never compares with its source."""
@@ -50,7 +50,7 @@ def bytecode_cache() -> Cache:
 
     Raises `InvalidInput` if other users could have written to the cache.
     """
-    from grail.contract.keys import Cache  # not above: the image would get it
+    from grail.contract.keys import Cache  # a top-level import would add it to the image
     from grail.private_files import cache_root
 
     return Cache(cache_root() / "bytecode")

@@ -16,15 +16,16 @@ from grail_devnet.image.measure import Image, measure
 def copied(image: Path, target: Path, file: str, more: bytes) -> Image:
     """Copy an image, append `more` to one file of the copy, and measure the copy.
 
-    `file` is the file's path in the image. The file's bytecode is deleted, because Python never
-    compares an image's bytecode with its source.
+    `file` is the file's path in the image. The file's bytecode is deleted, because Python would run
+    the old bytecode and ignore the changed source.
 
     Hard links change the metadata of the original image's files. So measure the original image
     again before you start an enclave from it. Raises `InvalidInput` if the image has no such file.
     """
     if ".." in Path(file).parts or not (image / file).is_file():
         raise InvalidInput(
-            f"the image has no {file[:80]!r}", hint="such as app/grail_enclave/signer.py"
+            f"the image has no {file[:80]!r}",
+            hint="name a file of the image, such as app/grail_enclave/signer.py",
         )
     for path, _folders, files in os.walk(image):
         inside = target / Path(path).relative_to(image)

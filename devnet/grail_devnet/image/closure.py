@@ -44,7 +44,8 @@ class Closure:
     - `standard`: modules of the standard library, by their paths in the image's library folder.
     - `application`: all other Python modules, by their paths in the image's folder `app`.
     - `libraries`: the shared libraries that are not Python modules, including the loader.
-    - `loaded`: the files of modules that were imported. All other modules may be imported later.
+    - `loaded`: the files of modules that were imported. The other modules are included because the
+      enclave may import them later.
     """
 
     interpreter: Path

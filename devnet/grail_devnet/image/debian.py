@@ -58,7 +58,7 @@ def locked(text: str) -> tuple[Package, ...]:
 def fetched(package: Package, folder: Path) -> Path:
     """Return the package's file in a folder. If the file is missing, apt fetches it.
 
-    Raises `Unavailable` if the file cannot be fetched, or has another hash.
+    Raises `Unavailable` if the file cannot be fetched, or has the wrong hash.
     """
     file = folder / package.file
     if not file.exists():
@@ -80,7 +80,7 @@ def fetched(package: Package, folder: Path) -> Path:
 
 def _missing(package: Package, file: Path) -> str:
     return (
-        "where apt is not Debian 12's, or has this version no more, put the file from "
+        "if this machine is not Debian 12, or apt no longer has this version, put the file from "
         f"https://snapshot.debian.org/package/{package.name} into {file.parent}"
     )
 
@@ -121,7 +121,7 @@ def _run(command: list[str], what: str, hint: str, folder: Path | None = None) -
     except OSError as exc:
         raise Unavailable(f"{what}: {command[0]}: {exc.strerror}", hint=hint) from exc
     if done.returncode != 0:
-        said = (done.stderr.strip().splitlines() or ["no word"])[-1]
+        said = (done.stderr.strip().splitlines() or ["no error message"])[-1]
         raise Unavailable(f"{what}: {said[:300]}", hint=hint)
 
 

@@ -1,7 +1,7 @@
 """Writes the image files that AWS Nitro boots.
 
-`grail.attestation.eif` describes their format. AWS's own crate writes the same bytes from the same
-parts.
+`grail.attestation.eif` describes their format. AWS's own Rust crate writes the same bytes from the
+same parts.
 """
 
 from __future__ import annotations

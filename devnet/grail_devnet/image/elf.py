@@ -50,4 +50,4 @@ def _soname(raw: bytes) -> str | None:
         if kind == _PT_LOAD and virtual <= address < virtual + filled:
             begin = address - virtual + start + values[_DT_SONAME]
             return raw[begin : raw.index(b"\0", begin)].decode("ascii")
-    raise DecodeError("shared library: its table of names lies in no segment")
+    raise DecodeError("shared library: its string table lies in no segment")

@@ -57,7 +57,7 @@ done
 set -- --directory /linux --strip-components 1 "$@"
 tar --extract --file "$(echo /package/usr/src/*.tar.xz)" "$@"
 """
-"""Unpacks the source without drivers for hardware that no enclave has. They are half of Linux."""
+"""Unpacks the source, but skips drivers that enclaves do not need. They make up half of Linux."""
 
 
 def options(text: str) -> dict[str, str]:
@@ -94,7 +94,7 @@ def built(tools: Path, recipe: Path, cache: Path, progress: Progress) -> Path:
             environment=ENVIRONMENT,
             readable={config: "/wanted", package: "/package"},
             writable={linux: "/linux"},
-            heard=lambda line: progress(f"the kernel, some ten minutes once: {line.strip()[:60]}"),
+            heard=lambda line: progress(f"building the kernel (ten minutes): {line.strip()[:60]}"),
         )
 
     run("sh", "-ec", UNPACK, "sh")
@@ -122,7 +122,7 @@ def _change(file: Path, old: bytes, new: bytes) -> None:
     raw = file.read_bytes()
     if raw.count(old) != 1:
         raise Unavailable(
-            f"{file.name}: got another source than expected",
+            f"{file.name}: the text to change does not occur exactly once",
             hint=f"see whether Linux still needs the change of {old!r}",
         )
     file.write_bytes(raw.replace(old, new))

@@ -40,7 +40,7 @@ def made(folder: Path) -> Image:
     Raises `Unavailable` if the image cannot be made, and `InvalidInput` if other users may write to
     the bytecode cache.
     """
-    bytecode_cache()  # checks the cache here, where its error is clearer than from the build
+    bytecode_cache()  # check the cache now, because an error from the subprocess is less clear
     command = [*LEASH, sys.executable, "-I", "-S", "-B", "-c", CACHED, *_roots(), str(folder)]
     try:
         done = subprocess.run(
@@ -54,10 +54,10 @@ def made(folder: Path) -> Image:
     except (OSError, subprocess.TimeoutExpired) as exc:
         raise Unavailable(f"the enclave's image cannot be made: {exc}") from exc
     if done.returncode != 0:
-        last = (done.stderr.strip().splitlines() or ["no word"])[-1]
+        last = (done.stderr.strip().splitlines() or ["no error message"])[-1]
         raise Unavailable(
             f"the enclave's image cannot be made: {last[:300]}",
-            hint="it is copied from the installed packages into the state folder: 60 MB",
+            hint="check the installed packages, and that the state folder has 60 MB free",
         )
     return measure(folder)
 

@@ -67,7 +67,7 @@ class Image:
 
     @property
     def registers(self) -> tuple[bytes, ...]:
-        """PCR0, PCR1 and PCR2 in order, as in the state of a roster."""
+        """PCR0, PCR1 and PCR2 in order, as a roster text lists them."""
         pcrs = self.pcrs
         return tuple(pcrs[index] for index in sorted(pcrs))
 
@@ -93,7 +93,7 @@ class Image:
             names = sorted({each.path for each in before ^ after})
             raise InvalidInput(
                 f"image: {names[0]} was changed after it was measured ({len(names)} files)",
-                hint="start the network again, from files that nobody writes to",
+                hint="start the network again, and let no program write to the image's files",
             )
 
 

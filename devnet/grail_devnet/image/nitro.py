@@ -30,8 +30,8 @@ from grail_devnet.image.inside import Inside
 from grail_devnet.image.measure import APPLICATION
 
 ROOT = Path(__file__).resolve().parents[3]
-"""The checkout of the project. An installed package has neither lock files nor the crate's source.
-"""
+"""The checkout of the project. The build needs a checkout, because an installed package has neither
+the lock files nor the Rust crate's source."""
 
 COMMAND_LINE = "reboot=k panic=30 console=ttyS0 random.trust_cpu=on"
 """The kernel options that AWS's tools use, without options for drivers that this kernel lacks."""
@@ -101,7 +101,7 @@ def _crate(inside: Inside, root: Path, work: Path, progress: Progress) -> bytes:
         environment=CRATE_FLAGS,
         readable={root / "sdk/native": "/crate", vendor: "/vendor", rust: "/rust"},
         writable={target: "/target"},
-        heard=lambda line: progress(f"the crate, some ten minutes at first: {line.strip()[:60]}"),
+        heard=lambda line: progress(f"building the crate (up to ten minutes): {line.strip()[:60]}"),
     )
     return (target / "release/lib_native.so").read_bytes()
 
@@ -174,11 +174,18 @@ def main() -> int:
     """Write the image file, and a JSON file with its measurements. Print the measurements."""
     parser = argparse.ArgumentParser(prog="make eif", description="the image that Nitro boots")
     parser.add_argument("out", type=Path)
-    parser.add_argument("--work", type=Path, default=ROOT / "build" / "eif", help="a folder")
+    parser.add_argument(
+        "--work",
+        type=Path,
+        default=ROOT / "build" / "eif",
+        help="the folder for intermediate files",
+    )
     given = parser.parse_args()
     try:
         if not (ROOT / "enclave/image/packages.lock").exists():
-            raise InvalidInput("the image is built in a clone, by `make eif`")
+            raise InvalidInput(
+                "the image can be built only in a clone of the project, by `make eif`"
+            )
         given.work.mkdir(parents=True, exist_ok=True)
         raw = build(ROOT, given.work, terminal_progress())
     except GrailError as exc:

@@ -122,7 +122,7 @@ class KmsKey:
 
     @property
     def arn(self) -> str:
-        """The key's Amazon Resource Name. Calls name the key by it."""
+        """The key's Amazon Resource Name (ARN), by which API calls identify the key."""
         return f"arn:aws:kms:{REGION}:{self.account}:key/{self.id}"
 
     def save(self, folder: Path) -> None:

@@ -1,7 +1,7 @@
 """Serves the devnet's key service at a port of 127.0.0.1, over TLS and in AWS's format.
 
-The devnet's certificate authority issues the service's certificate, so enclaves and wallets trust
-the same root.
+The devnet's certificate authority issues the service's certificate, so one root certificate covers
+this service and the attestation documents.
 """
 
 from __future__ import annotations

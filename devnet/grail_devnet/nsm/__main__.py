@@ -87,7 +87,11 @@ def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="grail_devnet.nsm", description=__doc__)
     parser.add_argument("--socket", type=Path, default=[], action="append")
     parser.add_argument(
-        "--module", type=Path, default=[], action="append", help="file with its PCRs and key"
+        "--module",
+        type=Path,
+        default=[],
+        action="append",
+        help="the file with the module's PCRs and key",
     )
     parser.add_argument("--kms", type=Path, help="the folder of the key service")
     options = parser.parse_args(arguments)

@@ -3,7 +3,7 @@
 A chain has a root, a region, a zone, an instance, and the key that signs documents. Each devnet
 generates its own root (threat A17), and the certificates' names say that they belong to a devnet.
 Keys, extensions and path lengths are the same as AWS's, so the same code verifies both. AWS renews
-the certificates below the root after days. Here they are valid for a year.
+the certificates below the root within days. Here they are valid for a year.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class Holder:
             key = load_pem_private_key(body["key"].encode(), None)
             chain = tuple(x509.load_pem_x509_certificate(pem.encode()) for pem in body["chain"])
         except (KeyError, TypeError, ValueError, AttributeError):
-            raise InvalidInput("authority: the file holds no key with its chain") from None
+            raise InvalidInput("authority: the file does not contain a key and its chain") from None
         if not isinstance(key, ec.EllipticCurvePrivateKey) or not chain:
             raise InvalidInput("authority: expected a P-384 key and its chain")
         return cls(key, chain)
@@ -131,7 +131,7 @@ def builder(
 
 
 def draw_root(now: datetime) -> Holder:
-    """Generate a root that has been valid for an hour."""
+    """Generate a root certificate with its key. Its validity began an hour before `now`."""
     key, name = draw_key(), subject(f"{DOMAIN}.nitro-enclaves")
     made = (
         builder(name, name, key.public_key(), _from(now, timedelta(days=ROOT_DAYS)))

@@ -1,8 +1,8 @@
 """Emulates the security module of one enclave: its registers (PCRs), and its attestation documents.
 
 The format, the certificate chain and the checks are those of a real module. But nothing is isolated
-(threat D16): the devnet's manager measures the files that it starts, and the signing key is in a
-process of the same user.
+(threat D16): the process that runs the devnet measures the enclave's files, and the signing key is
+in a process of the same user.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class EmulatedModule:
     """Answers the requests of one enclave.
 
     `pcrs` has 32 values of 48 bytes. `locked` has the indexes of the PCRs that can no longer
-    change. Only these PCRs are in documents.
+    change. Attestation documents contain only the locked PCRs.
     """
 
     instance: Holder
@@ -73,13 +73,13 @@ class EmulatedModule:
     ) -> Self:
         """Return the module of a new instance.
 
-        `measured` has PCRs by index, which are locked. All other PCRs are zero. Raises
-        `InvalidInput`.
+        `measured` has the values of PCRs by index. These PCRs are locked. All other PCRs are zero.
+        Raises `InvalidInput`.
         """
         name, instance = authority.instance(clock())
         pcrs = [measured.get(index, bytes(PCR_BYTES)) for index in range(PCRS)]
         if any(len(pcr) != PCR_BYTES for pcr in pcrs) or not set(measured) <= set(range(PCRS)):
-            raise InvalidInput("module: PCRs have indexes below 32 and 48 bytes")
+            raise InvalidInput("module: expected PCRs of 48 bytes, with indexes below 32")
         locked = set(range(FIXED)) | set(measured)
         return cls(instance, f"{name}-enc{secrets.token_hex(8)}", pcrs, locked, clock)
 
