@@ -1,3 +1,3 @@
 """A Grail network on your machine: a Bitcoin node and the operators, all real processes."""
 
-import grail as grail  # makes earlier names of modules importable
+import grail as grail  # this import lets moved modules be imported by their old names

@@ -1,13 +1,13 @@
-"""Manages a devnet in the background: starts it, waits for a signal, and ends it.
+"""The manager: a background process that starts a devnet, waits for a signal, and ends the devnet.
 
 `grail devnet up` runs `python -m grail_devnet`. The manager prints its progress as lines of JSON.
-The last line says that the network is ready, or it has the error. After that, the manager writes to
+The last line says that the network is ready, or reports an error. After that, the manager writes to
 its log.
 
-On SIGTERM and SIGINT, the manager ends its processes in order. After SIGKILL, the kernel ends them.
-The network's folder stays, because a machine that shuts down sends SIGTERM to every process.
-`--again` continues the network from its folder. SIGUSR1 does the same as SIGTERM, and also marks
-the network as stopped, so that no new network replaces it.
+On SIGTERM and SIGINT, the manager shuts its processes down. After SIGKILL, the kernel ends them.
+The network's folder is not deleted: a machine that shuts down sends SIGTERM to every process, and a
+shutdown must not delete wallets. `--again` continues the network from its folder. SIGUSR1 does the
+same as SIGTERM, and also marks the network as stopped, so that no new network replaces it.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def main() -> int:
     parser.add_argument("--salvage", action="store_true", help="bring back a dead network's chain")
     parser.add_argument("--again", action="store_true", help="continue a stopped network")
     parser.add_argument(
-        "--upgrade", action="store_true", help="and move the network to this version"
+        "--upgrade", action="store_true", help="then move the network to the installed version"
     )
     given = vars(parser.parse_args())
     name, folder = given.pop("name"), given.pop("folder")
@@ -62,7 +62,7 @@ def main() -> int:
         _tell(error=type(exc).__name__, message=str(exc), hint=exc.hint)
         return 1
     except KeyboardInterrupt:
-        _tell(error="Unavailable", message="stopped while it started", hint="")
+        _tell(error="Unavailable", message="the devnet was interrupted during its start", hint="")
         return 1
     stop = False
 
@@ -76,7 +76,7 @@ def main() -> int:
         write_to(devnet.folder.path / "logs" / "manager.log")  # nobody reads the pipe any more
         for lack in lacks(devnet.folder.sandbox):
             print(f"enclaves are not kept apart from this machine: {lack}", flush=True)  # noqa: T201
-        while devnet.folder.is_ours and not stop:  # no command finds a network without its folder
+        while devnet.folder.is_ours and not stop:  # without its folder, the network is unusable
             devnet.processes()  # reaps children that ended
             devnet.serve_requests()
             time.sleep(LOOK_SECONDS)

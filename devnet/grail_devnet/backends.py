@@ -12,8 +12,8 @@ from grail.private_files import write_private
 from grail_devnet.processes import ProcessBackend
 
 FILE = "containers.json"
-"""Name of the file in the state folder that marks a network of containers. The file has the name of
-their image."""
+"""Name of the file in the state folder that marks a network of containers. The file contains the
+name of the containers' image."""
 
 IMAGE = "grail"
 """Name of the image that `docker build -t grail .` makes."""
@@ -22,9 +22,10 @@ IMAGE = "grail"
 def choose(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBackend:
     """Choose the backend of a new network, and record the choice for other processes.
 
-    With several `replicas`, the hosts of an operator use one address in turn. But no container
-    engine gives the same address to two containers. So all containers then use this machine's
-    network. Raises `Unavailable` if containers cannot run on this machine.
+    With several `replicas`, an operator has several hosts, and the active host listens at the
+    operator's one address. No container engine gives the same address to two containers, so all
+    containers then use this machine's network. Raises `Unavailable` if containers cannot run on
+    this machine.
     """
     if containers:
         from grail_devnet.containers import check

@@ -1,11 +1,11 @@
 """Finds a suitable bitcoind. If there is none, one is downloaded or built.
 
-The environment variable BITCOIND names a bitcoind to use. Otherwise this uses the program on PATH,
-then a cached program, then the official release, and at last a build from source. `python -m
+The environment variable BITCOIND names a bitcoind to use. If it is not set, this module tries the
+program on PATH, a cached program, the official release, and finally a build from source. `python -m
 grail_devnet.bitcoind_binary` prints the path.
 
-The names of cached programs have the release, or a hash of the source. A lock prevents that two
-processes make a program at the same time. `bitcoind_process` starts the node.
+The file name of a cached program contains its version, or a hash of its source. A lock keeps two
+processes from downloading or building at the same time. `bitcoind_process` starts the node.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def on_path(progress: Progress = lambda _: None) -> Path | None:
     try:
         _check_version(Path(name))
     except NodeUnfit as exc:
-        progress(f"passing over {exc}")
+        progress(f"skipping {exc}")
         return None
     return Path(name).absolute()
 
@@ -82,7 +82,7 @@ def made(progress: Progress = lambda _: None, *, release_url: str = node_release
         try:
             return node_release.fetch(released, progress, url=release_url)
         except (Unavailable, DecodeError) as exc:
-            progress(f"{exc}: building it instead (some five minutes, once)")
+            progress(f"{exc}: building it instead (about five minutes, only once)")
         return node_build.build(built, progress)
 
 
@@ -105,11 +105,14 @@ def _check_version(path: Path) -> None:
     first = done.stdout.partition("\n")[0][:100]
     found = re.search(r"\bv(\d+)\.", first)
     if done.returncode or found is None or "bitcoin" not in first.lower():
-        raise NodeUnfit(f"{path}: does not say that it is a bitcoind", hint="check BITCOIND")
+        raise NodeUnfit(
+            f"{path}: `-version` does not say that it is a bitcoind",
+            hint="check the environment variable BITCOIND",
+        )
     if int(found[1]) < OLDEST:
         raise NodeUnfit(
             f"{path}: {first}, expected Bitcoin Core {OLDEST} or newer",
-            hint="unset BITCOIND to have one fetched or built",
+            hint="unset BITCOIND, so that a suitable bitcoind is downloaded or built",
         )
 
 
@@ -128,8 +131,8 @@ def alone(path: Path, what: str, progress: Progress) -> Iterator[None]:
 def terminal_progress() -> Progress:
     """Return a function that shows progress on stderr.
 
-    On a terminal, the function rewrites one line. Otherwise it prints at least ten seconds apart,
-    except when a new step begins.
+    On a terminal, the function rewrites one line. Without a terminal, it prints a line when a new
+    step begins, and at most every ten seconds during a step.
     """
     terminal = sys.stderr.isatty()
     last_subject, last_time = "", 0.0

@@ -49,8 +49,8 @@ def command(binary: Path, folder: Path, port: int, *, again: bool = False) -> li
 
     The node writes its log to standard output. With `again`, the node continues from the folder of
     a killed node, and reads all block files again. This is necessary because bitcoind saves its
-    block index only once an hour, and when it ends normally. Otherwise the node would start at
-    block 0, and it has no peers that could send the blocks.
+    block index only once an hour, and when it ends normally. Without a reindex, the node would
+    start at block 0, and it has no peers that could send the blocks.
     """
     private_folder(folder)
     return [
@@ -69,7 +69,7 @@ def command(binary: Path, folder: Path, port: int, *, again: bool = False) -> li
         "-dnsseed=0",
         "-txindex=1",
         "-dbcache=16",
-        "-maxsigcachesize=1",  # the default takes 32 MB at once
+        "-maxsigcachesize=1",  # the default allocates 32 MB at the start
         "-persistmempool=0",
         "-printtoconsole=1",
         "-nodebuglogfile",
@@ -89,8 +89,8 @@ def cookie(folder: Path) -> Path:
 def free_ports(count: int) -> Iterator[list[int]]:
     """Reserve free ports of 127.0.0.1 for servers that start in the `with` block.
 
-    During the block, no other program gets these ports, such as a network that starts at the same
-    time.
+    During the block, the kernel assigns these ports to no other program. So two networks that start
+    at the same time get different ports.
     """
     with contextlib.ExitStack() as stack:
         held = [stack.enter_context(socket.socket()) for _ in range(count)]
@@ -116,7 +116,8 @@ def check_port(port: int) -> None:
     """Raise `Unavailable` if a program listens at this port of 127.0.0.1."""
     if is_taken(port):
         raise Unavailable(
-            f"{NAME}: port {port} of 127.0.0.1 is in use", hint="leave the port out, or free it"
+            f"{NAME}: port {port} of 127.0.0.1 is in use",
+            hint="leave the port out to get a free one, or end the program that uses the port",
         )
 
 
@@ -174,7 +175,7 @@ def _reason(log: str) -> str:
 
 
 def explain(error: GrailError, log: str) -> None:
-    """Add the last error in the node's log to an error that says that the node does not answer."""
+    """If `error` says that the node does not answer, set its hint to the last error in the log."""
     errors = [line for line in log.splitlines() if "rror" in line]
     if isinstance(error, Unavailable) and str(error).startswith("node ") and errors:
         error.hint = f"its log says: {errors[-1].strip()}"
@@ -195,5 +196,5 @@ async def check_fit(node: Node, binary: Path, funder: Account, coin: Coin) -> No
     if not answer.allowed:
         raise NodeUnfit(
             f"{binary}: relays no OP_RETURN of {PROBE_BYTES:,} bytes ({answer.reason})",
-            hint="name another by BITCOIND, or unset it to have one fetched or built",
+            hint="set BITCOIND to another bitcoind, or unset it to have one downloaded or built",
         )

@@ -1,8 +1,8 @@
 """Shares a running network with the machines of a class: `grail devnet share`.
 
 All other parts of a devnet listen only on this machine. Each student gets a token and a quota. This
-server forwards students' requests to the operators' hosts and to the Bitcoin node. The node gets
-only calls that a wallet makes. Students' keys stay on their own machines.
+server forwards students' requests to the operators' hosts and to the Bitcoin node. Only the RPC
+calls in `CALLS` reach the node. Students' keys stay on their own machines.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ class Classroom:
         return self._drawn("code", 6)
 
     def _drawn(self, what: str, size: int) -> str:
-        """Derive a text from the network's token. Nobody else can compute this text."""
+        """Derive a secret string from the network's token, by HMAC."""
         drawn = hmac.digest(self.network.token.encode(), f"class {what}".encode(), "sha256")
         return base64.urlsafe_b64encode(drawn[:size]).rstrip(b"=").decode()
 
@@ -144,9 +144,13 @@ class Classroom:
         """Return a new token, and the data that a student's SDK needs about the network."""
         asked = await _object(request)
         if not hmac.compare_digest(str(asked.get("code", "")).encode(), self.code.encode()):
-            raise Refused("TokenMissing", "the code is wrong", hint="copy the teacher's whole line")
+            raise Refused(
+                "TokenMissing",
+                "the code is wrong",
+                hint="copy the whole line that the teacher gave you",
+            )
         if len(self.students) >= MOST_STUDENTS:
-            raise Refused("ClassFull", f"{MOST_STUDENTS} have joined already")
+            raise Refused("ClassFull", f"{MOST_STUDENTS} students have joined already")
         drawn = secrets.token_hex(8)
         token = f"{drawn}.{self._drawn(drawn, 16)}"
         self.students[token] = Student()
@@ -168,7 +172,7 @@ class Classroom:
         Raises `Refused`.
         """
         scheme, _, given = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() == "basic":  # wallets log in at a node by it
+        if scheme.lower() == "basic":  # RPC clients send the token as their password
             try:
                 given = base64.b64decode(given).decode().partition(":")[2]
             except ValueError:
@@ -203,7 +207,7 @@ class Classroom:
         try:
             asked = json.loads(raw)
         except (ValueError, RecursionError) as exc:
-            raise InvalidInput("this is no JSON") from exc
+            raise InvalidInput("the request is not valid JSON") from exc
         for each in asked if isinstance(asked, list) else [asked]:
             _check_call(each)
         cookie = await anyio.Path(self.network.node_cookie).read_text()
@@ -226,7 +230,9 @@ class Classroom:
         try:
             answer = await self._http.post(url, content=raw, headers=headers, **how)
         except httpx.HTTPError as exc:
-            raise Unavailable("the network does not answer", hint="is it still up?") from exc
+            raise Unavailable(
+                "the network does not answer", hint="ask the teacher whether it still runs"
+            ) from exc
         kind = answer.headers.get("content-type", "application/json")
         return Response(answer.content, answer.status_code, media_type=kind)
 
@@ -252,7 +258,7 @@ def _check_call(asked: object) -> None:
     if method == MINING and not (
         isinstance(given, list) and given and type(given[0]) is int and given[0] <= MOST_MINED
     ):
-        raise InvalidInput(f"{method}: at most {MOST_MINED} blocks in a call")
+        raise InvalidInput(f"{method}: one call may mine at most {MOST_MINED} blocks")
 
 
 async def _body(request: Request) -> bytes:
@@ -270,9 +276,9 @@ async def _object(request: Request) -> dict[str, Any]:
     try:
         asked = json.loads(await _body(request))
     except (ValueError, RecursionError) as exc:
-        raise InvalidInput("this is no JSON") from exc
+        raise InvalidInput("the request is not valid JSON") from exc
     if not isinstance(asked, dict):
-        raise InvalidInput("this is no JSON object")
+        raise InvalidInput("the request is not a JSON object")
     return asked
 
 
@@ -291,7 +297,7 @@ def serve(
     listening = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
-        listening.bind((address or "0.0.0.0", port))  # noqa: S104 -- what `share` is for
+        listening.bind((address or "0.0.0.0", port))  # noqa: S104 -- students connect to it
         listening.listen()  # connections wait until the server runs
     except OSError as exc:
         listening.close()
@@ -301,5 +307,5 @@ def serve(
     addresses = [address] if address else own_addresses() or ["127.0.0.1"]
     told([f"http://{each}:{port}/#{room.code}" for each in addresses])
     config = uvicorn.Config(room.app(), log_level="error", access_log=False, server_header=False)
-    with contextlib.suppress(KeyboardInterrupt):  # ends the class
+    with contextlib.suppress(KeyboardInterrupt):  # Ctrl-C ends the sharing
         uvicorn.Server(config).run(sockets=[listening])

@@ -1,7 +1,7 @@
 """`grail devnet ...`: a network on this machine, from the shell.
 
-`up` starts a manager in the background. All other commands find the manager through the state
-folder. Slow imports are inside the functions.
+`up` starts the *manager*, a background process that owns the network. All other commands find the
+manager through the network's folder. Slow imports are inside the functions.
 """
 
 from __future__ import annotations
@@ -131,12 +131,12 @@ def page(
     from grail.page.server import Page
 
     follower = Follower(name)
-    follower()  # if this fails now, the shell shows the error
+    follower()  # connect now, so that an error appears in the shell
     with contextlib.closing(follower):
         shown = Page(follower, port=port)
         seen = browser and shown.browse()
-        there = f"from elsewhere: ssh -L {shown.port}:localhost:{shown.port} THIS-MACHINE"
-        how = "it is in your browser" if seen else f"open it in a browser on this machine; {there}"
+        there = f"from another machine: ssh -L {shown.port}:localhost:{shown.port} THIS-MACHINE"
+        how = "opened in your browser" if seen else f"open it in a browser on this machine; {there}"
         emit({"url": shown.url}, as_json=as_json, text=f"{shown.url}\n{how}\nCtrl-C ends it")
         sys.stdout.flush()
         with contextlib.suppress(KeyboardInterrupt):
@@ -268,7 +268,7 @@ def stop(*, name: Name = None, as_json: Json = False) -> None:
     with _attach(name) as running:
         stopped = running.name
         running.stop()
-    text = f"devnet {stopped} is stopped; `grail devnet start` goes on with it"
+    text = f"devnet {stopped} is stopped; `grail devnet start` continues it"
     emit({"stopped": stopped}, as_json=as_json, text=text)
 
 
@@ -391,7 +391,9 @@ def cut(node: Node, *, name: Name = None, as_json: Json = False) -> None:
 def partition(
     groups: Annotated[
         list[str],
-        typer.Argument(metavar="GROUP...", help="operator-01,operator-02: who stays together."),
+        typer.Argument(
+            metavar="GROUP...", help="Operators that reach each other: operator-01,operator-02."
+        ),
     ],
     *,
     name: Name = None,
@@ -404,7 +406,7 @@ def partition(
     parted = [group.split(",") for group in groups]
     with _attach(name) as running:
         running.partition(*parted)
-    emit({"groups": parted}, as_json=as_json, text=f"parted off: {'; '.join(groups)}")
+    emit({"groups": parted}, as_json=as_json, text=f"split into groups: {'; '.join(groups)}")
 
 
 @devnet.command(epilog=example("devnet heal", READING))
@@ -419,7 +421,7 @@ def heal(*, name: Name = None, as_json: Json = False) -> None:
 def impostor(
     *,
     operator: Annotated[
-        str, typer.Option(metavar="OPERATOR", help="The operator that it dials.")
+        str, typer.Option(metavar="OPERATOR", help="The operator that the impostor connects to.")
     ] = "operator-01",
     name: Name = None,
     as_json: Json = False,
@@ -433,7 +435,7 @@ def impostor(
 @devnet.command(epilog=example("devnet equivocate operator-04", ASKING))
 def equivocate(
     operator: Annotated[
-        str, typer.Argument(metavar="OPERATOR", help="The operator in up --rogue.")
+        str, typer.Argument(metavar="OPERATOR", help="The operator that `up --rogue` named.")
     ],
     *,
     name: Name = None,
@@ -519,7 +521,10 @@ def accept_build(
 @devnet.command(epilog=example("devnet drop-build 3f0c92aa71d4", ASKING))
 def drop_build(
     build: Annotated[
-        str, typer.Argument(metavar="PCR0", help="Its first digits, from `grail roster`.")
+        str,
+        typer.Argument(
+            metavar="PCR0", help="The first digits of the build's PCR0, from `grail roster`."
+        ),
     ],
     *,
     name: Name = None,
@@ -560,14 +565,17 @@ def export(
     *,
     registry: Annotated[
         str,
-        typer.Option(metavar="PREFIX", help="Stands before the images' names: example.org/team/."),
+        typer.Option(metavar="PREFIX", help="A prefix for the images' names: example.org/team/."),
     ] = "",
     zones: Annotated[
-        str, typer.Option(metavar="ZONE,...", help="Kubernetes: the operators' zones, in turn.")
+        str,
+        typer.Option(metavar="ZONE,...", help="Kubernetes: the zones to spread operators over."),
     ] = "",
     seccomp: Annotated[
         str,
-        typer.Option(metavar="FILE", help="Kubernetes: the enclaves' filter, as nodes name it."),
+        typer.Option(
+            metavar="FILE", help="Kubernetes: the enclaves' seccomp profile on the nodes."
+        ),
     ] = "",
     name: Annotated[str, typer.Option(metavar="NAME", help="Which devnet.")] = "default",
     as_json: Json = False,
@@ -639,7 +647,7 @@ def _run_manager(name: str, *options: str, steps: int, as_json: bool) -> None:
                 manager.send_signal(signal.SIGTERM)
             manager.wait()
             raise
-        # The manager lives on by itself: leaving the block must not wait for its end.
+        # The manager keeps running. With a return code, `Popen` does not wait for it to end.
         manager.returncode = 0
 
 
@@ -694,7 +702,7 @@ def _follow(manager: subprocess.Popen[str], bar: Callable[[str], None]) -> None:
         else:
             known = {kind.__name__: kind for kind in (InvalidInput, NodeUnfit, TooNew)}
             raise known.get(told["error"], Unavailable)(told["message"], hint=told["hint"])
-    tail = said[-1] if said else "it said nothing"
+    tail = said[-1] if said else "it printed no message"
     raise Unavailable(f"the devnet's manager ended: {tail}")
 
 

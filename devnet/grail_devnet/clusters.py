@@ -1,4 +1,4 @@
-"""Finds the working enclave of operators that have enclaves in several zones."""
+"""Finds an operator's active enclave. Its enclaves in other zones stand by."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from grail_host.record_store import open_store
 
 
 def working(operator: Operator) -> tuple[str, str]:
-    """Return the zone and the node of the operator's enclave that works, or that worked last."""
+    """Return the zone and the node of the operator's active enclave, or of the last active one."""
     nodes = nodes_of(operator.name, operator.zones)
     first = next(iter(nodes))
     if len(nodes) == 1:
@@ -30,7 +30,7 @@ def _folder(operator: Operator) -> StateFolder:
 
 
 def sockets(operators: Iterable[Operator]) -> SocketTransport:
-    """Return a transport to the operators' working enclaves, in the order of the operators."""
+    """Return a transport to the operators' active enclaves, in the order of the operators."""
     return SocketTransport(
         [
             each.socket if len(each.zones) < 2 else _folder(each).socket(working(each)[1])
@@ -40,7 +40,7 @@ def sockets(operators: Iterable[Operator]) -> SocketTransport:
 
 
 def expanded(name: str, operators: Sequence[Operator]) -> list[str]:
-    """Return the nodes of the operator or zone with this name, or else the name itself."""
+    """Return the nodes of the operator or zone with this name. Any other name gives `[name]`."""
     nodes = {each.name: nodes_of(each.name, each.zones) for each in operators}
     if name in nodes:
         return list(nodes[name].values())

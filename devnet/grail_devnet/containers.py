@@ -1,8 +1,8 @@
 """The container backend: runs a network's node, hosts, security modules and enclaves in containers.
 
-It has the same interface as the process backend. It knows the process of each container's command
-by the process id outside the container. So signals, memory and status work as for processes. For
-this, the container engine has to run on this machine.
+It has the same interface as the process backend. It tracks each container's command by the process
+id that the command has outside the container. So signals, memory and status work as for ordinary
+processes. This requires a container engine that runs on this machine.
 
 The container of an enclave has only the enclave's measured image, which is mounted read-only. It
 has no network and no capabilities. Its system calls (`syscalls`), its memory and its number of
@@ -53,8 +53,7 @@ MEMORY: Final = 2 << 30
 """Maximum memory of each container in bytes. This is far above what any container needs."""
 
 PROCESSES: Final = 256
-"""Maximum number of processes and threads in a container. For an enclave, it is a quarter of this.
-"""
+"""Maximum number of processes and threads in a container. An enclave gets a quarter of this."""
 
 AT_ONCE: Final = 8
 """Number of containers that are removed at the same time."""
@@ -97,7 +96,7 @@ def check(image: str) -> None:
 
 
 def cleared(client: Any, folder: Path, names: Iterable[str] | None = None) -> None:
-    """Remove the containers with these names, or all containers and their network.
+    """Remove the named containers, or with None all containers of a devnet and their network.
 
     The engine deletes an enclave's output together with the container. So the output is appended to
     the enclave's log first.
@@ -122,7 +121,7 @@ def _removed(container: Any, folder: Path) -> None:
 
 
 def _gone(work: Any) -> Any:
-    """Call `work`. Returns None if its object does not exist any more, or is being removed."""
+    """Call `work`. Returns None if the container or network is gone, or is being removed."""
     errors = importlib.import_module("docker.errors")
     try:
         return work()
@@ -154,7 +153,7 @@ class Container(Child):
             if not state["Running"]:
                 code = int(state["ExitCode"])
                 self._code = 128 - code if code > 128 else code
-                connection = self._leash._sock  # noqa: SLF001 -- the SDK gives a file of it
+                connection = self._leash._sock  # noqa: SLF001 -- the SDK wraps it in a file
                 self._leash.close()
                 connection.close()
         return self._code
@@ -184,9 +183,9 @@ class ContainerBackend(ProcessBackend):
         mark = hashlib.sha256(os.fsencode(self.folder)).hexdigest()[:4]
         return f"grail-{self.folder.name}-{mark}"
 
-    # --- what is started ---
+    # --- starting containers ---
 
-    def node_binary(self, progress: Progress) -> Path:  # noqa: ARG002 -- the image has one
+    def node_binary(self, progress: Progress) -> Path:  # noqa: ARG002 -- nothing is built
         """Return the path of the image's own bitcoind."""
         return Path(bitcoind_process.NAME)
 
@@ -345,7 +344,7 @@ class ContainerBackend(ProcessBackend):
                     command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True
                 )
 
-    # --- what runs ---
+    # --- running containers ---
 
     def processes(self) -> list[Process]:
         """Return all started processes. A relay's command is listed instead of the relay."""
@@ -380,7 +379,7 @@ class ContainerBackend(ProcessBackend):
                 self._children[process.name].wait(KILL_SECONDS)
 
     def _written(self, process: Process, lines: int) -> str:
-        """Return the last lines of a process. The engine keeps the output of a running enclave."""
+        """Return a process's last lines of output. The engine has those of a running enclave."""
         before = super()._written(process, lines)
         if not process.name.endswith("/enclave"):
             return before
@@ -399,7 +398,7 @@ class ContainerBackend(ProcessBackend):
         cleared(self.client, self.folder, chosen)
 
     def close(self) -> None:
-        """End the second process, which first removes the remaining containers."""
+        """Have `container_remover` remove the remaining containers, and wait until it ends."""
         if self._keeper is not None:
             assert self._keeper.stdin is not None
             self._keeper.stdin.close()

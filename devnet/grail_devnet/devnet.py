@@ -4,8 +4,8 @@
         net.faucet(address, 1_000_000)
 
 `Devnet(...)` starts a network that ends with this process. `Devnet.attach()` connects to a network
-that another process runs, such as `grail devnet up`. No method is a coroutine, so all of them work
-in a notebook.
+that another process runs, such as `grail devnet up`. The process that runs a network is the
+network's *manager*. No method is a coroutine, so all of them work in a notebook.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ from grail_devnet.upgrade import Upgrade, installed
 from grail_devnet.zones import ZONES
 
 LINE = b"# another build\n"
-"""Each new build has this line once more than the previous build."""
+"""`accept_build()` appends copies of this line to a file, one more for each new build."""
 
 STOP_SECONDS = 30.0
 """Timeout in seconds for a manager to stop its network."""
@@ -110,11 +110,11 @@ class Devnet(Shown):
         - `replicas`, `zones`: each operator has `replicas` enclaves in different zones. The
           operator works as long as one of them works.
         - `containers`: run the node, the hosts and the enclaves in containers on this machine.
-        - `daemon`: this process only serves the network, and may be ended with the network.
+        - `daemon`: this process has no other task than to run the network, so `down()` may end it.
         - `successor_vk`: has no effect any more.
 
-        If a notebook cell runs again, the network that it started before ends first. If there is a
-        dead network with the same name and with wallets, it becomes a saved state.
+        Running a notebook cell again first ends the network that the cell started before. If a dead
+        network with the same name has wallets, that network becomes a saved state.
 
         Raises `InvalidInput` if a network with this name runs, and `NodeUnfit` or `Unavailable` if
         a part cannot start. In these cases, nothing is left behind.
@@ -153,7 +153,7 @@ class Devnet(Shown):
             self._end()
             raise
         self._open(file, backend)
-        # When the machine shuts down, a daemon ends. That must not delete wallets.
+        # A daemon also ends when the machine shuts down. So keep its folder, with the wallets.
         self._claim.kept = self._stays = daemon
         notebook.started(self)
 
@@ -261,7 +261,9 @@ class Devnet(Shown):
         """
         file = load(folder) if folder else find(name)
         if not file.running:
-            raise Unavailable(f"devnet {file.name!r} is not running", hint="grail devnet up")
+            raise Unavailable(
+                f"devnet {file.name!r} is not running", hint="start one: grail devnet up"
+            )
         self = cls.__new__(cls)
         self._portal, self._nodes = Portal(), []
         backend = backends.attach(file.folder)
@@ -358,7 +360,7 @@ class Devnet(Shown):
         return clusters.expanded(name, self.file.operators)
 
     def restart(self, name: str) -> None:
-        """Start a killed operator, zone, Bitcoin node or `nsm` again, and return when it serves.
+        """Start a killed operator, zone, Bitcoin node or `nsm` again, and wait until it answers.
 
         An operator has the same key as before, and the node has its old chain. Transactions in the
         node's mempool are lost. Raises `InvalidInput` if everything with this name runs already.
@@ -399,8 +401,8 @@ class Devnet(Shown):
         """
         if self.file.replicated and name in clusters.zones_in(self.file.operators):
             raise InvalidInput(
-                f"{name} would keep its ports: all zones of a devnet share one machine",
-                hint=f"end it, and another zone takes over: kill_zone({name!r})",
+                f"{name} cannot be paused: it would keep its ports, which the other zones need",
+                hint=f"kill the zone instead, so that another zone takes over: kill_zone({name!r})",
             )
         for node in self._expanded(name):
             self.backend.pause(node)
@@ -425,7 +427,9 @@ class Devnet(Shown):
         for name in sorted(set().union(*named)):
             self.file.operator(name)
         if len(set().union(*named)) < sum(map(len, named)):
-            raise InvalidInput("an operator is in two groups", hint="name each at most once")
+            raise InvalidInput(
+                "an operator is in two groups", hint="name each operator at most once"
+            )
         known = {operator.name: operator.url for operator in self.file.operators}
         rest = set(known) - set().union(*named)
         for group in (*named, rest):
@@ -439,7 +443,7 @@ class Devnet(Shown):
             self.folder.cut(operator.name).unlink(missing_ok=True)
 
     def impostor(self, operator: str = "operator-01", changed: str = CHANGED) -> TurnedAway:
-        """Let an enclave with one added line of code dial an operator. Returns the refusal.
+        """Let an enclave with one added line of code connect to an operator. Returns the refusal.
 
         Raises `Incorrect` if the operator accepts the enclave, and `InvalidInput` for an unknown
         operator or file.
@@ -447,10 +451,11 @@ class Devnet(Shown):
         return self._portal.call(attempt, self.folder, self.file.operator(operator), changed)
 
     def equivocate(self, operator: str) -> Equivocated:
-        """Have an operator tell half of the others a different roster. All others then expel it.
+        """Have an operator sign two conflicting rosters, each for half of the other operators.
 
-        Only a faulty build does this, so start the network with `rogue`. Raises `Refused` if the
-        operator's build is honest, and `InvalidInput` for an unknown operator.
+        The others then expel that operator. Only a faulty build does this, so start the network
+        with `rogue`. Raises `Refused` if the operator's build is honest, and `InvalidInput` for an
+        unknown operator.
         """
         return self._portal.call(equivocate, self.file.operator(operator))
 
@@ -476,11 +481,11 @@ class Devnet(Shown):
     ) -> RosterChanged:
         """Change the roster: `add` new operators join, and the operators in `remove` leave.
 
-        The old quorum signs the spell. When the spell is deep enough in the chain, the operators'
-        hosts pass the key on to the next roster. All addresses stay valid. Operators that left keep
-        running without a share of the key, until `retire()` ends them. If an earlier change is not
-        finished, this waits for it first. Raises `InvalidInput`, `Unavailable` and
-        `QuorumNotReached`.
+        The old quorum signs a spell that names the next roster. When the spell is deep enough in
+        the chain, the operators' hosts pass the key on to the next roster. All addresses stay
+        valid. Operators that left keep running without a share of the key, until `retire()` ends
+        them. If an earlier change is not finished, this method waits for that change first. Raises
+        `InvalidInput`, `Unavailable` and `QuorumNotReached`.
         """
         # The progress bar has a step for the announcement. If this process starts the new
         # operators, it also has a step for each operator, and one for their links.
@@ -548,7 +553,7 @@ class Devnet(Shown):
     def drop_build(self, build: str) -> RosterState:
         """Change to a roster without one of the accepted builds.
 
-        The operators that run this build leave the roster. `build` has the first digits of the
+        The operators that run this build leave the roster. `build` is the first digits of the
         build's PCR0 in hex, as `grail roster` shows them. From then on, `policy()` rejects the
         build, too. Returns the new roster.
 
@@ -558,7 +563,8 @@ class Devnet(Shown):
         """
         if measure(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
             raise InvalidInput(
-                "the newest build stays: whoever joins runs it", hint="accept another one first"
+                "the newest build stays accepted, because new operators run it",
+                hint="accept another build first",
             )
         change = self._roster_change()
         image, running = self._portal.call(change.runs, build)
@@ -569,12 +575,12 @@ class Devnet(Shown):
         return state
 
     def upgrade(self, progress: Progress | None = None) -> RosterState:
-        """Move all operators to the installed version's enclave, while the network signs.
+        """Move all operators to the installed version's enclave. The network keeps signing.
 
         Without an upgrade, a network keeps the enclaves with which it was made, even if a newer
-        version continues the network. First, the quorum accepts the new build. Then the operators
-        move, a few at a time, and keep their keys and seats. At last, the quorum drops the old
-        builds. After an interruption, call this again.
+        version of Grail Pro starts the network again. First, the quorum accepts the new build. Then
+        the operators move, a few at a time, and keep their keys and seats. Finally, the quorum
+        drops the old builds. After an interruption, call this again.
 
         Returns the newest roster. Raises `InvalidInput` if the installed version has other signing
         rules, and `Unavailable`.
@@ -582,15 +588,15 @@ class Devnet(Shown):
         if not self._managed_here:
             raise Unavailable(
                 "only the program that runs this network can move its operators",
-                hint="there: net.upgrade(); in the shell: grail devnet upgrade",
+                hint="call net.upgrade() in that program, or run `grail devnet upgrade`",
             )
         with showing("upgrade", len(self.file.operators) + 3, shown=progress is None) as bar:
             say = progress or bar
-            say("the installed build")
+            say("preparing the installed build")
             image = installed(self.folder, self.configuration)
             newest = self._portal.call(self._roster_change().newest)
             if image.registers not in newest.images:
-                say("the quorum accepts it")
+                say("the quorum accepts the new build")
                 self._with_builds((), lambda images: images | {image.registers})
             change = self._roster_change()
             moving = Upgrade(self.file, self.backend, image)
@@ -601,7 +607,7 @@ class Devnet(Shown):
                 self._portal.call(moving.move, some)
                 self._portal.call(change.in_step, state.roster)
             if state.images != (image.registers,):
-                say("the quorum drops the builds before")
+                say("the quorum drops the old builds")
                 state = self._with_builds((), lambda _: {image.registers})
                 disbelieve(self.folder, state)
         return state
@@ -673,7 +679,8 @@ class Devnet(Shown):
         path = folder_of(name)
         if path.exists():
             raise InvalidInput(
-                f"a devnet {name!r} is there", hint="end it before, or load the state as another"
+                f"a devnet {name!r} exists already",
+                hint="end that devnet first, or load the state under another name",
             )
         saved_states.restore(saved, path)
         self = cls.start(name, progress=progress, daemon=daemon)
@@ -715,7 +722,7 @@ class Devnet(Shown):
     def close(self) -> None:
         """End the network if this process runs it. Otherwise, only disconnect from it.
 
-        A network that `start()` continued is kept, in the same way as by `stop()`.
+        If the network came from `start()`, its files are kept, as with `stop()`.
         """
         self._end()
 

@@ -1,6 +1,6 @@
 """Sends frames directly to an enclave's socket, without a host. Startup and tests use this.
 
-In production, only the host can do this. The enclave checks every frame in any case.
+In production, only the host can reach this socket. The enclave checks every frame, whoever sent it.
 """
 
 from __future__ import annotations

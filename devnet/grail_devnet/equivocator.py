@@ -1,10 +1,10 @@
 """A faulty build of the enclave, which tells its peers two different rosters.
 
 An honest enclave tells all peers the same roster (`grail_enclave.attested_peers`).
-`Devnet(rogue="operator-04")` makes a second image, where that module has additional lines. The
-network accepts both images from the start, and one operator runs the second image. This operator
-has a seat, attested links to all others, and its own key. So the others can detect its fault only
-by its two contradictory signatures (threat R5).
+`Devnet(rogue="operator-04")` makes a second image, in which that module has additional lines
+(`FAULT`). The network accepts both images from the start, and one operator runs the second image.
+This operator has a seat, attested links to all others, and its own key. So the others can detect
+its fault only by its two contradictory signatures (threat R5).
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ async def equivocate(operator: Operator) -> Equivocated:
             operator=exc.operator,
             got=exc.got,
             expected=exc.expected,
-            hint=f"its build has no fault: start a network with --rogue {name}",
+            hint=f"{name} runs an honest build: start a network with --rogue {name}",
         ) from exc
     return Equivocated(name, operator.key, shown.state.epoch, (shown.state.digest, other.digest))
 

@@ -1,7 +1,7 @@
-"""The devnet's faucet, which also mines the blocks. One account owns all new coins.
+"""The devnet's faucet, which also mines the blocks. The faucet's account gets all block rewards.
 
-The node has no wallet. The faucet reads its coins from the node's unspent outputs for each payment,
-so no copy of this list can be outdated. A lock lets several processes use the faucet.
+The node has no wallet. For each payment, the faucet reads its coins from the node's UTXO set, so it
+keeps no list that could be outdated. A lock lets several processes use the faucet.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ COINS = 20
 """Number of mature coins with which the faucet starts. Each has 50 BTC."""
 
 GRAIL_COIN = 100_000
-"""Sats at the grail outpoint. They pay for the output with the Grail NFT, the deploy's fee, and
-change."""
+"""Sats at the grail outpoint, the coin that the deploy of zkBTC spends. They pay for the output
+with the Grail NFT, the deploy's fee, and change."""
 
 FEE_RATE = 2
 """Fee rate in sat/vB. It is above the relay minimum, and nobody competes for space in blocks."""
@@ -125,7 +125,8 @@ class Faucet:
             if attempt == 0:
                 await self.mine()
         raise InsufficientFunds(
-            f"the faucet has {have} sats, expected {need}", hint="mine more blocks: 100 make 50 BTC"
+            f"the faucet has {have} sats, expected {need}",
+            hint="mine more blocks: the faucet can spend a block's reward after 100 blocks",
         )
 
     async def _scan(self) -> list[Coin]:
@@ -166,7 +167,8 @@ class Faucet:
         inputs = tuple(TxIn(coin.outpoint) for coin in coins)
         held = [coin.output for coin in coins]
         total = sum(output.sats for output in held) - sum(output.sats for output in outputs)
-        # The fee depends on the size, but the size does not depend on the change. So sign a draft.
+        # Sign a draft to learn the size, and so the fee. The change's amount does not affect the
+        # size.
         draft = self._signed(inputs, (*outputs, TxOut(total, self.account.script)), held)
         change = TxOut(total - FEE_RATE * draft.vsize, self.account.script)
         return self._signed(inputs, (*outputs, change), held)

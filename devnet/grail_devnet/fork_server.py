@@ -7,9 +7,9 @@ socket for messages in JSON:
     request   {"module": NAME, "arguments": [...], "log": PATH}   what to run, and where it writes
     replies   {"started": PID}, later {"ended": PID, "code": -9}
 
-After a SIGTERM, the fork server ends together with its last child. When the manager ends, the fork
-server ends at once, and the kernel kills its children. Enclaves are not started here, because each
-enclave runs from a measured image.
+After a SIGTERM, the fork server ends together with its last child. When the process that runs the
+devnet (the manager) ends, the fork server ends at once, and the kernel kills the fork server's
+children. Enclaves are not started here, because each enclave runs from a measured image.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ class ForkServer:
         self._lock = threading.Lock()
 
     def spawn(self, host: Hosted, log: Path) -> ForkedHost:
-        """Start a process that writes to `log`. Raises `Unavailable` without a fork server."""
+        """Start a process that writes to `log`. Raises `Unavailable` if the fork server died."""
         ask = json.dumps(asdict(host) | {"log": str(log)}).encode()
         deadline = time.monotonic() + START_SECONDS
         with self._lock:
@@ -208,7 +208,7 @@ def main(arguments: list[str]) -> int:
     children = _Children(channel)
     signal.signal(signal.SIGTERM, children.leave)
     programs = _loaded()
-    gc.freeze()  # garbage collection would write to shared memory pages
+    gc.freeze()  # garbage collection in a child would copy the shared memory pages
     own = os.getpid()
     while (asked := children.next_host()) is not None:
         # A SIGTERM right after the fork is meant for the new child. It must not call the fork
@@ -240,7 +240,7 @@ def _loaded() -> dict[str, Callable[[list[str]], int]]:
     from grail_host.__main__ import installed_version, main
 
     installed_version()  # caches the version
-    anyio.run(anyio.sleep, 0)  # imports the part for asyncio
+    anyio.run(anyio.sleep, 0)  # imports anyio's asyncio backend
     Node("http://127.0.0.1", Path())  # imports the HTTP client, but sends nothing
     return {"grail_host": main, NSM: nsm}
 

@@ -2,8 +2,8 @@
 
 - The first roster (protocol.md, section 11): each enclave signs the sorted keys of all enclaves. An
   enclave accepts the roster when every member has signed it.
-- The deploy: the owner of the grail outpoint publishes the Grail NFT. Every enclave adds the
-  confirmed transaction to its roster record.
+- The deploy: a transaction spends the *grail outpoint*, a coin that the configuration names, and
+  creates the Grail NFT. Every enclave adds the confirmed transaction to its roster record.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ from grail_devnet.key_generation import make_group_key
 from grail_devnet.zones import ZONES, zones_of
 
 AGREE_SECONDS = 60.0
-"""Timeout in seconds for all enclaves to link, and also for the heartbeats of all enclaves."""
+"""Timeout in seconds for all enclaves to link, and again for them to exchange heartbeats."""
 
 FEE_RATE = 2
 """Fee rate of the deploy in sat/vB."""
@@ -70,7 +70,7 @@ async def until_shown(
 ) -> None:
     """Return when `done` is true for every operator's view of the roster.
 
-    This asks only one operator until `done` is true for it, and then all operators. Each question
+    This asks only one operator until `done` is true for it, and then all operators. Each request
     takes processor time, which the operators on this machine need themselves. Raises `Unavailable`.
     """
     deadline, asked = anyio.current_time() + AGREE_SECONDS, 1
@@ -84,7 +84,7 @@ async def until_shown(
         if anyio.current_time() > deadline:
             raise Unavailable(
                 f"not every operator was {what} within {AGREE_SECONDS:.0f} s",
-                hint="the hosts' logs say why: grail devnet logs operator-01",
+                hint="look for the cause in the hosts' logs: grail devnet logs operator-01",
             )
         await anyio.sleep(0.1)
 
@@ -136,9 +136,9 @@ async def agree_on_roster(
 ) -> Roster:
     """Return the first roster, after every enclave has signed and accepted it.
 
-    If enclaves attest to each other, this first waits until all of them are linked, and the roster
-    has a text with each member's seat. Each operator has `replicas` enclaves in different zones.
-    Raises `Unavailable`.
+    If enclaves attest to each other, this first waits until all of them are linked, and sends them
+    the roster text, which lists each member's seat. Each operator has `replicas` enclaves in
+    different zones. Raises `Unavailable`.
     """
     count, attesting = len(keys), configuration.attesting
     if attesting is not None:
@@ -159,7 +159,7 @@ async def agree_on_roster(
     signed = {}
     for key, signature in zip(keys, signatures, strict=True):
         if not isinstance(signature, bytes):
-            raise DecodeError(f"operator {key}: the answer is no signature")
+            raise DecodeError(f"operator {key}: the answer is not a signature")
         signed[key] = signature
     first = FirstRoster.gathered(roster, signed)
     first.check(configuration.network.id, configuration.digest, made)
@@ -196,8 +196,9 @@ async def configure(
 ) -> Configuration:
     """Return the configuration of a network. Its first block header is that of the current tip.
 
-    So the hosts have few headers to send. Enclaves check only transactions in blocks after this
-    header. The deploy spends a coin, so this function makes that coin in a later block.
+    With such a recent header, the hosts have few headers to send. Enclaves can check only
+    transactions in blocks after this header, and they have to check the coin that the deploy
+    spends. So this function creates that coin in a later block.
     """
     node = faucet.node
     height = await node.getblockcount()
@@ -216,7 +217,7 @@ async def configure(
 
 @dataclass(frozen=True, slots=True)
 class Deployed:
-    """The deploy transaction, its fee, and the effort for its proof."""
+    """The deploy transaction, its fee, and its proof's number of constraints and proving time."""
 
     tx: Tx
     fee: int

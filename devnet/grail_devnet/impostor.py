@@ -1,8 +1,8 @@
 """An enclave with changed code that tries to join a network, and the refusal that it gets.
 
-The impostor's image is the network's image with one changed file. Everything else is real: the
-enclave runs from this image, and the network's own authority certifies its security module. So only
-the measurement of the image can reveal the impostor.
+The impostor's image is the network's image with one changed file. All else is as for a real
+operator: the enclave runs from this image, and the network's own authority certifies its security
+module. So only the measurement of the image can reveal the impostor.
 """
 
 from __future__ import annotations
@@ -63,12 +63,12 @@ class TurnedAway:
     def __str__(self) -> str:
         return (
             f"turned away by {self.operator}: {self.rule}: {self.message}\n"
-            f"  one line more in {self.changed}, so PCR0 is {self.pcr0.hex()[:24]}..."
+            f"  a line was added to {self.changed}, so PCR0 is {self.pcr0.hex()[:24]}..."
         )
 
 
 async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGED) -> TurnedAway:
-    """Let an impostor dial an operator's enclave, and return the refusal.
+    """Let an impostor connect to an operator's enclave, and return the refusal.
 
     `changed` is the path of the file in the image that gets an additional line. Raises `Incorrect`
     if the operator accepts the impostor, `InvalidInput` if there is no such file, and `Unavailable`
@@ -88,7 +88,7 @@ async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGE
         removed(place)
     raise Incorrect(
         f"an impostor was let in by {operator.name}",
-        hint="its image differs in one line; this must never happen",
+        hint="report this as a bug: an operator must refuse an image with a changed line",
     )
 
 

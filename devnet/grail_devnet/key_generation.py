@@ -38,7 +38,7 @@ async def make_group_key(ask: AskEach, terms: KeyTerms) -> tuple[GroupKey, bytes
     firsts = [SignedFirst.from_fields(answer).fields() for answer in begun]
     dealt = [read_packets(answer) for answer in await ask([Frame(KEY_DEAL, firsts)] * count)]
     if any(len(packets) != count for packets in dealt):
-        raise DecodeError("key generation: a member did not deal to all")
+        raise DecodeError("key generation: a member did not deal a share to every member")
     taken = [Frame(KEY_FINISH, [packets[seat] for packets in dealt]) for seat in range(count)]
     made = set(await ask(taken))
     if len(made) != 1:
@@ -47,5 +47,5 @@ async def make_group_key(ask: AskEach, terms: KeyTerms) -> tuple[GroupKey, bytes
         )
     (raw,) = made
     if not isinstance(raw, bytes):
-        raise DecodeError("key generation: the answer is no group key")
+        raise DecodeError("key generation: the answer is not a group key")
     return GroupKey.parse(raw), hashlib.sha256(raw).digest()

@@ -46,7 +46,7 @@ sockets."""
 class Launcher:
     """Prepares a network's enclaves, which run `image`.
 
-    `others` has the images of operators and nodes that run another one.
+    `others` has the exceptions: other images, by the name of the operator or node that runs them.
     """
 
     folder: StateFolder
@@ -57,7 +57,7 @@ class Launcher:
 
     @classmethod
     def prepare(cls, folder: StateFolder, rogue: str | None = None) -> Self:
-        """Make and measure the image, look for a sandbox, and generate the devnet's root.
+        """Make and measure the image, look for a sandbox, and generate the root certificate.
 
         `rogue` names an operator that runs a faulty build, which the network also accepts. Raises
         `Unavailable`.
@@ -99,13 +99,13 @@ class Launcher:
             if image is None:
                 raise InvalidInput(
                     f"the build that {name} ran is gone, or was changed",
-                    hint="a changed build does not get its operator's key: replace the operator",
+                    hint="replace the operator: a changed build cannot open the operator's key",
                 )
             found[name] = image
         return cls(folder, built[-1], _sandbox(folder), Authority.load(folder.path), found)
 
     def attesting(self) -> Attesting:
-        """Return the configuration's attestation settings: this devnet's root, and the images."""
+        """Return the configuration's attestation settings: the root certificate and the images."""
         root = Root.from_pem(self.authority.root_pem)
         images = sorted(image.registers for image in (self.image, *self.others.values()))
         return Attesting(root.sha256, tuple(images))
@@ -123,9 +123,10 @@ class Launcher:
     def modules(self, nodes: Sequence[str], port: int | None = None) -> Hosted:
         """Make a security module for each node. Returns the command that serves the modules.
 
-        Each module has its own instance and key, and the PCRs of the image and the configuration.
-        Each operator also gets a key in the key service. With a `port`, the command also serves the
-        key service at this port. Without a `port`, another process already serves it.
+        Each module has its own EC2 instance id and key, and the PCRs of the image and the
+        configuration. Each operator also gets a key in the key service. With a `port`, the command
+        also serves the key service at this port. Without a `port`, another process already runs the
+        key service.
         """
         text = self.folder.configuration.read_bytes()
         first = self.image.folder == self.folder.image
@@ -210,7 +211,9 @@ def policy(folder: StateFolder) -> Policy:
             found.append(Measurement({int(at): bytes.fromhex(pcr) for at, pcr in listed.items()}))
         root = Root.from_pem(folder.root.read_bytes())
     except (OSError, ValueError, TypeError, AttributeError) as exc:
-        raise DecodeError(f"{folder.path}: no measurement: {type(exc).__name__}") from exc
+        raise DecodeError(
+            f"{folder.path}: no measurement can be read: {type(exc).__name__}"
+        ) from exc
     return Policy(root, tuple(found))
 
 
@@ -221,7 +224,7 @@ def believe(file: Path, build: Measurement) -> None:
 
 
 def disbelieve(folder: StateFolder, state: RosterState) -> None:
-    """Remove all builds from the policy that this state of the roster does not accept."""
+    """Remove each build that this roster does not accept from the devnet's attestation policy."""
     accepted = {image[0].hex() for image in state.images}
     for file in folder.measurements:
         if json.loads(file.read_text())["0"] not in accepted:

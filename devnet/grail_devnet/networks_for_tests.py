@@ -1,4 +1,4 @@
-"""The networks behind the fixture `net`. They run in this process, or as a devnet."""
+"""The networks for pytest's fixture `net`. They run in this process, or as a devnet."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class OnLocal:
 
     @contextlib.contextmanager
     def fresh(self) -> Iterator[Connection]:
-        """Yield a connection to the network in its first state.
+        """Yield a connection to the network in its initial state.
 
         Each test has a new connection, so that settings, caches and threads do not affect the next
         test.

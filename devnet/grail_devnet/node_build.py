@@ -80,21 +80,23 @@ def _steps(work: Path, progress: Callable[[str], None]) -> Path:
     _run([*vendor, str(SOURCE / "Cargo.toml"), str(work / "vendor")], work, None)
     core = next(iter((work / "vendor").glob(f"{CRATE}-*/bitcoin")), None)
     if core is None:
-        raise Unavailable(f"crate {CRATE} holds no Bitcoin Core source")
+        raise Unavailable(f"crate {CRATE} does not contain the Bitcoin Core source")
     progress("configuring Bitcoin Core")
     out = work / "build"
     _run(["cmake", "-S", str(core), "-B", str(out), "-G", "Ninja", *OPTIONS], work, None)
     _run(["cmake", "--build", str(out), "--target", "bitcoind"], work, progress)
     binary = out / "bin" / "bitcoind"
     if not binary.exists():
-        raise Unavailable("building bitcoind: the build made none")
+        raise Unavailable("building bitcoind: the build succeeded, but the program is missing")
     _run(["strip", str(binary)], work, None)
     return binary
 
 
 def _check_tools() -> None:
     if shutil.which("cargo") is None:
-        raise Unavailable("building bitcoind: cargo is missing", hint="see https://rustup.rs")
+        raise Unavailable(
+            "building bitcoind: cargo is missing", hint="install Rust: https://rustup.rs"
+        )
     missing = [package for name, package in COMMANDS.items() if shutil.which(name) is None]
     if "g++" not in missing:
         missing += [package for name, package in HEADERS.items() if not _has_header(name)]

@@ -1,6 +1,6 @@
 """Downloads bitcoind from the official release, and checks the archive's SHA-256.
 
-The hashes are those in the release's attestations, on which the builders agree (repository
+The hashes are those that the release's independent builders have signed (repository
 bitcoin-core/guix.sigs, folder 30.2).
 """
 
@@ -42,12 +42,12 @@ def fetch(
 ) -> Path:
     """Download the archive, and write its bitcoind to `place`.
 
-    Raises `Unavailable` if the archive cannot be downloaded, and `DecodeError` if it has another
-    hash.
+    Raises `Unavailable` if the archive cannot be downloaded, and `DecodeError` if its hash is not
+    the expected one.
     """
     expected = sha256 or SHA256.get(target())
     if expected is None:
-        raise Unavailable(f"Bitcoin Core {VERSION}: no pinned archive for {target()}")
+        raise Unavailable(f"Bitcoin Core {VERSION}: no archive is known for {target()}")
     name = f"bitcoin-{VERSION}-{target()}.tar.gz"
     archive = _download(f"{url}/{name}", seconds, progress)
     got = hashlib.sha256(archive).hexdigest()
@@ -85,14 +85,14 @@ def _download(url: str, seconds: float, progress: Callable[[str], None]) -> byte
 def _member(archive: bytes, name: str) -> bytes:
     """Return one regular file of the archive, by its exact name.
 
-    No path in the archive is used for writing (threat D11).
+    Nothing is unpacked to disk, so a path in the archive cannot overwrite a file (threat D11).
     """
     try:
         with tarfile.open(fileobj=io.BytesIO(archive), mode="r:gz") as tar:
             member = tar.getmember(name)
             file = tar.extractfile(member) if member.isreg() else None
             if file is None or member.size > MAX_BINARY:
-                raise DecodeError(f"release archive: {name} is no file, or too large")
+                raise DecodeError(f"release archive: {name} is not a regular file, or is too large")
             return file.read()
     except (tarfile.TarError, KeyError, OSError, EOFError) as exc:
         raise DecodeError(f"release archive: {exc}") from exc

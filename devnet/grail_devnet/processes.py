@@ -12,17 +12,17 @@ No process is left behind:
 - A process is identified by its id and its start time. So a signal never reaches another process
   that got the same id later (threat D12).
 - The state folder has a list of all processes. So another process, such as `grail devnet down`, can
-  end the processes that a dead manager left.
+  end the processes that are left when the *manager*, the process that runs the network, has died.
 
-A confined command (`sandbox`) is a child of bubblewrap. When bubblewrap has reported the child's
-id, the command's name refers to the child. So pausing, killing and memory apply to the command
-itself. If one of the two processes ends, the other one ends, too.
+A confined command is a child of bubblewrap, the program that makes its sandbox (`sandbox`). When
+bubblewrap has reported the child's id, the command's name refers to the child. So pausing, killing
+and memory apply to the command itself. If one of the two processes ends, the other one ends, too.
 
 At its start, the child waits for a message from bubblewrap. If bubblewrap were killed before that
 message, the child would wait forever. So bubblewrap must not be killed before the command runs.
-Bubblewrap's standard input is a pipe, and only this process holds the other end. When the command
-runs, F_SETSIG makes the kernel kill bubblewrap when the pipe closes. If this process ends earlier,
-the command reads the end of the pipe, and ends by itself.
+Bubblewrap's standard input is a pipe, and only this process holds the other end. Once the command
+runs, this process sets F_SETSIG, so that the kernel kills bubblewrap when the pipe closes. If this
+process ends before that, the command reads end-of-file from the pipe, and ends by itself.
 """
 
 from __future__ import annotations
@@ -62,9 +62,10 @@ TERM_SECONDS = 2.0
 KILL_SECONDS = 5.0
 """Timeout in seconds for the kernel to remove a killed process."""
 
-# No core files, because they would contain keys. No file above 1 GiB (in blocks of 512 bytes), so
-# that a faulty log does not fill the disk. The command runs only if this process is still the
-# shell's parent, because this process may have died before PR_SET_PDEATHSIG was set.
+# This shell code starts every child. It forbids core files, because they would contain keys. It
+# limits files to 1 GiB (in blocks of 512 bytes), so that a faulty log does not fill the disk. The
+# command runs only if this process is still the shell's parent, because this process may have died
+# before PR_SET_PDEATHSIG was set.
 LEASH = 'ulimit -c 0; ulimit -f 2097152; [ "$PPID" = "$0" ] && exec "$@"'
 
 # Children get only these environment variables. The others may contain secrets of the user.
@@ -111,7 +112,7 @@ class Process:
             for line in Path(f"/proc/{self.pid}/smaps_rollup").read_text().splitlines():
                 if line.startswith("Pss:"):
                     return int(line.split()[1]) * 1024
-        # An enclave's memory map cannot be read, but the size of its own memory can be read.
+        # An enclave forbids reading its memory map. So count only its unshared memory, from statm.
         with contextlib.suppress(OSError, ValueError):
             _size, resident, shared = Path(f"/proc/{self.pid}/statm").read_text().split()[:3]
             return (int(resident) - int(shared)) * resource.getpagesize()
@@ -151,7 +152,7 @@ class ProcessBackend:
         # child's id, and the pipe by which the kernel kills bubblewrap when this process ends.
         self._untold: dict[str, tuple[int, int]] = {}
         self._learning = threading.Lock()
-        # Nobody writes to this pipe. Children read its end when this process has ended.
+        # Nobody writes to this pipe. Children read end-of-file from it when this process has ended.
         self._life: tuple[int, int] | None = None
         # The kernel kills a child when the *thread* that forked it ends (PR_SET_PDEATHSIG). So one
         # thread forks all children, and keeps running.
@@ -186,8 +187,8 @@ class ProcessBackend:
     def start(self, node: str, commands: Mapping[str, Command], *, behind: bool = False) -> None:
         """Start a node's processes. The last one is the *face*, to which other nodes connect.
 
-        With `behind`, the new processes are listed before the node's earlier processes, so that its
-        face stays the same. Raises `Unavailable`.
+        With `behind`, the new processes are listed before the node's earlier processes, so that the
+        node's face stays the same. Raises `Unavailable`.
         """
         before = [name for name in self._processes if behind and name.startswith(f"{node}/")]
         for process, command in commands.items():
@@ -202,7 +203,8 @@ class ProcessBackend:
         self._save()
 
     def _start_confined(self, name: str, command: Confined) -> None:
-        # This is a file, because with a pipe SIGPIPE would end bubblewrap after this process ended.
+        # Bubblewrap reports its child's id in this file. With a pipe, SIGPIPE would kill bubblewrap
+        # if this process ended first.
         told = memory_file("told")
         # Each bubblewrap needs its own open file, because F_SETSIG applies to one open file.
         leash = os.open(f"/proc/self/fd/{self._end_of_life()}", os.O_RDONLY | os.O_CLOEXEC)
@@ -247,7 +249,9 @@ class ProcessBackend:
         Raises `InvalidInput` if the process runs, or if this process did not start it.
         """
         if name not in self._commands:
-            raise InvalidInput(f"{name[:60]} was not started here", hint="name it node/process")
+            raise InvalidInput(
+                f"{name[:60]} was not started here", hint="name the process as NODE/PROCESS"
+            )
         command = self._commands[name]
         if isinstance(command, Hosted):
             self._start_hosted(name, command)
@@ -269,15 +273,13 @@ class ProcessBackend:
     ) -> Started:
         """Start a process that the kernel kills when this process ends.
 
-        `later` is a descriptor for the standard input. With `later`, the kernel kills the process
-        only after `_learn()` has arranged it, when the command runs.
+        `later` is a descriptor for the standard input. With `later`, the kernel does not kill the
+        process yet: `_learn()` arranges that once the confined command runs.
         """
         self._check_free(name)
         setpriv = shutil.which("setpriv")
         if setpriv is None:
-            raise Unavailable(
-                "setpriv is missing", hint="it is in Debian's package util-linux: install that"
-            )
+            raise Unavailable("setpriv is missing", hint="install Debian's package util-linux")
         leash = ["/bin/sh", "-c", LEASH, str(os.getpid())]
         if later is None:
             leash = [setpriv, "--pdeathsig", "KILL", *leash]
@@ -333,7 +335,7 @@ class ProcessBackend:
     def processes(self) -> list[Process]:
         """Return all processes that were started, including dead ones."""
         for child in self._children.values():
-            child.poll()  # a child that ended is a zombie until its parent asks
+            child.poll()  # reaps the child if it has ended
         with self._learning:
             if self._untold:
                 for name in list(self._untold):
@@ -445,9 +447,10 @@ class ProcessBackend:
         self._signal(name, signal.SIGCONT)
 
     def cut(self, node: str) -> None:
-        """Pause only the node's face. Its socket accepts connections, but never answers.
+        """Pause only the node's face, the process to which other nodes connect.
 
-        To other nodes this looks like lost packets. The node's other processes keep running.
+        The face's socket accepts connections, but never answers, which looks like lost packets. The
+        node's other processes keep running.
         """
         self._stop_in_place(self.named(node)[-1].name)
 
@@ -482,7 +485,7 @@ class ProcessBackend:
         return "\n".join(parts)
 
     def _written(self, process: Process, lines: int) -> str:
-        """Return the last lines of a process."""
+        """Return a process's last lines of output."""
         return _tail(Path(process.log), lines)
 
     def close(self) -> None:

@@ -40,8 +40,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--grail-network",
         choices=("local", "quick", "devnet", "containers"),
         default="local",
-        help="where tests with `net` run: in this process, there with one operator and without "
-        "real proofs, on real processes, or on containers (default: local)",
+        help="where tests with `net` run: in this process (local, the default), the same with one "
+        "operator and no real proofs (quick), on real processes (devnet), or in containers",
     )
 
 

@@ -13,12 +13,12 @@ Hosts, the node and the key service listen only on 127.0.0.1 (threat D4), and ca
 FILE has the settings of a host, which contain the ports of the other containers. The relay reads
 FILE repeatedly, because operators may join.
 
-`--seed FOLDER COPY` copies a folder at the first start. The folder is in the image, and the command
-works on the copy in a volume.
+`--seed FOLDER COPY` copies a folder at the first start. FOLDER is part of the container's image.
+COPY is in a volume, and the command works on it.
 
 When the command ends, the container ends with the same exit code. With `--while-open`, the relay
-kills the command when standard input ends, because the process that started the container has then
-ended.
+kills the command when standard input ends. That happens when the process that started the container
+ends.
 """
 
 from __future__ import annotations
@@ -44,7 +44,8 @@ OUTER: Final = 8000
 PAUSE: Final = 0.5
 """Seconds between two reads of the peers' ports."""
 
-# A container that left its network sends no packets, not even a reset. So the timeouts are short.
+# A container that left its network sends no packets, not even a reset. Only a timeout can detect
+# this, so the timeouts are short.
 DEAD_AFTER: Final = (
     ("TCP_USER_TIMEOUT", 2_000),
     ("TCP_KEEPIDLE", 1),
@@ -162,11 +163,11 @@ async def run(
 def main(arguments: list[str] | None = None) -> int:
     """Run a container's command, and return its exit code."""
     parser = argparse.ArgumentParser(prog="python -m grail_devnet.relay", description=__doc__)
-    parser.add_argument("--port", type=int, help="where the command listens, if it does")
-    parser.add_argument("--peers", type=Path, help="a file that names the others' ports")
+    parser.add_argument("--port", type=int, help="the port at which the command listens, if any")
+    parser.add_argument("--peers", type=Path, help="a file with the other containers' ports")
     parser.add_argument("--seed", type=Path, nargs=2, metavar=("FOLDER", "COPY"))
-    parser.add_argument("--log", type=Path, help="where the command writes")
-    parser.add_argument("--while-open", action="store_true", help="end with standard input")
+    parser.add_argument("--log", type=Path, help="the file for the command's output")
+    parser.add_argument("--while-open", action="store_true", help="end when standard input ends")
     parser.add_argument("command", nargs="*")
     given = parser.parse_args(arguments)
     if not given.command:

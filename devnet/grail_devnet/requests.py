@@ -1,8 +1,9 @@
-"""Requests of other processes to a network's manager, as files in the state folder.
+"""Lets other processes send requests to the manager, the process that runs a devnet.
 
-Only the manager starts processes, so that all of them end with the manager. A request is a JSON
-object with one entry: an action and its argument. When the action is done, the manager deletes the
-file. If the action fails, the manager writes the error into the file.
+Only the manager starts processes, so that all of them end with the manager. A request is a file in
+the devnet's folder. It contains a JSON object with one key, the action, whose value is the
+argument. When the action is done, the manager deletes the file. If the action fails, the manager
+writes the error into the file.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
     if manager is None or not manager.daemon:
         raise Unavailable(
             "only the program that runs this network can start and end its processes",
-            hint="there: net.restart, net.change_roster, net.retire",
+            hint="call net.restart(), net.change_roster() or net.retire() in that program",
         )
     name = f"{what}.{os.getpid()}.{secrets.token_hex(4)}"
     request = private_folder(folder.requests) / name
@@ -61,7 +62,7 @@ def serve_requests(folder: StateFolder, does: Mapping[str, Callable[[Any], objec
         try:
             asked = dict(json.loads(request.read_text()))
             if "error" in asked:
-                continue  # this error was not read yet
+                continue  # the requester has not read this error yet
             ((what, about),) = asked.items()
             does[what](about)
             request.unlink(missing_ok=True)

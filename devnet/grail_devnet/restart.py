@@ -1,4 +1,4 @@
-"""Restarts dead processes of a devnet, and devnets whose manager has ended.
+"""Restarts dead processes of a devnet, and devnets whose manager (the owning process) has ended.
 
 A restarted enclave has the same key as before, because its host has stored the sealed key. Only the
 network's manager starts processes, so that all of them end with the manager. Other processes ask
@@ -49,7 +49,7 @@ machine."""
 
 
 async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[str]) -> None:
-    """Restart the dead processes of these nodes, and return when the nodes serve.
+    """Restart the dead processes of these nodes, and return when the nodes answer.
 
     Raises `InvalidInput` if a node is unknown or no process is dead, and `Unavailable` if a process
     does not start.
@@ -58,7 +58,7 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
     dead = [process.name for process in found if not process.alive]
     if not dead:
         raise InvalidInput(f"{', '.join(names)} is running already")
-    dead.sort(key=lambda each: each.endswith(ENCLAVE))  # last: an enclave needs its host
+    dead.sort(key=lambda each: each.endswith(ENCLAVE))  # enclaves last: they need their hosts
     hosts = []
     for each in dead:
         if each == PROCESS:
@@ -73,7 +73,7 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
         else:
             backend.start_again(each)
             hosts.append(each)
-    for each in hosts:  # with several zones, a host listens only once its enclave works
+    for each in hosts:  # with several zones, a host listens only once its enclave is active
         owner = file.operator(operator_of(each.partition("/")[0]))
         await _listening(backend, each, owner.url)
 
@@ -130,8 +130,8 @@ async def _has_its_key(backend: ProcessBackend, operator: Operator, nodes: Seque
             continue
         if found.key != operator.key:
             raise Unavailable(
-                f"{name} began anew, with another key: the old one never had a seat",
-                hint="`grail devnet change-roster` gives a fresh operator a seat",
+                f"{name} restarted with a new key, because its old key never had a seat",
+                hint="replace the operator with `grail devnet change-roster`",
             )
         return
 
@@ -203,7 +203,7 @@ async def resume(
     with bitcoind_process.free_ports(1 + len(taken)) as (key_port, *ports):
         moved = dict(zip(taken, (f"http://127.0.0.1:{port}" for port in ports), strict=True))
         for url, new in moved.items():
-            progress(f"{url} is taken: {new} in its place")
+            progress(f"{url} is taken: using {new} instead")
         operators = tuple(replace(o, url=moved.get(o.url, o.url)) for o in old.operators)
         node_url = moved.get(old.node_url, old.node_url)
         file = replace(old, node_url=node_url, operators=operators, manager=manager)

@@ -4,7 +4,8 @@
    chain.
 2. The new operators sign the next roster, and the old operators agree to it.
 3. The old quorum signs the spell that names the next roster.
-4. When the spell is k blocks deep, the next roster gets the key. All addresses stay valid.
+4. When the spell is final (k blocks deep), the next roster gets new shares of the group key. All
+   addresses stay valid.
 """
 
 from __future__ import annotations
@@ -62,8 +63,8 @@ from grail_devnet.state import StateFolder
 from grail_devnet.zones import operator_of
 
 FOLLOW_SECONDS = 90.0
-"""Timeout in seconds for operators to find a spend of the Grail NFT, or to find each other. It
-usually takes some seconds."""
+"""Timeout in seconds for operators to find a spend of the Grail NFT, or to find each other. This
+usually takes a few seconds."""
 
 LATE_SECONDS = 20.0
 """Seconds to wait for the last operators when a quorum is ready. They may be down or cut off."""
@@ -85,7 +86,7 @@ COIN = 250_000
 
 @dataclass(frozen=True, repr=False)
 class RosterChanged(Shown):
-    """The result of a roster change: the spell, and the reserves before and after the change.
+    """The result of a roster change: its spell, and the guarded amounts before and after it.
 
     `left` has the operators that are no longer in the roster. They run until `retire()` ends them.
     `moves` is always empty, because addresses stay valid.
@@ -151,9 +152,10 @@ class RosterChanged(Shown):
 def _newest(
     views: Mapping[XOnlyKey, RosterShown], ground: Ground
 ) -> tuple[RosterState, frozenset[XOnlyKey]]:
-    """Return the roster that most enclaves show, and the members that are proven liars.
+    """Return the roster that most enclaves report, and the members proven to have equivocated.
 
-    No enclave links with a proven liar, so callers do not wait for them. Raises `Unavailable`.
+    No enclave links with such a member, so callers do not wait for these members. Raises
+    `Unavailable`.
     """
     states = Counter(each.state for each in views.values() if each.state)
     if not states:
@@ -184,19 +186,24 @@ class RosterChange:
         """Raise `InvalidInput` if this change is impossible, before new operators are started."""
         state = await self.newest()
         if not remove and not add and quorum is None:
-            raise InvalidInput("nothing would change", hint="remove, add, or another quorum")
+            raise InvalidInput(
+                "nothing would change", hint="remove or add an operator, or set another quorum"
+            )
         leaving = [self.file.operator(name) for name in sorted(remove)]
         if gone := [operator.name for operator in leaving if operator.key not in state.keys]:
-            raise InvalidInput(f"{gone[0]} is in the roster no more", hint="retire ends it")
+            raise InvalidInput(f"{gone[0]} is no longer in the roster", hint="end it with `retire`")
         attesting = self.configuration.attesting
         churn = 0 if attesting is None else attesting.churn
         for what, count in (("come", add), ("go", len(set(remove)))):
             if count < 0 or (churn and count > churn):
-                raise InvalidInput(f"{count} {what} in one step", hint=f"0 to {churn or 'any'}")
+                raise InvalidInput(
+                    f"{count} operators cannot {what} in one step",
+                    hint=f"choose a number from 0 to {churn or 'any'}",
+                )
         size, signs = len(state.keys) + add - len(set(remove)), quorum or state.quorum
         if not 2 * size < 3 * signs <= 3 * size:
             raise InvalidInput(
-                f"quorum {signs} of {size} operators",
+                f"quorum {signs} of {size} operators is not allowed",
                 hint=f"more than two thirds must sign: {2 * size // 3 + 1} to {size}",
             )
 
@@ -205,7 +212,9 @@ class RosterChange:
         state = await self.newest()
         seated = sorted(o.name for o in self.file.operators if o.key in state.keys)
         if both := [name for name in seated if name in names]:
-            raise InvalidInput(f"{both[0]} is in the roster", hint="a change removes it first")
+            raise InvalidInput(
+                f"{both[0]} is in the roster", hint="remove it by a roster change first"
+            )
 
     async def join(self, count: int) -> NetworkFile:
         """Start new operators. When this returns, they have the record from the chain."""
@@ -225,7 +234,7 @@ class RosterChange:
         first, count = max(numbers), len(ports)
         urls = {number: o.url for number, o in zip(numbers, taken, strict=True)}
         urls |= {first + 1 + at: f"http://127.0.0.1:{port}" for at, port in enumerate(ports)}
-        # The number of a retired operator is not used again. No host listens there.
+        # Retired operators leave gaps in the numbers. Each gap gets an address without a host.
         hosts = [
             Host(urls.get(number, NOBODY.url), self.file.token)
             for number in range(1, first + count + 1)
@@ -249,7 +258,7 @@ class RosterChange:
                 url = hosts[index].url
                 socket = self.folder.socket(plan.nodes[index])
                 found.append(Operator(name, status.key, url, socket, plan.zones_of(index)))
-                self.progress(f"{name} has begun")
+                self.progress(f"{name} has started")
         await started.start_standbys(which, launcher)
         return found
 
@@ -260,8 +269,8 @@ class RosterChange:
     async def runs(self, build: str) -> tuple[Image, tuple[str, ...]]:
         """Return an accepted build, and the names of the operators that run this build.
 
-        `build` has the first digits of the build's PCR0 in hex. Raises `InvalidInput` unless
-        exactly one accepted build begins with these digits.
+        `build` is the first digits of the build's PCR0 in hex. Raises `InvalidInput` unless exactly
+        one accepted build begins with these digits.
         """
         views = await self._views()
         last, _ = _newest(views, self._ground)
@@ -283,7 +292,7 @@ class RosterChange:
         without a seat, and `Unavailable`.
         """
         if operator.key not in (await self.newest()).keys:
-            raise InvalidInput(f"{operator.name} is in the newest roster no more")
+            raise InvalidInput(f"{operator.name} is no longer in the newest roster")
         said = Frame(ROSTER_LEAVE, leaving)
         await genesis.ask_all(clusters.sockets([operator]), 1, said)
         deadline = time.monotonic() + FOLLOW_SECONDS
@@ -293,8 +302,9 @@ class RosterChange:
                 return
             if time.monotonic() > deadline:
                 raise Unavailable(
-                    f"most others have not heard it of {operator.name} in {FOLLOW_SECONDS:.0f} s",
-                    hint="it is cut off, or they are: grail roster",
+                    f"{operator.name}'s request did not reach most other operators "
+                    f"in {FOLLOW_SECONDS:.0f} s",
+                    hint="see which operators are cut off: grail roster",
                 )
             await anyio.sleep(PAUSE)
 
@@ -304,7 +314,7 @@ class RosterChange:
         alive = self._up(set(state.keys) - guilty)
         keys = [bytes(operator.key) for operator in newcomers]
         await self._asked(alive, Frame(ROSTER_EXPECT, keys), bool)
-        self.progress("links with the newcomers")
+        self.progress("linking with the new operators")
         await self._linked(alive, newcomers, state)
 
     async def _linked(
@@ -323,7 +333,7 @@ class RosterChange:
     async def _asked(
         self, operators: Sequence[Operator], frame: Frame, read: Callable[[Any], Read]
     ) -> dict[XOnlyKey, Read]:
-        """Send a frame to these operators. Returns their answers by key, without errors.
+        """Send a frame to these operators. Returns their answers by key; failures are left out.
 
         `read` converts each answer.
         """
@@ -349,8 +359,8 @@ class RosterChange:
     ) -> list[Operator]:
         """Ask these operators until `done` is true for the answers of all of them.
 
-        After some time, a quorum of each of the `rosters` suffices. Returns the operators for which
-        `done` is true. Raises `Unavailable`.
+        After `LATE_SECONDS`, a quorum of each of the `rosters` suffices. Returns the operators for
+        which `done` is true. Raises `Unavailable`.
         """
         begun = time.monotonic()
         while True:
@@ -366,16 +376,16 @@ class RosterChange:
                 late = sorted(o.name for o in operators if o.key in missing)
                 raise Unavailable(
                     f"{len(ready)} of {len(operators)} operators were {what} in {waited:.0f} s",
-                    hint=f"why, the log of each says: grail devnet logs {late[0]}",
+                    hint=f"look for the cause in the logs: grail devnet logs {late[0]}",
                 )
             await anyio.sleep(PAUSE)
 
     async def newest(self) -> RosterState:
-        """Return the newest roster that enclaves show. Raises `Unavailable`."""
+        """Return the newest roster that enclaves report. Raises `Unavailable`."""
         return (await self._known())[0]
 
     async def _views(self) -> dict[XOnlyKey, RosterShown]:
-        """Return what each running enclave shows of the roster."""
+        """Return each running enclave's view of the roster."""
         alive = [operator for operator in self.file.operators if self._alive(operator)]
         return await self._asked(alive, Frame(ROSTER_VIEW), RosterShown.from_fields)
 
@@ -458,13 +468,13 @@ class RosterChange:
         answers = await genesis.ask_all(sockets, len(joined), frame)
         for member, answer in zip(joined, answers, strict=True):
             if not isinstance(answer, bytes):
-                raise DecodeError(f"{member.name}: the answer is no signature")
+                raise DecodeError(f"{member.name}: the answer is not a signature")
             signed[member.key] = answer
         old = [operator for operator in told if operator.key in last.keys]
         agreed = Frame(NEXT_ROSTER_AGREE, NextRoster.gathered(roster, signed).fields())
-        if len(await self._asked(old, agreed, bool)) < last.quorum:  # raises the first refusal
-            await genesis.ask_all(clusters.sockets(old), len(old), agreed)
-        await self._linked(old, joined, last)  # they vote only if they are linked
+        if len(await self._asked(old, agreed, bool)) < last.quorum:
+            await genesis.ask_all(clusters.sockets(old), len(old), agreed)  # raises the refusal
+        await self._linked(old, joined, last)  # old members vote only once these links exist
         return roster
 
     def _payer(self, session: Session) -> Account:
@@ -485,7 +495,7 @@ class RosterChange:
     async def has_key(self) -> None:
         """Return when the members of the newest roster on the chain have their shares of the key.
 
-        The members' hosts pass the key on. Raises `Unavailable`.
+        The members' hosts start this handover by themselves. Raises `Unavailable`.
         """
         session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
         try:
@@ -571,9 +581,9 @@ class RosterChange:
         self.progress(f"the spell is {session.network.k} blocks deep")
         both = self._up({*ruling.keys, *roster.keys})
         await self._on_record(both, roster.epoch, [ruling, roster])
-        self.progress("the key goes on to the next roster")
+        self.progress("handing the key over to the next roster")
         await self._has_key(session.scopes()[-1])
-        self.progress("signs of life")
+        self.progress("waiting for heartbeats")
         await self.in_step(roster)
         after = await books(session)
         return RosterChanged(

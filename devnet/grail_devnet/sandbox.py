@@ -2,8 +2,8 @@
 
 The sandbox is made by bubblewrap, or by the container engine if operators are containers. The
 enclave has no network, no capabilities, and no access to other processes, or to the machine's files
-and environment. The filter of `syscalls` applies, too. But the machine's owner can still read the
-enclave's memory (threat D16).
+and environment. A seccomp filter limits its system calls (`syscalls`). But the machine's owner can
+still read the enclave's memory (threat D16).
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ def find() -> Sandbox:
         missing.append(f"no filter of system calls: {exc} ({exc.hint})")
     bwrap = shutil.which("bwrap")
     if bwrap is None:
-        missing.append("no bubblewrap (it is in Debian's package of that name: install it)")
+        missing.append("no bubblewrap (install Debian's package bubblewrap)")
         return Sandbox(None, None, tuple(missing))
     refused = _tried(bwrap)
     if refused is not None:
@@ -147,4 +147,4 @@ def lacks(file: Path) -> tuple[str, ...]:
         missing = json.loads(file.read_text())["missing"]
         return tuple(str(each) for each in missing)
     except (OSError, ValueError, KeyError, TypeError) as exc:
-        return (f"nobody knows: {file.name}: {type(exc).__name__}",)
+        return (f"unknown, cannot read {file.name}: {type(exc).__name__}",)

@@ -1,8 +1,8 @@
 """Saves and restores the state of a devnet. Each saved state is a copy of the devnet's folder.
 
-The copy has the same files that `kill -9` of all processes would have left at that moment. `start`
-can continue a network from such files. A network that starts from a copy has its own ports, sockets
-and processes.
+The copy has the same files that `kill -9` of all processes would have left at that moment. `grail
+devnet start` can continue a network from such files. A network that starts from a copy has its own
+ports, sockets and processes.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def check(name: str) -> Path:
 
 
 def set_aside(network: Path) -> str:
-    """Keep a dead network as a saved state if it has wallets. A new network would delete them.
+    """Keep a dead network as a saved state if it has wallets. A new network would delete these.
 
     Returns a message for the user, or an empty string if nothing was kept. Raises `InvalidInput` if
     the network was stopped, and `TooNew` if a newer version made the network.
@@ -85,7 +85,7 @@ def set_aside(network: Path) -> str:
         claim.release()
     return (
         f"devnet {called} had ended without `down`. It is kept, with its wallets, in {kept}\n"
-        f"go on with it: grail devnet load {name} --name old (or delete that folder)"
+        f"to continue it: grail devnet load {name} --name old (or delete that folder)"
     )
 
 
@@ -123,7 +123,7 @@ def _copy_all(source: Path, target: Path) -> None:
 
 
 def _copy_file(entry: os.DirEntry[str], target: Path) -> None:
-    """Copy a file. A read-only file is linked instead, because the enclaves' image has 60 MB."""
+    """Copy a file. Read-only files are hard-linked instead, to save the 60 MB of the image."""
     if not entry.stat(follow_symlinks=False).st_mode & 0o222:
         with suppress(OSError):
             os.link(entry.path, target)

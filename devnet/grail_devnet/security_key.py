@@ -40,8 +40,8 @@ class _Credential:
 class SecurityKey:
     """Holds passkeys, as a hardware key does.
 
-    With `prf`, it supports WebAuthn's PRF extension, so that values can also be sealed to it.
-    `origin` is the address of the web page for which it makes passkeys.
+    With `prf`, it supports WebAuthn's PRF extension, which gives each passkey a secret with which
+    values can be encrypted. `origin` is the address of the web page for which passkeys are made.
     """
 
     def __init__(self, *, prf: bool = True, origin: str = ORIGIN) -> None:
@@ -65,8 +65,8 @@ class SecurityKey:
     def answer(self, challenge: bytes, name: str) -> Answered:
         """Answer a challenge with the newest passkey of this name.
 
-        If there is only one passkey, it answers whatever its name is. Raises `Unavailable` if no
-        passkey fits.
+        If the security key holds only one passkey, that passkey is used for every name. Raises
+        `Unavailable` if no passkey fits.
         """
         named = [each for each in self._held if each.name == name]
         if not named and len(self._held) != 1:

@@ -48,7 +48,7 @@ Progress = Callable[[str], None]
 class Plan:
     """The size and the options of a network that will be started.
 
-    - `deploy`: whether to deploy zkBTC. Otherwise the network has only a roster.
+    - `deploy`: whether to deploy zkBTC. Without the deploy, the network has only a roster.
     - `rogue`: name of an operator that runs a faulty build, which the network accepts.
     - `replicas`, `zones`: each operator has `replicas` enclaves, in different zones.
 
@@ -70,7 +70,7 @@ class Plan:
         if self.rogue is not None and self.rogue not in self.names:
             raise InvalidInput(
                 f"no operator will be called {self.rogue[:60]!r}",
-                hint=f"{self.names[0]} to {self.names[-1]}",
+                hint=f"choose one of {self.names[0]} to {self.names[-1]}",
             )
 
     @property
@@ -176,7 +176,7 @@ class Started:
                 await preparing
             raise
         for rogue in launcher.others:
-            self.progress(f"a second build is accepted, with a fault in it: {rogue} runs it")
+            self.progress(f"{rogue} runs a second build with a fault, which this network accepts")
         for lack in launcher.sandbox.missing:
             self.progress(f"enclaves are not kept apart from this machine: {lack}")
         return app, faucet, launcher
@@ -302,5 +302,5 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
 
 
 def zkbtc() -> CompiledApp:
-    """Return zkBTC, compiled with the devnet's setup. Its keys are cached."""
+    """Return zkBTC, compiled with the devnet's setup. Its Groth16 keys are cached."""
     return compile_app(ZkBtc)

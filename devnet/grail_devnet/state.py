@@ -2,11 +2,11 @@
 
     network.json         how clients find the network (`grail.network_file`)
     processes.json       ids and start times of all processes
-    manager.json         the process that owns the network
+    manager.json         the process that owns the network: its *manager*
     configuration.json   the operators' configuration
     faucet.json          the faucet's key
-    root.pem             the root of this devnet's attestation documents (`grail attest verify`)
-    authority.json       the key that certifies the security modules' keys, below that root
+    root.pem             the root certificate of attestation documents (`grail attest verify`)
+    authority.json       the intermediate CA, which certifies the security modules' keys
     measurement.json     the PCRs of the enclaves' image and of their configuration
     sandbox.json         the parts of the enclaves' sandbox that this machine lacks
     containers.json      the containers' image, if operators are containers
@@ -17,10 +17,10 @@
     node/ run/ hosts/ modules/ logs/ wallets/ unfinished/ requests/
 
 When the manager dies, the kernel kills the manager's children and frees its locks. Each file is
-written completely before it gets its name, so no file is half written. `start` continues the whole
-network. `salvage` continues only the node and the wallets, so that users can move coins and charms,
-and take back deposits. If the folder has wallets, the next `up` of the same name keeps the folder
-as a saved state.
+written completely before it gets its name, so no file is half written. `grail devnet start`
+continues the whole network. `salvage` continues only the node and the wallets, so that users can
+move coins and charms, and take back deposits. If the folder has wallets, the next `up` of the same
+name keeps the folder as a saved state.
 """
 
 from __future__ import annotations
@@ -47,7 +47,8 @@ from grail_devnet.image.launch import removed
 MANAGER = "manager.json"
 
 CALLS = "h"
-"""Name of the host's socket for its enclave. The enclave's own socket is in the same folder."""
+"""Name of the socket at which a host listens for its enclave's calls. The enclave's own socket is
+in the same folder."""
 
 UNNAMED = re.compile(r"py-\d+-[0-9a-f]{6}")
 """Pattern of the names that are generated for networks without a name."""
@@ -84,7 +85,7 @@ class StateFolder:
 
     @property
     def bundle(self) -> Path:
-        """The bundle of zkBTC. Hosts show it to their enclaves, together with the roster record."""
+        """The bundle of zkBTC. Hosts send it to their enclaves, together with the roster record."""
         return self.path / "zkbtc.bundle"
 
     @property
@@ -176,7 +177,7 @@ class StateFolder:
         return self.path / "sandbox.json"
 
     def host(self, operator: str) -> Path:
-        """Return the file with the settings of an operator's host. They include the token."""
+        """Return the file with the settings of an operator's host. It contains secret tokens."""
         return self.path / "hosts" / f"{operator}.json"
 
     def hosts_token(self) -> str:
@@ -196,7 +197,7 @@ class StateFolder:
         return self.path / "hosts" / operator
 
     def apps(self, operator: str) -> Path:
-        """Return the folder in which an operator's host keeps apps for wallets."""
+        """Return the folder in which an operator's host stores apps for wallets to fetch."""
         return self.path / "hosts" / f"{operator}.apps"
 
     def cut(self, operator: str) -> Path:
@@ -213,7 +214,7 @@ class StateFolder:
         if self.stopped.exists():
             raise InvalidInput(
                 f"a stopped devnet lies in {self.path}",
-                hint="`grail devnet start` goes on with it, `grail devnet down` deletes it",
+                hint="continue it with `grail devnet start`, or delete it with `grail devnet down`",
             )
 
     @property
@@ -227,7 +228,7 @@ class StateFolder:
             body = json.loads((self.path / MANAGER).read_text())
             known = Manager(int(body["pid"]), int(body["start_time"]), body["daemon"] is True)
             if body.get("place") not in (None, place_of(self.path)):
-                return None  # this is a copy, and the process owns the original
+                return None  # this folder is a copy; that process owns the original folder
         except (OSError, ValueError, KeyError, TypeError):
             return None
         return known if start_time(known.pid) == known.started else None
@@ -246,8 +247,8 @@ class StateFolder:
         """End processes that a dead manager left, and empty the folder.
 
         Raises `Unavailable` with the name of a process that could not be ended. Raises `TooNew` if
-        a newer version made the network or a wallet in it. This version cannot read such keys, so
-        it does not delete them.
+        a newer version made the network or a wallet in it. Such files contain keys that this
+        version cannot read, so it does not delete them.
         """
         self.check_known()
         self.end_left()
@@ -269,7 +270,7 @@ class StateFolder:
             try:
                 found = json.loads(path.read_bytes())["format"]
             except (OSError, ValueError, KeyError, TypeError, RecursionError):
-                continue  # damaged: no version reads it
+                continue  # the file is missing or damaged, so no version could read it
             TooNew.check(f"{path.relative_to(self.path.parent)}", found, known)
 
     def end_left(self) -> None:
@@ -391,6 +392,6 @@ def _check_length(path: Path) -> None:
     longest = f"{StateFolder(path.absolute()).module_socket('operator-00.a')}~"
     if len(os.fsencode(longest)) > MAX_SOCKET_PATH:
         raise InvalidInput(
-            f"folder {path}: too long a path for a unix socket ({MAX_SOCKET_PATH} bytes)",
+            f"folder {path}: the path is too long for a unix socket ({MAX_SOCKET_PATH} bytes)",
             hint="choose a shorter folder, or a shorter XDG_STATE_HOME",
         )

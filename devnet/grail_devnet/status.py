@@ -56,7 +56,7 @@ class NodeStatus:
 
 @dataclass(frozen=True, slots=True)
 class Standby:
-    """An operator's node in another zone, which takes over when the working node fails."""
+    """An operator's spare enclave and host, which take over if its active zone fails."""
 
     zone: str
     enclave: ProcessStatus
@@ -71,9 +71,9 @@ class OperatorStatus:
       it.
     - `height`: the height of the best block that the enclave knows.
     - `error`: the reason why the operator does not answer, or an empty string.
-    - `zone`, `enclave`, `host`: the zone in which the operator works or worked last, with its
-      processes.
-    - `standbys`: the operator's nodes in other zones.
+    - `zone`, `enclave`, `host`: the operator's active zone, or its last active zone, and the two
+      processes there.
+    - `standbys`: the operator's enclaves and hosts in other zones.
     """
 
     name: str
@@ -114,7 +114,7 @@ class Status(Table):
     modules_down: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, object]:
-        """Return maps, lists, texts and numbers for JSON."""
+        """Return the fields as values for JSON."""
         return asdict(self)
 
     def _title(self) -> str:
@@ -122,9 +122,12 @@ class Status(Table):
         lines = [
             f"devnet {self.name}: {len(self.operators)} operators, quorum {self.quorum}, {size}",
             self.isolation,
-            *(f"{each} runs a build with a fault, accepted here" for each in self.rogues),
             *(
-                f"security modules ended, and with them new links between enclaves: "
+                f"{each} runs a build with a fault, which this network accepts"
+                for each in self.rogues
+            ),
+            *(
+                f"security modules ended, so enclaves cannot make new links; run: "
                 f"grail devnet restart {each}"
                 for each in self.modules_down
             ),
@@ -144,7 +147,7 @@ class Status(Table):
 
 
 def _rows_of(o: OperatorStatus) -> list[Sequence[Cell]]:
-    """Return the rows of an operator: first its working node, then the nodes that stand by."""
+    """Return the rows of an operator: first its active zone, then the zones that stand by."""
     works = (o.name, o.rank, o.height, o.epoch, o.zone, str(o.enclave), str(o.host), _place(o.url))
     spare = (
         ("", None, None, None, each.zone, str(each.enclave), str(each.host), "stands by")

@@ -1,16 +1,16 @@
-"""The filter for system calls that the kernel refuses to an enclave.
+"""Makes the seccomp filter by which the kernel refuses certain system calls to an enclave.
 
 Namespaces alone do not suffice. They leave much of the kernel accessible, and sockets of the family
 AF_VSOCK ignore them (Linux, vsock(7)): even in its own network namespace, a process could reach the
-host by such a socket. The filter refuses:
+hypervisor by such a socket. The filter refuses:
 
 - all sockets except AF_UNIX,
 - access to other processes and their memory,
 - mounts, new namespaces and new processes,
 - the parts of the kernel that no enclave needs.
 
-Libseccomp makes the filter, and is called by pyseccomp. If one of the two is missing, there is no
-filter, and the devnet says so.
+The library libseccomp compiles the filter, through the package pyseccomp. If either is missing,
+enclaves run without a filter, and the devnet shows a warning.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def program() -> bytes:
         ) from exc
     except RuntimeError as exc:  # pyseccomp looks for the library when it is imported
         raise Unavailable(
-            "libseccomp is missing", hint="it is in Debian's package libseccomp2: install that"
+            "libseccomp is missing", hint="install Debian's package libseccomp2"
         ) from exc
     made = pyseccomp.SyscallFilter(defaction=pyseccomp.ALLOW)
     _fill(made, pyseccomp)

@@ -2,7 +2,7 @@
 
 Each attack is a frame for the operators, and the name of the rule by which they must refuse it. The
 SDK's own checks are left out, because a thief would not use them. A *row* is the part of a spell
-that names a deposit and the output that pays for the deposit.
+that names a deposit and the output that pays the depositor.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ async def greedy_swap(
     """Return a swap that takes one unit too much, with the proof of an honest swap."""
     honest = await _swap(session, thief, pool, give, amount)
     if honest.spell is None:
-        raise GrailError("a swap has a spell")
+        raise GrailError("the swap has no spell")
     token = pool_port(session, pool).other(give)
     outs = [dict(charms) for charms in honest.spell.outs]
     for charms in outs:
@@ -106,7 +106,7 @@ async def inflated_mint(session: Session, pending: PendingDeposit) -> Attack:
     honest, _ = await _peg_in(session, pending)
     token = session.zkbtc.token
     if honest.spell is None:
-        raise GrailError("a peg-in has a spell")
+        raise GrailError("the peg-in has no spell")
     outs = tuple(
         {app: data + 1_000_000 if app == token else data for app, data in charms.items()}
         for charms in honest.spell.outs
@@ -128,10 +128,10 @@ async def diverted_mint(session: Session, pending: PendingDeposit, thief: Accoun
 
 
 async def claimed_mint(session: Session, pending: PendingDeposit, thief: Account) -> Attack:
-    """Return a peg-in with a row that names the thief. No such escrow address exists."""
+    """Return a peg-in whose row names the thief, and so does not match the deposit's address."""
     honest, _ = await _peg_in(session, pending)
     if honest.spell is None:
-        raise GrailError("a peg-in has a spell")
+        raise GrailError("the peg-in has no spell")
     contract = session.zkbtc
     rows = tuple(
         replace(row, owner_script=thief.script) for row in honest.spell.inputs(contract).rows
@@ -168,8 +168,8 @@ async def unproven_move(session: Session, thief: Account, pool: Contract) -> Att
 async def undecided(session: Session, request: bytes, transport: Transport) -> Attack:
     """Return a request for signatures with one vote too few. The transaction itself is honest.
 
-    To make this attack, all operators are asked to vote for the transaction. So the transaction
-    should be completed afterwards.
+    To make this attack, all operators are asked to vote for the transaction. These votes block
+    conflicting transactions, so the caller should complete the transaction afterwards.
     """
     keys = session.context().roster.keys
     votes: list[Vote] = []

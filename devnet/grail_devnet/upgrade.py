@@ -6,8 +6,8 @@ First, a roster accepts the new build. Then each operator moves:
 2. The old enclave seals its records under this key.
 3. The new enclave opens the records, and seals them under a key that only the new build may use.
 
-After an interruption, another attempt continues the move. The records name the key that seals them,
-and the security module's file names the build to run.
+After an interruption, another attempt continues the move. It can tell how far the move got: the
+records name the key that seals them, and the security module's file names the build to run.
 """
 
 from __future__ import annotations
@@ -41,8 +41,9 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
     """
     if configuration.rules != rule_names(RULES):
         raise InvalidInput(
-            f"the network signs by {len(configuration.rules)} rules, this version by {len(RULES)}",
-            hint="it goes on with the enclaves that it has: grail devnet start",
+            f"the network's {len(configuration.rules)} signing rules differ from this version's "
+            f"{len(RULES)}",
+            hint="continue the network with its old enclaves: grail devnet start",
         )
     made = launch.made(folder.build(len(folder.builds) + 1))
     for known in map(measured_before, folder.builds[:-1]):

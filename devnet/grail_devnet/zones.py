@@ -17,25 +17,25 @@ ZONES = 4
 """Default number of zones of a devnet."""
 
 MOST = 8
-"""Maximum number of enclaves of an operator. The names of their zones have to fit into the roster's
+"""Maximum number of enclaves of an operator. The names of their zones have to fit into the roster
 text."""
 
 
 def check(replicas: int, zones: int) -> None:
     """Raise `InvalidInput` unless each enclave of an operator can have its own zone."""
     if not 1 <= zones <= len(ascii_lowercase):
-        raise InvalidInput(f"{zones} zones", hint=f"1 to {len(ascii_lowercase)}")
+        raise InvalidInput(f"got {zones} zones", hint=f"choose 1 to {len(ascii_lowercase)}")
     if not 1 <= replicas <= min(zones, MOST):
         raise InvalidInput(
-            f"{replicas} enclaves for each operator, in {zones} zones",
-            hint=f"each is in a zone of its own: more zones, or fewer replicas; at most {MOST}",
+            f"cannot place {replicas} enclaves for each operator in {zones} zones",
+            hint=f"choose 1 to {MOST} replicas, and at least as many zones as replicas",
         )
 
 
 def zones_of(number: int, replicas: int, zones: int) -> tuple[str, ...]:
     """Return the zones of an operator. `number` counts the operators from 0.
 
-    At the start, the enclave in the first zone works, and the others stand by.
+    At the start, the enclave in the first zone is active, and the others stand by.
     """
     return tuple(f"zone-{ascii_lowercase[(number + at) % zones]}" for at in range(replicas))
 

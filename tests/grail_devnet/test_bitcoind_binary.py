@@ -187,7 +187,7 @@ def linked(kind: bytes) -> bytes:
 @pytest.mark.parametrize("kind", [tarfile.SYMTYPE, tarfile.LNKTYPE])
 def test_D11_a_link_in_the_archive_is_not_followed(machine, kind) -> None:
     """A link says that it has no bytes, so its target's size would be nobody's business."""
-    with pytest.raises(DecodeError, match="is no file"):
+    with pytest.raises(DecodeError, match="is not a regular file"):
         fetch(machine, linked(kind))
     assert not (machine / "bitcoind").exists()
 

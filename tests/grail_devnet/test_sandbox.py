@@ -297,5 +297,5 @@ def test_without_a_filter_none_is_passed() -> None:
 @pytest.mark.parametrize("text", ["", "{}", "[]", '{"missing": 1}'])
 def test_a_damaged_note_is_no_all_clear(tmp_path: Path, text: str) -> None:
     (tmp_path / "sandbox.json").write_text(text)
-    assert "nobody knows" in sandbox.lacks(tmp_path / "sandbox.json")[0]
-    assert "nobody knows" in sandbox.lacks(tmp_path / "none")[0]
+    assert "unknown, cannot read" in sandbox.lacks(tmp_path / "sandbox.json")[0]
+    assert "unknown, cannot read" in sandbox.lacks(tmp_path / "none")[0]

@@ -117,7 +117,7 @@ def test_a_damaged_manager_file_is_no_manager(tmp_path, text) -> None:
 
 
 def test_a_path_too_long_for_a_socket_is_said_before_anything_starts(tmp_path) -> None:
-    with pytest.raises(InvalidInput, match="too long a path"):
+    with pytest.raises(InvalidInput, match="the path is too long"):
         Claim.take(tmp_path / ("a" * 80))
 
 
