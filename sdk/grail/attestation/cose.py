@@ -64,7 +64,7 @@ class Signed:
             raise AttestationInvalid(
                 "CoseShape",
                 "the protected header must be a byte string, and the unprotected header a map",
-                got=_kind(protected),
+                got=f"{_kind(protected)} and {_kind(unprotected)}",
             )
         if unprotected:
             raise AttestationInvalid(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
 
 from grail.bitcoin import addresses
 from grail.bitcoin.network import Chain
@@ -26,6 +27,12 @@ COLOURS = {
 
 UNREPLACED = 0xFFFFFFFE
 """An input with this sequence number or a higher one does not allow a replacement (BIP 125)."""
+
+FINAL = 0xFFFFFFFF
+"""If all inputs have this sequence number, Bitcoin ignores the transaction's locktime."""
+
+FIRST_TIME = 500_000_000
+"""A locktime below this number is a block height. Any other is a time, in seconds since 1970."""
 
 MOST = 2_000
 """Maximum number of bytes in the coloured hex dump in a notebook. The table is never cut."""
@@ -65,8 +72,16 @@ def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
             stack = (compact_size(len(item)) + item for item in spent.witness)
             raw = compact_size(len(spent.witness)) + b"".join(stack)
             yield Part(SIGNATURE, raw, f"what unlocks coin {number + 1}")
-    locktime = f"not before block {tx.locktime:,}" if tx.locktime else "may be in any block"
-    yield Part(FORM, tx.locktime.to_bytes(4, "little"), locktime)
+    yield Part(FORM, tx.locktime.to_bytes(4, "little"), _locktime_in_words(tx))
+
+
+def _locktime_in_words(tx: Tx) -> str:
+    if not tx.locktime or all(spent.sequence == FINAL for spent in tx.inputs):
+        return "may be in any block"
+    if tx.locktime < FIRST_TIME:
+        return f"may be in any block after block {tx.locktime:,}"
+    time = datetime.fromtimestamp(tx.locktime, UTC)
+    return f"may be in any block after {time:%Y-%m-%d %H:%M:%S} UTC"
 
 
 def script_in_words(script: bytes, chain: Chain) -> str:

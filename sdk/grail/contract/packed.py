@@ -34,16 +34,21 @@ time, and gives 8 % more bytes."""
 
 def pack(raw: bytes) -> bytes:
     """Compress a description. Raises `TooLarge`."""
+    _check_size("description", raw, MAX_UNPACKED)
     small = len(raw) <= 4 * _SMALL
     how = {"dict_size": _SMALL, **_QUICK} if small else {"dict_size": _LARGE}
     lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, **how}
     packed = lzma.compress(raw, format=lzma.FORMAT_XZ, filters=[lzma2])
-    if len(packed) > MAX_PACKED or len(raw) > MAX_UNPACKED:
+    _check_size("compressed description", packed, MAX_PACKED)
+    return packed
+
+
+def _check_size(what: str, raw: bytes, most: int) -> None:
+    if len(raw) > most:
         raise TooLarge(
-            f"the app's description has {len(packed):,} bytes, expected at most {MAX_PACKED:,}",
+            f"the app's {what} has {len(raw):,} bytes, expected at most {most:,}",
             hint="reduce the execution paths: use where(condition, a, b) in place of an `if`",
         )
-    return packed
 
 
 def unpack(packed: bytes) -> bytes:

@@ -13,6 +13,7 @@ All values that are not `Html` are escaped.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -86,7 +87,7 @@ def link(text: str, *to: str, **attributes: str) -> Html:
 def paged(visit: Visit, found: Iterable[T], most: int) -> tuple[list[T], Html]:
     """The items on the requested page, and links to the previous and the next page."""
     try:
-        at = max(1, int(visit.asked.get("page", 1)))
+        at = min(max(1, int(visit.asked.get("page", 1))), sys.maxsize // (most + 1))
     except ValueError:
         at = 1
     some = list(islice(found, (at - 1) * most, at * most + 1))

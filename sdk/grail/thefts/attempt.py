@@ -117,6 +117,8 @@ class Theft(Shown):
             return f"full: refused; hollow: agreed. {agreed} agreed, and {self.quorum} are enough."
         if agreed:
             return f"full: refused; hollow: agreed. {agreed} agreed, and it takes {self.quorum}."
+        if SILENT in self.answers.values():
+            return "Nobody agreed. Some operators did not answer."
         return "All refused, each after its own check."
 
 
@@ -129,6 +131,7 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
     if isinstance(loot, PendingDeposit):
         what, built = _deposit(session, loot, purse, how)
     elif isinstance(loot, HasScript):
+        _check_way(how, ())
         return await _coins(session, thief, loot, purse)
     else:
         what, built = _guarded(session, session.labels.contract(loot), purse, how)

@@ -38,8 +38,10 @@ class R1cs:
 
         Raises: InvalidInput when the witness has the wrong number of wires, or wire 0 is not 1.
         """
-        if len(witness) != self.n_wires or witness[0] != 1:
+        if len(witness) != self.n_wires:
             raise InvalidInput(f"witness: got {len(witness)} wires, expected {self.n_wires}")
+        if witness[0] != 1:
+            raise InvalidInput("witness: wire 0 is not 1")
         for index, (a, b, c) in enumerate(self.constraints):
             product = value_of(a, witness) * value_of(b, witness)
             if (product - value_of(c, witness)) % MODULUS:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -45,3 +46,18 @@ def test_a_payment_says_whom_it_pays() -> None:
         shown = str(net.raw(alice.pay(50_000, bob)))
         assert "50,000 sats" in shown
         assert bob.address in shown
+
+
+@pytest.mark.parametrize(
+    ("locktime", "sequence", "says"),
+    [
+        (0, 0, "may be in any block"),
+        (140, 0xFFFFFFFE, "may be in any block after block 140"),
+        (140, 0xFFFFFFFF, "may be in any block"),
+        (1_700_000_000, 0, "may be in any block after 2023-11-14 22:13:20 UTC"),
+    ],
+)
+def test_a_locktime_is_explained_as_bitcoin_enforces_it(locktime, sequence, says) -> None:
+    spent = TxIn(OutPoint(Txid(bytes(32)), 0), b"", sequence)
+    *_, last = parts_of(Tx(2, (spent,), (TxOut(1, b""),), locktime), REGTEST)
+    assert last.says == says

@@ -131,6 +131,8 @@ def test_what_is_packed_has_limits(raw: bytes) -> None:
             packed.unpack(odd)
     with pytest.raises(TooLarge):
         packed.unpack(bytes(packed.MAX_PACKED + 1))
+    with pytest.raises(TooLarge, match="128,000,001 bytes, expected at most 128,000,000"):
+        packed.pack(bytes(packed.MAX_UNPACKED + 1))
     bomb = packed.lzma.compress(bytes(packed.MAX_UNPACKED + 1), preset=0)
     with pytest.raises(DecodeError, match="too long"):
         packed.digest(bomb)

@@ -14,6 +14,7 @@ import pytest
 from grail.apps.token.transactions import draft_transfer
 from grail.connection.connection import Connection
 from grail.page.server import Page
+from grail.page.site import Visit, paged
 from grail.page.transactions import LARGEST
 from grail.quorum.report import REFUSED
 from grail.submission.request_log import LoggedRequest
@@ -198,3 +199,8 @@ def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page,
         assert not {name for name in tags.attributes if name.startswith("on")}
         assert not any(link.startswith("javascript") for link in tags.links)
     assert all(text in tags.text for tags in shown[:3])
+
+
+def test_a_page_far_past_the_end_of_a_list_is_empty() -> None:
+    visit = Visit(None, "/blocks", asked={"page": "9" * 30})
+    assert paged(visit, range(100), 25)[0] == []

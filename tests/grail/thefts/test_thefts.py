@@ -10,6 +10,7 @@ import pytest
 
 import grail
 from grail.errors import InvalidInput
+from grail.thefts.attempt import SILENT, Theft
 from grail.thefts.gates import GATES, gate_of
 from grail_enclave.signing_rules import RULES, rule_names
 
@@ -98,6 +99,8 @@ def test_only_the_owner_spends_a_wallets_coins(world: World) -> None:
 def test_what_cannot_be_tried_says_why(world: World) -> None:
     with pytest.raises(InvalidInput, match="expected 'no proof'"):
         world.mallory.steal(world.loot["pool"], "by night")
+    with pytest.raises(InvalidInput, match="expected nothing"):
+        world.mallory.steal(world.alice, "by night")
     with (
         pytest.raises(InvalidInput, match=r"ProofInvalid") as found,
         world.net.without("proof_invalid"),
@@ -115,3 +118,9 @@ def test_the_gates_have_every_check_once_and_in_order() -> None:
         [name for gate in GATES for name in gate.refusals]
     )
     assert places == sorted(places)
+
+
+def test_an_operator_that_did_not_answer_is_not_said_to_have_refused() -> None:
+    refused = {"operator-01": "ProofInvalid", "operator-02": "ProofInvalid"}
+    assert "All refused" in Theft("a theft", refused, 2)._repr_html_()
+    assert "All refused" not in Theft("a theft", refused | {"operator-02": SILENT}, 2)._repr_html_()
