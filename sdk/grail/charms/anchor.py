@@ -19,9 +19,9 @@ from grail.errors import Incorrect
 from grail.types import TxOut, XOnlyKey
 
 MAX_INPUTS = MAX_STANDARD_WEIGHT // (4 * 41)
-"""Maximum number of inputs of a transaction that a quorum signs. Nodes relay no transaction with
-more: an input has at least 41 bytes. Witnesses are not counted, because a user can publish a
-heavier witness than the quorum saw."""
+"""Maximum number of inputs of a transaction that a quorum signs. An input has at least 41 bytes, so
+a transaction with more inputs is too heavy for nodes to relay. Witnesses are not counted, because a
+user can publish a heavier witness than the quorum saw."""
 
 SIGNATURE = 64
 """Length in bytes of a signature. It is the whole witness of an input that the group key spends."""
@@ -33,9 +33,9 @@ def check_anchor(tx: Tx, prevouts: Sequence[TxOut], record: Record, network: Net
     One valid signature is enough, because it covers all inputs and outputs.
     """
     if len(prevouts) != len(tx.inputs):
-        raise Incorrect(f"anchor: {len(prevouts)} prevouts for {len(tx.inputs)} inputs")
+        raise Incorrect(f"anchor: got {len(prevouts)} prevouts for {len(tx.inputs)} inputs")
     if len(tx.inputs) > MAX_INPUTS:
-        raise Incorrect(f"anchor: {len(tx.inputs)} inputs, a quorum signs at most {MAX_INPUTS}")
+        raise Incorrect(f"anchor: {len(tx.inputs)} inputs, but a quorum signs at most {MAX_INPUTS}")
     signed = spent_by_quorum(tx, prevouts, record, network)
     fault = Incorrect("anchor: no input is spent by the group key")
     digests = sighashes(tx, prevouts, dict.fromkeys(signed)) if signed else {}
@@ -70,5 +70,5 @@ def spent_by_quorum(
 
 
 def may_be_anchor(tx: Tx) -> bool:
-    """Whether the witness of any input is a single signature, as the group key makes it."""
+    """Whether the witness of any input is a single signature, as when the group key signs."""
     return any(list(map(len, txin.witness)) == [SIGNATURE] for txin in tx.inputs)

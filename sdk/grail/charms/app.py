@@ -3,10 +3,11 @@
 An app is written `tag/identity/vk` (docs/protocol.md, section 1):
 
 - `tag` is "t" for a token, and "n" for the states of an app.
-- `identity` is a hash of the first outpoint that is spent by the transaction that creates the app.
+- `identity` is a hash of the outpoint that input 0 spends, in the transaction that creates the app.
 - `vk` is the hash of the app's bundle, which describes its rules.
 
-Apps with the same identity and vk belong to one contract.
+Apps with the same identity and vk belong to one contract. In the formulas here, H is a tagged hash
+(BIP 340), and cs(x) is x with its length in front.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ Data: TypeAlias = Any
 """Data that an app stores in one output: None, bool, int, bytes, str, and lists and maps of
 these."""
 
-TOKEN = "t"  # noqa: S105 - a tag, no password
+TOKEN = "t"  # noqa: S105 - this is a tag, not a password
 """The tag of tokens."""
 
 NFT = "n"
@@ -81,7 +82,7 @@ class Contract:
 
     def __post_init__(self) -> None:
         if len(self.identity) != 32 or len(self.vk) != 32:
-            raise InvalidInput("contract: identity and vk are 32 bytes each")
+            raise InvalidInput("contract: identity and vk must be 32 bytes each")
 
     def __bytes__(self) -> bytes:
         return self.identity + self.vk
@@ -130,7 +131,10 @@ class Contract:
         return App(tag, self.identity, self.vk)
 
     def gid(self, network: Network) -> bytes:
-        """GID(K) = H("grail/guard", NET || K), a hash that the guarded addresses contain."""
+        """The hash that ties guarded addresses to this contract and this network.
+
+        It is H("grail/guard", the network's id || identity || vk).
+        """
         return _gid(network, bytes(self))
 
 
@@ -150,7 +154,7 @@ class App:
         if len(self.tag) != 1:
             raise InvalidInput(f"app: got tag {self.tag[:20]!r}, expected one character")
         if len(self.identity) != 32 or len(self.vk) != 32:
-            raise InvalidInput("app: identity and vk are 32 bytes each")
+            raise InvalidInput("app: identity and vk must be 32 bytes each")
 
     def __str__(self) -> str:
         return f"{self.tag}/{self.identity.hex()}/{self.vk.hex()}"
@@ -198,7 +202,7 @@ def _named(name: str) -> str:
 
 def _shown(what: str, text: str) -> str:
     """HTML for a notebook: a title, and the full text for copying."""
-    from grail.display import page, tag  # imported here, since an enclave shows nothing
+    from grail.display import page, tag  # imported here, since enclaves never need it
 
     return page(tag("p", what), tag("div", text, class_="long"))
 
@@ -212,8 +216,8 @@ def units(charms: Mapping[App, Data], app: App) -> int:
 def check_data(app: App, data: Data) -> None:
     """Raise `InvalidInput` for data that no spell may contain (docs/protocol.md, section 2).
 
-    Spells contain no floats and no CBOR tags. The amount of a token is an integer from 1 to 2^64 -
-    1, and `True` does not count as 1.
+    Spells contain no floats and no CBOR tags. A token's amount is an integer from 1 to `MAX_UNITS`,
+    and `True` does not count as 1.
     """
     if app.tag == TOKEN and (type(data) is not int or not 0 < data <= MAX_UNITS):
         raise InvalidInput(f"token amount: got {str(data)[:40]}, expected 1 to 2^64 - 1")
@@ -226,7 +230,7 @@ def _check_value(value: Data) -> None:
             return
         case int():
             if value < -(1 << 64):
-                raise InvalidInput("data: a negative integer below -2^64")
+                raise InvalidInput("data: got a negative integer below -2^64")
         case list() | tuple():
             for item in value:
                 _check_value(item)
@@ -234,10 +238,12 @@ def _check_value(value: Data) -> None:
             for key, item in value.items():
                 small = type(key) is int and 0 <= key < codec.MAX_KEY
                 if not small and not isinstance(key, (bytes, str)):
-                    raise InvalidInput("data: map keys are below 2^53, byte strings or text")
+                    raise InvalidInput(
+                        "data: map keys must be bytes, str, or integers from 0 to 2^53 - 1"
+                    )
                 _check_value(item)
         case _:
-            raise InvalidInput(f"data: a {type(value).__name__} has no place in a charm")
+            raise InvalidInput(f"data: a charm cannot contain a {type(value).__name__}")
 
 
 def canonical(data: Data) -> bytes:

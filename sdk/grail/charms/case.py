@@ -1,8 +1,8 @@
 """A transaction that is being checked, with the values that several rules need.
 
 Each value is computed when a rule first needs it, and is then cached. `grail.charms.classify`
-explains ports, plain outputs and rows. An appref is a reference to a token. The sections named in
-comments are those of docs/protocol.md.
+explains ports, plain outputs and rows. An appref is the way in which an action refers to a token.
+The sections named in comments are those of docs/protocol.md.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class SpellCase:
 
     @property
     def spell(self) -> Spell:
-        """The spell. Raises `SpellIncorrect` if the spell cannot be read."""
+        """The spell. Raises `SpellIncorrect` if it is missing or cannot be read."""
         if isinstance(self.reading, SpellIncorrect):
             raise self.reading
         return self.reading
@@ -97,7 +97,7 @@ class SpellCase:
 
     @cached_property
     def record(self) -> Record:
-        """The roster record that the rules use.
+        """The roster record (the list of all rosters) that the rules use.
 
         A network has no roster before its deploy transaction. When the deploy transaction itself is
         checked, the record contains the roster that the transaction names.
@@ -108,7 +108,7 @@ class SpellCase:
         try:
             return known if self.named is None else known.extended(self.named, 0, self.network)
         except (InvalidInput, SpellIncorrect):
-            return known  # rule RosterInvalid reports the error when its turn comes
+            return known  # rule RosterInvalid reports the error later
 
     @cached_property
     def contracts(self) -> tuple[Contract, ...]:
@@ -140,7 +140,8 @@ class SpellCase:
     def bundle(self, contract: Contract) -> Bundle | None:
         """The contract's bundle. Returns None if the bundle is missing or not needed.
 
-        Bundles that are not needed are ignored, so that the result does not depend on them.
+        Bundles that are not needed are ignored, so that a spell's verdict does not depend on which
+        other bundles the verifier happens to have.
         """
         return self.bundles.get(contract.vk) if contract in self.need_bundle else None
 
@@ -196,7 +197,8 @@ class SpellCase:
     def _held(self) -> tuple[Counter[tuple[App, bytes]], Counter[tuple[App, bytes]]]:
         """The charms on all inputs, and on all outputs: units of tokens, and numbers of states.
 
-        A state is counted by its canonical bytes. These are empty for a token.
+        A state is counted by its canonical bytes. For a token, the key has empty bytes in their
+        place.
         """
         sides = Counter[tuple[App, bytes]](), Counter[tuple[App, bytes]]()
         for held, entries in zip(sides, (self.prevouts, self.outputs), strict=True):
@@ -208,11 +210,11 @@ class SpellCase:
         return sides
 
     def supply(self, contract: Contract, side: int) -> int:
-        """S in docs/protocol.md: units of the contract's own token on one side."""
+        """The units of the contract's own token on all inputs (side 0) or all outputs (side 1)."""
         return self._held[side][contract.token, b""]
 
     def minted(self, contract: Contract) -> int:
-        """The number of units that the transaction mints. It is negative if it burns units."""
+        """The number of units that the transaction mints. A negative number means a burn."""
         return self.supply(contract, 1) - self.supply(contract, IN)
 
     @cached_property
@@ -261,7 +263,7 @@ class SpellCase:
     # -- apprefs
 
     def resolve(self, ref: AppRef, classes: Classes) -> App | None:
-        """The token that an appref refers to. Returns None if the field names no token."""
+        """The token that an appref refers to. None if a state's field names no known token."""
         if isinstance(ref, App):
             return ref
         if isinstance(ref, FieldRef):

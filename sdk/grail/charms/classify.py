@@ -6,7 +6,7 @@ The quorum signs for them only if the contract's rules hold. There are three rol
 - A plain output is an output at the same address that holds sats, but no charms.
 - A row is an escrow that the transaction spends. The spell contains the escrow's terms.
 
-A rule refuses all other outputs at a guarded address. Their role is `UNDECLARED`.
+Any other output at a guarded address has the role `UNDECLARED`, and makes the spell incorrect.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Place:
 
 @dataclass(frozen=True, slots=True)
 class PlacedRow:
-    """A row of the spell. `escrow` is its input, or None if that input spends another address."""
+    """A row of the spell, and its input. `escrow` is None if that input is not the row's escrow."""
 
     row: Row
     escrow: Place | None
@@ -106,7 +106,7 @@ class Classes:
 
     @cached_property
     def escrows(self) -> tuple[Place, ...]:
-        """The escrows that the rows spend. Rows whose input spends another address are left out."""
+        """The escrows that the rows spend. A row is left out if its input is not its escrow."""
         return tuple(row.escrow for row in self.rows if row.escrow is not None)
 
     @cached_property
@@ -116,7 +116,7 @@ class Classes:
         return (*guarded, *self.escrows)
 
 
-def classify(  # noqa: PLR0917 - pure: everything that it reads is an argument
+def classify(  # noqa: PLR0917 - a pure function gets all its data as arguments
     contract: Contract,
     bundle: Bundle | None,
     prevouts: Sequence[Prevout],
@@ -142,8 +142,8 @@ def classify(  # noqa: PLR0917 - pure: everything that it reads is an argument
 def quorum_scripts(found: Spell, record: Record, network: Network) -> frozenset[bytes]:
     """The scripts of all guarded addresses and escrows that belong to the contracts of a spell.
 
-    The witness of a guarded input looks like a user's. Only the script shows that the quorum signs
-    it.
+    The witness of a guarded input looks like a user's witness. Only the spent script shows that the
+    quorum signs the input.
     """
     scripts = set[bytes]()
     for contract in {*found.contracts, record.zkbtc}:

@@ -1,12 +1,13 @@
 """Checks the signatures of users before the quorum signs a transaction.
 
 No txid covers a witness, so anybody can replace a witness before the transaction is in a block. The
-rules for spells therefore ignore witnesses. The quorum checks them before it signs. Otherwise a
-stranger could have the quorum sign a copy with an invalid witness, which no block can contain.
+rules for spells therefore ignore witnesses. The quorum checks the witnesses before it signs.
+Without this check, a stranger could have the quorum sign a copy with an invalid witness, which no
+block can contain.
 
-A spell can name inputs as signers, so that an app knows which users agree (docs/protocol.md,
-section 6). Such a spell is correct only if the quorum signs the transaction, because the quorum has
-checked the signatures.
+A spell can name inputs as signers, so that an app knows which users authorise the transaction
+(docs/protocol.md, section 6). Such a spell is correct only if the quorum signs the transaction too,
+because only then has somebody checked the users' signatures.
 """
 
 from __future__ import annotations
@@ -40,15 +41,25 @@ def check_consents(tx: Tx, prevouts: Sequence[TxOut], indexes: Sequence[int]) ->
         witness = tx.inputs[index].witness
         if not _signs_all(kind, witness):
             got = f"{kind.value}, {len(witness)} witness elements"
-            refuse("WitnessInvalid", f"input {index}", got=got, expected=expected)
+            refuse(
+                "WitnessInvalid",
+                f"input {index} has a witness of the wrong form",
+                got=got,
+                expected=expected,
+            )
     try:
         verify_inputs(tx, prevouts, indexes)
     except Incorrect as exc:
-        refuse("WitnessInvalid", "a user's signature", got=exc, expected=expected)
+        refuse("WitnessInvalid", "a user's signature is invalid", got=exc, expected=expected)
     for index, kind in kinds.items():
         if kind is ScriptType.P2WPKH and _ecdsa_s(tx.inputs[index].witness[0]) > HALF_ORDER:
-            low = "the low one (BIP 146)"
-            refuse("WitnessInvalid", f"input {index}", got="a high s", expected=low)
+            low = "a low s (BIP 146)"
+            refuse(
+                "WitnessInvalid",
+                f"input {index} has a non-standard ECDSA signature",
+                got="a high s",
+                expected=low,
+            )
 
 
 def _signs_all(kind: ScriptType, witness: tuple[bytes, ...]) -> bool:

@@ -1,8 +1,8 @@
-"""Bundles, which describe apps.
+"""Reads and writes bundles. A bundle describes an app to everybody who checks its spells.
 
 A bundle lists an app's kinds of state, its actions with their facts and verifying keys, and the
-setup of these keys (docs/protocol.md, section 5). The SHA-256 of its canonical bytes is the app's
-vk, so an app's id determines its bundle. A port is a guarded output with one state
+trusted setup that made these keys (docs/protocol.md, section 5). The SHA-256 of its canonical bytes
+is the app's vk, so an app's id determines its bundle. A port is a guarded output with one state
 (`grail.charms.classify`). All errors are `SpellIncorrect` with rule DescriptorInvalid.
 """
 
@@ -43,7 +43,7 @@ MAX_NAME = 64
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """How the keys were made: hashes of the powers of tau and of each contribution."""
+    """The trusted setup of the keys: hashes of its powers of tau, and of each contribution."""
 
     ptau: bytes
     contributions: tuple[bytes, ...]
@@ -52,7 +52,10 @@ class Setup:
 
 @dataclass(frozen=True)
 class Bundle:
-    """The description of an app. `parse` reads and checks the bytes of a bundle."""
+    """The description of an app. `parse` reads and checks the bytes of a bundle.
+
+    `backed` is "t" if the app holds one sat for each unit of its token, as zkBTC does.
+    """
 
     kinds: Mapping[int, Kind]
     actions: Mapping[int, Action]
@@ -74,15 +77,17 @@ class Bundle:
             descriptor_invalid(f"bundle: {exc}")
         names = {"v", "kinds", "actions", "setup"}
         if not isinstance(value, dict) or value.keys() - {"backed", "about"} != names:
-            descriptor_invalid("bundle: names", expected=sorted(names))
+            descriptor_invalid("bundle: names of its keys are wrong", expected=sorted(names))
         if type(value["v"]) is not int or value["v"] != 1:
-            descriptor_invalid("bundle: v", got=value["v"], expected=1)
+            descriptor_invalid("bundle: v is an unknown version", got=value["v"], expected=1)
         # An app's own token always has the tag t, so only this tag can be backed.
         if "backed" in value and value["backed"] != TOKEN:
-            descriptor_invalid("bundle: backed", got=value["backed"], expected=TOKEN)
+            descriptor_invalid(
+                "bundle: backed must be the tag of tokens", got=value["backed"], expected=TOKEN
+            )
         about = value.get("about")
         if "about" in value and not (isinstance(about, bytes) and len(about) == 32):
-            descriptor_invalid("bundle: about", got=about, expected="32 bytes")
+            descriptor_invalid("bundle: about is not a hash", got=about, expected="32 bytes")
         kinds = _kinds(value["kinds"])
         actions = _actions(value["actions"], kinds)
         bundle = Bundle(kinds, actions, _setup(value["setup"]), value.get("backed"), about)
@@ -132,18 +137,18 @@ class Bundle:
 
 def _kinds(value: Data) -> dict[int, Kind]:
     if not isinstance(value, dict) or len(value) > MAX_KINDS:
-        descriptor_invalid("kinds: not a map of at most 16")
+        descriptor_invalid("kinds: expected a map of at most 16 kinds")
     kinds: dict[int, Kind] = {}
     for number, entry in value.items():
         _count("kind", number, 255)
         if not isinstance(entry, list) or not entry or not isinstance(entry[0], bool):
-            descriptor_invalid("kind: not [free, [name, type]..]", got=number)
+            descriptor_invalid("kind: expected [free, [name, type]..]", got=number)
         if len(entry) - 1 > MAX_FIELDS:
-            descriptor_invalid("kind: fields", got=len(entry) - 1, expected=MAX_FIELDS)
+            descriptor_invalid("kind: too many fields", got=len(entry) - 1, expected=MAX_FIELDS)
         kinds[number] = Kind(entry[0], tuple(_field(field) for field in entry[1:]))
         names = [name for name, _ in kinds[number].fields]
         if len(set(names)) != len(names):
-            descriptor_invalid("kind: two fields of one name", got=names)
+            descriptor_invalid("kind: two fields have the same name", got=names)
     return kinds
 
 
@@ -152,29 +157,31 @@ def _field(value: Data) -> tuple[str, str]:
         case [str() as name, str() as type_] if type_ in FIELD_TYPES:
             _name(name)
         case _:
-            descriptor_invalid("kind: not a field [name, type]", got=value, expected=FIELD_TYPES)
+            descriptor_invalid("kind: a field is not [name, type]", got=value, expected=FIELD_TYPES)
     return name, type_
 
 
 def _actions(value: Data, kinds: Mapping[int, Kind]) -> dict[int, Action]:
     if not isinstance(value, dict) or not 1 <= len(value) <= MAX_ACTIONS:
-        descriptor_invalid("actions: not a map of 1 to 64")
+        descriptor_invalid("actions: expected a map of 1 to 64 actions")
     actions: dict[int, Action] = {}
     for number, entry in value.items():
         _count("action", number, 255)
         actions[number] = _action(number, entry, kinds)
     names = [action.name for action in actions.values()]
     if len(set(names)) != len(names):
-        descriptor_invalid("actions: two of one name", got=names)
+        descriptor_invalid("actions: two actions have the same name", got=names)
     return actions
 
 
 def _action(number: int, value: Data, kinds: Mapping[int, Kind]) -> Action:
     if not isinstance(value, dict) or value.keys() != set(ACTION_NAMES):
-        descriptor_invalid("action names", got=number, expected=sorted(ACTION_NAMES))
+        descriptor_invalid(
+            "action: the map has wrong keys", got=number, expected=sorted(ACTION_NAMES)
+        )
     _name(value["name"])
     if not isinstance(value["plain"], bool):
-        descriptor_invalid("action: plain is no bool", got=value["plain"])
+        descriptor_invalid("action: plain is not a bool", got=value["plain"])
     for name, most in (
         ("rows", MAX_ROWS),
         ("terms", MAX_TERMS),
@@ -184,11 +191,17 @@ def _action(number: int, value: Data, kinds: Mapping[int, Kind]) -> Action:
     ):
         _count(name, value[name], most)
     if (value["terms"] == 0) != (value["rows"] == 0):
-        descriptor_invalid("action: terms is 0 exactly when rows is", got=value["terms"])
+        descriptor_invalid(
+            "action: terms and rows must both be 0, or both above 0", got=value["terms"]
+        )
     if value["changes"] not in ([], [NFT], [TOKEN], [NFT, TOKEN]):
-        descriptor_invalid("action: changes", got=value["changes"], expected="n, t, rising")
+        descriptor_invalid(
+            "action: changes is not a sorted list of tags",
+            got=value["changes"],
+            expected="[], [n], [t] or [n, t]",
+        )
     if not isinstance(value["vk"], bytes):
-        descriptor_invalid("action: vk is no byte string")
+        descriptor_invalid("action: vk is not a byte string")
     lists = {
         "ports_in": _ports(value["ports_in"], kinds),
         "ports_out": _ports(value["ports_out"], kinds),
@@ -198,13 +211,15 @@ def _action(number: int, value: Data, kinds: Mapping[int, Kind]) -> Action:
     facts = read_facts(value["facts"], action, kinds)
     total = sum(width(fact, action) for fact in facts)
     if total > MAX_FACTS:
-        descriptor_invalid("facts after expansion", got=total, expected=f"at most {MAX_FACTS}")
+        descriptor_invalid(
+            "too many facts after expansion", got=total, expected=f"at most {MAX_FACTS}"
+        )
     return replace(action, facts=facts)
 
 
 def _ports(value: Data, kinds: Mapping[int, Kind]) -> tuple[tuple[int, int], ...]:
     if not isinstance(value, list):
-        descriptor_invalid("ports: no array", got=value)
+        descriptor_invalid("ports: expected an array", got=value)
     ports: list[tuple[int, int]] = []
     for entry in value:
         match entry:
@@ -212,14 +227,14 @@ def _ports(value: Data, kinds: Mapping[int, Kind]) -> tuple[tuple[int, int], ...
                 _count("kind", kind, 255)
                 _count("ports", count, MAX_PORTS)
             case _:
-                descriptor_invalid("ports: not [kind, count]", got=entry)
+                descriptor_invalid("ports: expected [kind, count]", got=entry)
         if kinds[kind].free:
-            descriptor_invalid("ports: a free kind never lies on a port", got=kind)
+            descriptor_invalid("ports: a free kind of state cannot be on a port", got=kind)
         if ports and ports[-1][0] >= kind:
-            descriptor_invalid("ports: kinds not strictly rising", got=value)
+            descriptor_invalid("ports: kinds are not sorted, or have duplicates", got=value)
         ports.append((kind, count))
     if sum(count for _, count in ports) > MAX_PORTS:
-        descriptor_invalid("ports: too many", got=value, expected=f"at most {MAX_PORTS}")
+        descriptor_invalid("too many ports", got=value, expected=f"at most {MAX_PORTS}")
     return tuple(ports)
 
 
@@ -232,16 +247,16 @@ def _setup(value: Data) -> Setup:
         } if len(value) == 3:
             pass
         case _:
-            descriptor_invalid("setup: not {ptau, contributions, single_party}")
+            descriptor_invalid("setup: expected {ptau, contributions, single_party}")
     if not all(isinstance(entry, bytes) and len(entry) == 32 for entry in (ptau, *given)):
-        descriptor_invalid("setup: hashes are 32 bytes")
+        descriptor_invalid("setup: hashes must be 32 bytes each")
     return Setup(ptau, tuple(given), one)
 
 
 def _name(value: Data) -> None:
     if not isinstance(value, str) or not 1 <= len(value) <= MAX_NAME or not value.isprintable():
         descriptor_invalid(
-            "name", got=repr(value), expected=f"1 to {MAX_NAME} printable characters"
+            "a name is invalid", got=repr(value), expected=f"1 to {MAX_NAME} printable characters"
         )
 
 

@@ -1,7 +1,8 @@
 """Finds the output that contains a spell, and recognises spells of other formats.
 
-See docs/protocol.md, section 2. The output can be written in only one way, so that no spell has two
-forms. The first bytes of the proof show whether a spell has another format.
+See docs/protocol.md, section 2. The output's script is called the envelope. It can be written in
+only one way, so that no spell has two forms. The first bytes of the proof show whether a spell has
+another format, such as that of Charms, the project whose layout this one adopts.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ MAGIC = b"GRL1"
 rules."""
 
 MAX_PAYLOAD = 65_536
-"""Maximum size in bytes of the payload, which is less than nodes relay. A spell with 16 escrows
+"""Maximum size in bytes of the payload. Nodes would relay a larger one. A spell with 16 escrows
 has approximately 4,000 bytes."""
 
 
@@ -57,7 +58,7 @@ def payload(tx: Tx, index: int) -> bytes:
     except Truncated as exc:
         invalid(f"envelope: {exc}")
     if len(steps) != 2 or steps[1].data is None:
-        invalid("envelope: not exactly two pushes", got=f"{len(steps)} steps", expected=2)
+        invalid("envelope: expected exactly two pushes", got=f"{len(steps)} opcodes", expected=2)
     if not all(step.minimal for step in steps):
         invalid("envelope: a push is not in its shortest form")
     found = steps[1].data
@@ -69,15 +70,15 @@ def payload(tx: Tx, index: int) -> bytes:
 def refuse_foreign(raw: bytes) -> None:
     """Raise `SpellIncorrect` with rule ForeignSpell if the proof does not begin with `MAGIC`.
 
-    Charms accepts more forms of CBOR than this project does. This function reads them all.
-    Otherwise some spells of Charms would be refused as badly encoded.
+    Charms accepts more forms of CBOR than this project does. This function reads them all, so that
+    a spell of Charms is reported as foreign, and not as badly encoded.
     """
     magic = foreign.proof_prefix(raw, len(MAGIC))
     if magic is not None and magic != MAGIC:
         raise SpellIncorrect(
             "ForeignSpell",
             "the proof is of another format",
-            got=magic.hex() or "no magic",
+            got=magic.hex() or "an empty proof",
             expected=MAGIC.hex(),
         )
 

@@ -4,8 +4,9 @@ A fact is a number that a verifier computes from the transaction. An action's ci
 that the action lists. See docs/protocol.md, sections 5 and 6.
 
 Each fact is written as `[number, arguments..]`, and the list is sorted by canonical bytes. An
-argument that refers to a token is called an appref. The list always contains the sats, the state
-and the tokens of each port, so that no action can ignore them.
+argument that refers to a token is called an appref. A port is a guarded output that holds a state.
+The list always contains the sats, the state and the tokens of each port, so that no action can
+ignore them. These facts are called automatic.
 """
 
 from __future__ import annotations
@@ -50,7 +51,8 @@ class Name(IntEnum):
 class FieldRef:
     """A reference to the token that a field of a state names: `["field", kind, j, field]`.
 
-    The field contains the token's `App.fe`, which docs/protocol.md calls appfe.
+    The state is that of port number `j` among the ports of this `kind`. The field contains the
+    token's hash `App.fe`, which docs/protocol.md calls appfe.
     """
 
     kind: int
@@ -90,8 +92,9 @@ class Action:
 
     - `ports_in`, `ports_out`: ports that the action spends and makes, as (kind, count) pairs
     - `plain`: whether the action can spend and make plain outputs
-    - `rows`, `terms`: maximum number of rows, and number of terms in each row
-    - `pays`, `signers`, `args`: number of public inputs of each type
+    - `rows`, `terms`: maximum number of escrows that the action spends, and of numbers in each
+      one's terms
+    - `pays`, `signers`, `args`: number of public inputs of each type (`grail.charms.public_inputs`)
     - `changes`: tags of the charms that the action can change
     - `facts`, `vk`: facts that the circuit gets, and the verifying key of its proofs
     """
@@ -139,17 +142,17 @@ def read_facts(value: Data, action: Action, kinds: Mapping[int, Kind]) -> tuple[
     Raises `SpellIncorrect` with rule DescriptorInvalid.
     """
     if not isinstance(value, list) or not value:
-        descriptor_invalid("facts: not an array with at least one fact")
+        descriptor_invalid("facts: expected an array with at least one fact")
     facts = tuple(_fact(item, action, kinds) for item in value)
     encoded = [codec.encode(item) for item in value]
     for before, after in itertools.pairwise(encoded):
         if before >= after:
-            descriptor_invalid("facts not strictly rising", got=after.hex())
+            descriptor_invalid("facts are not sorted, or have duplicates", got=after.hex())
     if sum(fact.number == Name.ROWS for fact in facts) > 1:
-        descriptor_invalid("facts: two rows facts")
+        descriptor_invalid("facts: the fact ROWS is listed twice")
     pays = [fact.args[0] for fact in facts if fact.number == Name.PAY]
     if len(set(pays)) != len(pays):
-        descriptor_invalid("facts: one pay twice")
+        descriptor_invalid("facts: two PAY facts describe the same payment")
     missing = automatic(action, kinds, named(facts)) - set(facts)
     if missing:
         texts = sorted(str(fact.to_cbor()) for fact in missing)
@@ -189,7 +192,7 @@ def width(fact: Fact, action: Action) -> int:
 
 def _fact(value: Data, action: Action, kinds: Mapping[int, Kind]) -> Fact:
     if not isinstance(value, list) or not value or type(value[0]) is not int:
-        descriptor_invalid("fact: not [number, arguments..]", got=value)
+        descriptor_invalid("fact: expected [number, arguments..]", got=value)
     number, args = value[0], value[1:]
     match number, args:
         case Name.STATE, [side, kind, j, field]:
@@ -224,7 +227,7 @@ def _refs(values: Sequence[Data], action: Action, kinds: Mapping[int, Kind]) -> 
     refs = tuple(_ref(value, action, kinds) for value in values)
     encoded = [codec.encode(value) for value in values]
     if any(a >= b for a, b in itertools.pairwise(encoded)):
-        descriptor_invalid("fact: apprefs not strictly rising", got=values)
+        descriptor_invalid("fact: apprefs are not sorted, or have duplicates", got=values)
     return refs
 
 
@@ -235,12 +238,12 @@ def _ref(value: Data, action: Action, kinds: Mapping[int, Kind]) -> AppRef:
             ref = str(value)
         case ["field", int() as kind, j, field]:
             if kind not in kinds:
-                descriptor_invalid("appref: kind", got=value)
+                descriptor_invalid("appref: kind is not declared", got=value)
             _below("appref: j", j, max(action.count(IN, kind), action.count(OUT, kind)))
             fields = kinds[kind].fields
             _below("appref: field", field, len(fields))
             if fields[field][1] != "id":
-                descriptor_invalid("appref: field is no id", got=fields[field][0])
+                descriptor_invalid("appref: field is not of type id", got=fields[field][0])
             ref = FieldRef(kind, j, field)
         case ["app", "t", bytes() as identity, bytes() as vk] if len(identity) == len(vk) == 32:
             ref = App(TOKEN, identity, vk)
@@ -260,7 +263,7 @@ def _ref_to_cbor(arg: int | AppRef) -> Data:
 def _port(action: Action, kinds: Mapping[int, Kind], side: Data, kind: Data, j: Data) -> None:
     _below("side", side, 2)
     if type(kind) is not int or kind not in kinds:
-        descriptor_invalid("fact: kind", got=kind)
+        descriptor_invalid("fact: kind is not declared", got=kind)
     _below("port", j, action.count(side, kind))
 
 

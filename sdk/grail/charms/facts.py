@@ -1,8 +1,8 @@
 """Computes the facts of an action from a transaction.
 
 A fact is a number that describes the transaction (docs/protocol.md, section 6). Facts are computed
-from the spent outputs, the roster record, and data that the proof's digest covers. They never come
-from a user's request. A hash of all facts is the third public input of the proof. The SDK and the
+from the spent outputs, the roster record, and data that the proof's digest covers. A user cannot
+supply a fact directly. A hash of all facts is the third public input of the proof. The SDK and the
 enclaves run this same code.
 """
 
@@ -29,7 +29,7 @@ GROUP = 15
 class CheckedContract:
     """What one contract does in a transaction.
 
-    `action` is None if the contract's charms do not change. `public_inputs` are the values that the
+    `action` is None if the contract needs no proof here. `public_inputs` are the values that the
     proof must have been made for: the two halves of the digest, and the hash of the facts.
     """
 
@@ -102,9 +102,12 @@ def _expand(fact: Fact, action: Action, classes: Classes, case: SpellCase) -> li
 def _rows(refs: Sequence[AppRef], action: Action, classes: Classes, case: SpellCase) -> list[int]:
     """The number of rows, and then the numbers of each row. Missing rows are filled with zeros.
 
-    A row is an escrow that the transaction spends. Its numbers are 1, the sats in the escrow and in
-    the payout, the units in the escrow and in the payout for each token in `refs`, and the row's
-    terms.
+    A row is an escrow that the transaction spends. Its numbers are, in order:
+
+    - 1, which marks the row as present
+    - the sats in the escrow, and in the output that pays its owner
+    - for each token in `refs`, the units in the escrow and in that output
+    - the escrow's terms
     """
     apps = [case.resolve(ref, classes) for ref in refs]
     size = 3 + 2 * len(apps) + action.terms

@@ -1,8 +1,9 @@
 """Support for networks of the first release, in which each operator signed with a separate key.
 
 The operators of these networks sign nothing any more. Users can still open such a network, transfer
-charms, and take deposits back. A script with all keys of a roster guards its outputs, so the
-guarded addresses change with each roster. Transactions that a quorum signed count as correct.
+charms, and take deposits back. In such a network, a script with all keys of a roster guards the
+coins, so the guarded addresses change with each roster. Transactions that a quorum signed count as
+correct.
 """
 
 from __future__ import annotations

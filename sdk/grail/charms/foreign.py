@@ -1,8 +1,9 @@
 """Reads the first bytes of a spell's proof, to recognise the spell's format.
 
-Charms accepts CBOR in many forms: with tags, with indefinite lengths, and with arrays of integers
-in place of byte strings. This module accepts the same forms. It reads the data once and builds no
-objects, so the time for hostile data grows only with its length (threat C20).
+Charms, the project whose layout of spells this one adopts, accepts CBOR in many forms: with tags,
+with indefinite lengths, and with arrays of integers in place of byte strings. This module accepts
+the same forms. It reads the data once and builds no objects, so the time for hostile data grows
+only with its length (threat C20).
 """
 
 from __future__ import annotations
@@ -42,14 +43,14 @@ def _head(payload: Reader) -> tuple[int, int | None]:
         elif info == INDEFINITE and major not in (0, 1, TAG):
             argument = None
         else:
-            raise DecodeError("payload: reserved length")
+            raise DecodeError("payload: an item has a length code that CBOR reserves")
         if major != TAG:
             return major, argument
 
 
 def _skip(payload: Reader) -> None:
     """Skip one item."""
-    open_: list[int | None] = []  # the open containers, in place of recursion
+    open_: list[int | None] = []  # a stack of the items left in each enclosing container
     left: int | None = 1
     while True:
         while left == 0:
@@ -59,7 +60,7 @@ def _skip(payload: Reader) -> None:
         major, argument = _head(payload)
         if major == SIMPLE and argument is None:  # the end of an indefinite container
             if left is not None:
-                raise DecodeError("payload: a break outside")
+                raise DecodeError("payload: a break code is outside an item of indefinite length")
             left = open_.pop()
             continue
         if left is not None:
@@ -86,7 +87,7 @@ def _prefix(payload: Reader, size: int) -> bytes | None:
     while len(gathered) < size and taken != length:
         item, argument = _head(payload)
         taken += 1
-        if argument is None:  # the end
+        if argument is None:  # the break code ends an item of indefinite length
             break
         if major == BYTES and item == BYTES:
             gathered += payload.take(argument)

@@ -24,8 +24,8 @@ def guard_undeclared_charm(case: SpellCase) -> None:
                     apps = ", ".join(sorted(app.tag for app in place.holds.charms))
                     refuse(
                         "GuardUndeclaredCharm",
-                        f"{side} {place.index} is neither a port nor plain",
-                        got=f"apps of tags {apps}",
+                        f"{side} {place.index} is neither a port nor a plain output",
+                        got=f"charms with the tags {apps}",
                         expected="one state of a declared kind, or no charms",
                     )
 
@@ -38,9 +38,9 @@ def row_unknown(case: SpellCase) -> None:
             if placed.escrow is None:
                 refuse(
                     "RowUnknown",
-                    f"input {placed.row.input} is no escrow of these terms",
+                    f"input {placed.row.input} does not spend the escrow that its row describes",
                     got=_script(case, placed.row.input),
-                    expected="escrow(K)",
+                    expected="the escrow's script for this contract",
                 )
 
 
@@ -53,7 +53,10 @@ def output_claimed_twice(case: SpellCase) -> None:
         for index in (*(row.output for row in x.rows), *x.pays):
             if index in claimed:
                 refuse(
-                    "OutputClaimedTwice", f"output {index}", got="two claims", expected="one claim"
+                    "OutputClaimedTwice",
+                    f"output {index} counts as a payment twice",
+                    got="two claims",
+                    expected="one claim",
                 )
             claimed.add(index)
 
@@ -63,7 +66,9 @@ def proof_missing(case: SpellCase) -> None:
     """A contract has a proof if it guards an input, makes a port, or has charms that change."""
     for contract in case.contracts:
         if contract not in case.proofs and case.needs_action(contract):
-            refuse("ProofMissing", str(contract), got="no proof", expected="one proof")
+            refuse(
+                "ProofMissing", f"{contract} needs a proof", got="no proof", expected="one proof"
+            )
 
 
 @rule("ProofExtra", "C22")
@@ -71,7 +76,12 @@ def proof_extra(case: SpellCase) -> None:
     """A contract that needs no action has no proof."""
     for contract in case.contracts:
         if contract in case.proofs and not case.needs_action(contract):
-            refuse("ProofExtra", str(contract), got="a proof", expected="none: nothing changes")
+            refuse(
+                "ProofExtra",
+                f"{contract} changes nothing, but has a proof",
+                got="a proof",
+                expected="none",
+            )
 
 
 @rule("ActionUnknown", "C22")
@@ -81,7 +91,12 @@ def action_unknown(case: SpellCase) -> None:
         bundle = case.bundle(contract)
         if bundle is not None and entry.action not in bundle.actions:
             numbers = sorted(bundle.actions)
-            refuse("ActionUnknown", str(contract), got=entry.action, expected=numbers)
+            refuse(
+                "ActionUnknown",
+                f"{contract} has no such action",
+                got=entry.action,
+                expected=numbers,
+            )
 
 
 @rule("AppMissing", "C9", "G1")
@@ -96,8 +111,8 @@ def app_missing(case: SpellCase) -> None:
 def app_extra(case: SpellCase) -> None:
     """The spell lists no app that it does not need.
 
-    It needs the apps that have charms on inputs and outputs. If a contract acts without any charms,
-    the spell needs the contract's token.
+    It needs each app that has a charm on an input or an output. If a contract has a proof but no
+    charms, the spell lists the contract's token, so that the proof can refer to the contract.
     """
     on_outs = {app for output in case.outputs for app in output.charms}
     present = case.spent_apps | on_outs
@@ -110,7 +125,7 @@ def app_extra(case: SpellCase) -> None:
 
 @rule("StateInvalid", "C3", "C17")
 def state_invalid(case: SpellCase) -> None:
-    """Each state in an output or a spent port has a declared kind, and fields of its types."""
+    """Each state in an output or a spent port has a kind and fields that the bundle declares."""
     for contract in case.need_bundle:
         bundle = case.bundle(contract)
         if bundle is None:
@@ -135,10 +150,20 @@ def roster_invalid(case: SpellCase) -> None:
         before = next((read_state(e.charms[nft]) for e in case.prevouts if nft in e.charms), None)
         epoch = 0 if before is None else before.epoch + 1
         if roster.epoch != epoch or len(given) > 1:
-            refuse("RosterInvalid", f"output {index}: epoch", got=roster.epoch, expected=epoch)
+            refuse(
+                "RosterInvalid",
+                f"output {index}: epoch is wrong, or there are several Grail NFTs",
+                got=roster.epoch,
+                expected=epoch,
+            )
         if before is not None and roster.internal_key != before.internal_key:
             key = before.internal_key
-            refuse("RosterInvalid", f"output {index}: key", got=roster.internal_key, expected=key)
+            refuse(
+                "RosterInvalid",
+                f"output {index}: the group key changes",
+                got=roster.internal_key,
+                expected=key,
+            )
         home = addresses.guard(roster, case.zkbtc.gid(case.network)).script_pubkey
         if output.script != home:
             refuse(

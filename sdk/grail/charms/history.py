@@ -4,7 +4,7 @@ See docs/protocol.md, section 11. There are three results:
 
 - The spell is correct, and each output gets its charms.
 - There is no correct spell. The outputs get no charms, and the charms on the inputs are burned.
-- Data for the check is missing. The charms of the outputs are unknown until the data is there.
+- Data for the check is missing. The charms of the outputs are unknown until that data arrives.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ HistoryKind: TypeAlias = Literal["anchored", "full"]
 
 NO_CHARMS: Mapping[App, Data] = {}
 MISSING = frozenset({"HistoryMissing", "BundleMismatch"})
-"""Rules whose errors mean that data is missing. The spell itself can be correct."""
+"""Rules whose errors mean that data is missing. The spell may still be correct."""
 
 COINBASE = OutPoint(Txid(bytes(32)), 0xFFFFFFFF)
 """The outpoint in the only input of a coinbase transaction."""
@@ -190,9 +190,9 @@ def _prevouts(tx: Tx, coins: Sequence[Coin | None]) -> list[Prevout]:
         if coin is None:
             raise SpellIncorrect(
                 "HistoryMissing",
-                f"{entry.outpoint} is not at hand",
+                f"{entry.outpoint} is spent here, but that output is unknown",
                 got="no prevout",
-                expected="its sats and script",
+                expected="the output's sats and script",
             )
         prevouts.append(coin.prevout(entry.outpoint))
     return prevouts

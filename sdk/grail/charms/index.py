@@ -5,8 +5,8 @@ spells since its mint were correct (threat C7). After a reorganisation, the inde
 it had scanned only the new chain (threat C19).
 
 The index contains every unspent output since its first block. On a long chain, it begins at the
-block of the Grail outpoint. If a spell spends an older coin, the caller passes this coin with the
-block.
+block of the grail outpoint, the coin that the network's deploy spends. If a spell spends an older
+coin, the caller passes this coin with the block.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class Unspent:
             self.holding.setdefault(app, {})[outpoint] = coin
 
     def make(self, tx: Tx, held: Sequence[Charms], height: int | None) -> list[OutPoint]:
-        """Add a transaction's outputs with their charms, except those that nobody can spend."""
+        """Add a transaction's outputs with their charms. Leaves out OP_RETURNs without charms."""
         made = []
         for vout, (output, charms) in enumerate(zip(tx.outputs, held, strict=True)):
             if charms is not NO_CHARMS or output.script[:1] != _RETURN:
@@ -96,7 +96,7 @@ def _drop(table: dict[K, dict[OutPoint, Coin]], key: K, outpoint: OutPoint) -> N
 class MempoolCharms:
     """The coins of an index after some unconfirmed transactions.
 
-    It is valid until the index gets another block.
+    This view is valid until the index adds or undoes a block.
     """
 
     record: Record

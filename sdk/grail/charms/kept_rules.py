@@ -19,7 +19,7 @@ from grail.charms.public_inputs import NO_INPUTS
 from grail.charms.rule import refuse, rule
 from grail.charms.state import kind_of
 
-NAMED = "an app that the action names"
+NAMED = "a token that the action names"
 
 
 @rule("NotKept", "C2", "C17", "C22")
@@ -30,7 +30,7 @@ def not_kept(case: SpellCase) -> None:
         if extra:
             refuse(
                 "NotKept",
-                f"{classes.contract}: {extra[0]} changes",
+                f"{classes.contract}: {extra[0]} changes, but the action does not declare this tag",
                 got=f"changes of {extra}",
                 expected=f"at most {list(action.changes)}",
             )
@@ -46,20 +46,35 @@ def port_count(case: SpellCase) -> None:
             continue
         for name, got, expected in _counts(case, classes, action):
             if got != expected:
-                refuse("PortCount", f"{contract}: {name}", got=got, expected=expected)
+                refuse(
+                    "PortCount",
+                    f"{contract}: {name} do not match the action",
+                    got=got,
+                    expected=expected,
+                )
         x = case.x(contract)
         if len(x.rows) > action.rows:
-            refuse("PortCount", f"{contract}: rows", got=len(x.rows), expected=f"<= {action.rows}")
+            refuse(
+                "PortCount",
+                f"{contract}: too many rows",
+                got=len(x.rows),
+                expected=f"<= {action.rows}",
+            )
         if not action.plain and (classes.plain(IN) or classes.plain(OUT)):
-            refuse("PortCount", f"{contract}: plain", got="plain sats", expected="none")
+            refuse(
+                "PortCount",
+                f"{contract}: plain outputs are not allowed in this action",
+                got="plain sats",
+                expected="none",
+            )
 
 
 @rule("NftOutside", "C17")
 def nft_outside(case: SpellCase) -> None:
     """E2: a new state is on a port, unless the app declares the state's kind as `free`.
 
-    Otherwise an action could put a counterfeit state on an ordinary output. A simple transfer could
-    then move this state to the guarded address.
+    Without this rule, an action could put a counterfeit state on an ordinary output. A simple
+    transfer could then move this state to the guarded address.
     """
     for contract in case.need_bundle:
         bundle, classes = case.bundle(contract), case.classes[contract]
@@ -70,14 +85,20 @@ def nft_outside(case: SpellCase) -> None:
             number = kind_of(output.charms[contract.nft])
             kind = bundle.kinds.get(number) if bundle is not None and number is not None else None
             if kind is None or not kind.free:
-                refuse("NftOutside", f"output {index}", got=f"kind {number}", expected="a port")
+                refuse(
+                    "NftOutside",
+                    f"output {index} holds a state, but is not a port",
+                    got=f"kind {number}",
+                    expected="a port",
+                )
 
 
 @rule("NotFresh", "C18")
 def not_fresh(case: SpellCase) -> None:
-    """E2: an action that spends no port makes no port, and does not change an unbacked supply.
+    """E2: an action must spend a port in order to make a port, or to mint or burn units.
 
-    Only the transaction that creates the app may do so.
+    There are two exceptions. The transaction that creates the app needs no port. Nor does a change
+    in the supply of a token that is backed by sats, such as zkBTC.
     """
     for classes, action in case.actions:
         contract = classes.contract
@@ -86,10 +107,11 @@ def not_fresh(case: SpellCase) -> None:
         bundle = case.bundle(contract)
         backed = bundle is not None and bundle.backed is not None
         if classes.ports_out or (case.minted(contract) and not backed):
-            what = "a port" if classes.ports_out else "supply"
+            what = "a port is made" if classes.ports_out else "supply changes"
             refuse(
                 "NotFresh",
-                f"{contract}: {what} without the outpoint that gives its identity",
+                f"{contract}: {what}, but the transaction neither spends a port nor creates the "
+                "app",
                 got=str(case.tx.inputs[0].outpoint),
                 expected="the outpoint whose hash is the identity, as input 0",
             )
@@ -103,21 +125,34 @@ def port_token_unnamed(case: SpellCase) -> None:
         for index, app in _unnamed(case, classes, action, ports):
             if app != classes.contract.nft:
                 refuse(
-                    "GuardUndeclaredCharm", f"token on port output {index}", got=app, expected=NAMED
+                    "GuardUndeclaredCharm",
+                    f"token on port output {index} is not allowed",
+                    got=app,
+                    expected=NAMED,
                 )
 
 
 @rule("RowPayee", "G3", "S5")
 def row_payee(case: SpellCase) -> None:
-    """E3: each row pays the escrow's owner, at an ordinary output that the spell covers."""
+    """E3: each row pays the escrow's owner, at an unguarded output that the spell covers."""
     for classes in case.classes.values():
         for placed in classes.rows:
             index, owner = placed.row.output, placed.row.owner_script
             if index >= len(case.outputs):
-                refuse("RowPayee", f"output {index}", got="past n_outs", expected="a spell output")
+                refuse(
+                    "RowPayee",
+                    f"output {index} is not covered by the spell",
+                    got="a later output",
+                    expected="an output that the spell covers",
+                )
             if case.outputs[index].script != owner:
                 got = case.outputs[index].script.hex()
-                refuse("RowPayee", f"output {index}", got=got, expected=owner.hex())
+                refuse(
+                    "RowPayee",
+                    f"output {index} does not pay the escrow's owner",
+                    got=got,
+                    expected=owner.hex(),
+                )
             _ordinary("RowPayee", case, index)
 
 
@@ -126,16 +161,26 @@ def row_charm(case: SpellCase) -> None:
     """E3: an escrow that an action spends holds only tokens that the action names."""
     for classes, action in case.actions:
         for index, app in _unnamed(case, classes, action, classes.escrows):
-            refuse("RowCharm", f"input {index}", got=app, expected=NAMED)
+            refuse(
+                "RowCharm",
+                f"input {index} holds a charm that is not allowed",
+                got=app,
+                expected=NAMED,
+            )
 
 
 @rule("PayInvalid", "S5")
 def pay_invalid(case: SpellCase) -> None:
-    """Each pay is an ordinary output that the spell covers."""
+    """Each pay is an unguarded output that the spell covers."""
     for contract in case.contracts:
         for index in case.x(contract).pays:
             if index >= len(case.outputs):
-                refuse("PayInvalid", f"output {index}", got="past n_outs", expected="below it")
+                refuse(
+                    "PayInvalid",
+                    f"output {index} is not covered by the spell",
+                    got="a later output",
+                    expected="an output that the spell covers",
+                )
             _ordinary("PayInvalid", case, index)
 
 
@@ -144,21 +189,27 @@ def signer_invalid(case: SpellCase) -> None:
     """Each signer is a user's input, in a transaction that the quorum signs.
 
     No txid covers a witness, so this rule cannot check signatures. The quorum checks them before it
-    signs. So the transaction must spend a guarded coin, for which only the quorum can sign. An
-    escrow does not count, because its owner can later spend it without the quorum.
+    signs. To make sure that the quorum sees the transaction, it must spend a guarded coin, for
+    which only the quorum can sign. An escrow does not count, because its owner can later spend it
+    without the quorum.
     """
     signers = [(contract, i) for contract in case.contracts for i in case.x(contract).signers]
     signed = {place.index for classes in case.classes.values() for place in classes.signed}
     for _, index in signers:
         if index >= len(case.prevouts) or index in signed:
             got = "an input that the quorum signs" if index in signed else "no such input"
-            refuse("SignerInvalid", f"input {index}", got=got, expected="a user's input")
+            refuse(
+                "SignerInvalid",
+                f"input {index} cannot be a signer",
+                got=got,
+                expected="a user's input",
+            )
     if signers and not any(classes.inputs for classes in case.classes.values()):
         refuse(
             "SignerInvalid",
             f"{signers[0][0]}: nobody checked the signature of input {signers[0][1]}",
             got="no guarded input",
-            expected="a port or a plain guarded input beside it",
+            expected="a port or a plain guarded input in the same transaction",
         )
 
 
@@ -172,7 +223,12 @@ def signer_sighash(case: SpellCase) -> None:
         for index in case.x(contract).signers:
             kind = script_type(case.prevouts[index].script)
             if kind not in SIGNER_SCRIPTS:
-                refuse("SignerSighash", f"input {index}", got=kind.value, expected="P2TR or P2WPKH")
+                refuse(
+                    "SignerSighash",
+                    f"input {index} has a script that a signer may not use",
+                    got=kind.value,
+                    expected="P2TR or P2WPKH",
+                )
 
 
 def _unnamed(
@@ -211,11 +267,26 @@ def _without_action(case: SpellCase, classes: Classes) -> None:
     if contract in case.proofs:
         return  # the rule ActionUnknown refuses this proof
     if case.x(contract) != NO_INPUTS:
-        refuse("PortCount", f"{contract}: x without an action", got="x", expected="null")
+        refuse(
+            "PortCount",
+            f"{contract}: the spell has public inputs but no action",
+            got="public inputs",
+            expected="null",
+        )
     if not case.needs_action(contract) and classes.plain(OUT):
-        refuse("PortCount", f"{contract}: plain", got="plain outputs", expected="an action")
+        refuse(
+            "PortCount",
+            f"{contract}: plain outputs are made without an action",
+            got="plain outputs",
+            expected="an action",
+        )
 
 
 def _ordinary(name: str, case: SpellCase, index: int) -> None:
     if index in case.guarded_outputs:
-        refuse(name, f"output {index}", got="a guarded address", expected="an ordinary output")
+        refuse(
+            name,
+            f"output {index} is guarded, so it cannot be a payment",
+            got="a guarded address",
+            expected="an ordinary output",
+        )

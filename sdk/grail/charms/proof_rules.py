@@ -19,16 +19,26 @@ LOCKTIME_THRESHOLD = 500_000_000
 
 @rule("HeightStale", "G12", "S26")
 def height_stale(case: SpellCase) -> None:
-    """If an action reads the height, nLockTime is a block height that consensus enforces."""
+    """If an action reads the height, nLockTime must be a block height, and must be enabled.
+
+    The action gets nLockTime as the height, so consensus ensures that the chain has reached it.
+    """
     if not any(fact.number == Name.HEIGHT for _, action in case.actions for fact in action.facts):
         return
     if not 0 < case.tx.locktime < LOCKTIME_THRESHOLD:
         expected = f"1 to {LOCKTIME_THRESHOLD - 1}"
-        refuse("HeightStale", "nLockTime", got=case.tx.locktime, expected=expected)
+        refuse(
+            "HeightStale",
+            "nLockTime is not a block height",
+            got=case.tx.locktime,
+            expected=expected,
+        )
     for index, entry in enumerate(case.tx.inputs):
         if entry.sequence != SEQUENCE:
             got = f"{entry.sequence:08x}"
-            refuse("HeightStale", f"sequence of input {index}", got=got, expected="fffffffd")
+            refuse(
+                "HeightStale", f"sequence of input {index} is wrong", got=got, expected="fffffffd"
+            )
 
 
 @rule("ProofInvalid", "Z6", "Z13", "Z5", "Z10", "C21", "S5", "C14")

@@ -5,7 +5,7 @@ docs/protocol.md, section 2, calls them x. They are null, or `[args, rows, pays,
 - Args are numbers for the action's circuit.
 - Rows are escrows that the transaction spends.
 - Pays are outputs that the action counts as payments.
-- Signers are users' inputs. They tell the action which users agree.
+- Signers are users' inputs. They tell the action which users authorise the transaction.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def read_inputs(value: Data) -> Inputs:
         case [list() as args, list() as rows, list() as pays, list() as signers]:
             pass
         case _:
-            invalid("x: not [args, rows, pays, signers]")
+            invalid("x: expected [args, rows, pays, signers]")
     if not (args or rows or pays or signers):
         invalid("x must be null when all four lists are empty")
     for name, found, cap in (
@@ -100,9 +100,13 @@ def _row(value: Data) -> Row:
     _unsigned("row", [i, o, n], MAX_U32)
     _unsigned("terms", terms, MAX_U64)
     if not 1 <= len(terms) <= MAX_TERMS:
-        invalid("x: count of terms", got=len(terms), expected=f"1 to {MAX_TERMS}")
+        invalid("x: count of terms is out of range", got=len(terms), expected=f"1 to {MAX_TERMS}")
     if not MIN_RECOVERY <= n <= MAX_RECOVERY:
-        invalid("x: n of a row", got=n, expected=f"{MIN_RECOVERY} to {MAX_RECOVERY}")
+        invalid(
+            "x: n of a row, the escrow's delay, is out of range",
+            got=n,
+            expected=f"{MIN_RECOVERY} to {MAX_RECOVERY}",
+        )
     try:
         return Row(i, o, owner, tuple(terms), n, XOnlyKey(key))
     except InvalidInput as exc:
@@ -112,14 +116,18 @@ def _row(value: Data) -> Row:
 def _unsigned(name: str, values: list[Data], most: int) -> None:
     for value in values:
         if type(value) is not int or not 0 <= value <= most:
-            invalid(f"x: {name}", got=value, expected=f"unsigned, at most {most}")
+            invalid(
+                f"x: {name}: a value is out of range",
+                got=value,
+                expected=f"an integer from 0 to {most}",
+            )
 
 
 def strictly_rising(name: str, values: list[Data]) -> None:
     """Refuse a list unless it contains unsigned integers, in order and without duplicates."""
     _unsigned(name, values, MAX_U32)
     if any(a >= b for a, b in itertools.pairwise(values)):
-        invalid(f"{name}: not strictly rising", got=values)
+        invalid(f"{name}: the numbers are not sorted, or have duplicates", got=values)
 
 
 def invalid(

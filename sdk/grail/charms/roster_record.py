@@ -24,7 +24,8 @@ from grail.errors import InvalidInput, SpellIncorrect
 from grail.types import XOnlyKey
 
 NO_SUCCESSOR = bytes(32)
-"""The `successor` of a state that names none."""
+"""The field `successor` of the Grail NFT's state, when it is empty. In the first release, this
+field could name a contract that was to replace zkBTC."""
 
 ROSTER_KIND = 0
 """The kind of the Grail NFT's state."""
@@ -58,7 +59,7 @@ class Record:
             raise InvalidInput("record: epochs do not count from 0")
         for before, after in itertools.pairwise(self.epochs):
             if before.start > after.start:
-                raise InvalidInput(f"record: epoch {after.number} begins before the one before it")
+                raise InvalidInput(f"record: epoch {after.number} begins before the previous epoch")
 
     def epoch(self, number: int) -> Epoch | None:
         """The epoch with this number. Returns None if the record does not contain it."""
@@ -75,7 +76,7 @@ class Record:
 
     @cached_property
     def guards(self) -> tuple[Roster, ...]:
-        """The rosters that have different guarded addresses.
+        """The rosters from which all guarded addresses can be computed.
 
         The addresses depend only on the group key, so the first roster is enough. In networks of
         the first release, each roster has its own addresses.
@@ -93,7 +94,8 @@ class Record:
     def as_of(self, height: int, network: Network) -> Record:
         """The record for checking a transaction at this height.
 
-        It is empty up to the deploy, because the group key guarded nothing yet.
+        The record is empty for heights up to the deploy's block, because the group key guarded
+        nothing yet.
         """
         if not self.epochs or self.epochs[0].start - network.k < height:
             return self
@@ -106,8 +108,8 @@ class Record:
     def extended(self, roster: Roster, height: int, network: Network) -> Record:
         """The record after a correct spell at `height` that names this roster.
 
-        The roster decides from `height` + k on. If the record already contains the roster's epoch,
-        the record does not change.
+        The roster decides once that spell is final: from `height` + `network.k` on. If the record
+        already contains the roster's epoch, the record does not change.
         """
         if self.epoch(roster.epoch) is not None:
             return self
@@ -139,16 +141,16 @@ def read_state(state: Data) -> Roster:
         ]:
             pass
         case _:
-            _roster_invalid("not the state of a roster")
+            _roster_invalid("the state does not have the fields of a roster")
     if any(isinstance(value, bool) for value in (kind, epoch, quorum, height)):
-        _roster_invalid("a number is a bool")
+        _roster_invalid("got a bool, expected a number")
     if kind != ROSTER_KIND:
-        _roster_invalid("kind", got=kind, expected=ROSTER_KIND)
+        _roster_invalid("kind of the state is wrong", got=kind, expected=ROSTER_KIND)
     if len(keys) % 32:
-        _roster_invalid("keys", got=f"{len(keys)} bytes", expected="32 each")
-    # Only a state of the first format can name a successor.
+        _roster_invalid("keys have the wrong length", got=f"{len(keys)} bytes", expected="32 each")
+    # Only a state of the first release, whose internal key is NUMS, can name a successor.
     if (successor, height) != (NO_SUCCESSOR, 0) and internal != NUMS:
-        _roster_invalid("a successor", got="one is named", expected="none")
+        _roster_invalid("the state names a successor", got="a successor", expected="none")
     text = NO_TEXT
     if internal != NUMS:  # the digest of the roster's text comes after its keys
         keys, text = keys[:-32], keys[-32:] or NO_TEXT

@@ -1,7 +1,7 @@
-"""The class of rules for spells.
+"""`SpellRule`, the type of the checks that a spell must pass, and helpers to write such a rule.
 
-Rules are objects in an ordered tuple. So a trace can name them, a test can leave one out, and the
-configuration of an operator can contain their names.
+Rules are objects in an ordered tuple, `grail.charms.rules.RULES`. So a trace can name them, a test
+can leave one out, and the configuration of an operator can contain their names.
 """
 
 from __future__ import annotations
@@ -34,5 +34,5 @@ def rule(name: str, *threats: str) -> Callable[[Callable[[SpellCase], None]], Sp
 
 
 def refuse(name: str, message: str, *, got: object, expected: object) -> NoReturn:
-    """Raise `SpellIncorrect` for what was found, and say what is expected."""
+    """Raise `SpellIncorrect` for the rule `name`, with the found and the expected value."""
     raise SpellIncorrect(name, message, got=str(got)[:200], expected=str(expected)[:200])

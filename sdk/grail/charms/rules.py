@@ -1,9 +1,9 @@
 """Checks whether a spell is correct, by a list of rules (docs/protocol.md, section 9).
 
 The result depends only on the transaction, the outputs that it spends with their charms, the
-bundles of the apps, and the group key. So it is the same in whichever block the transaction is.
-Signing requests, their ancestors and the index are checked by the same function. It runs no code of
-any app.
+bundles of the apps, and the group key. So the result does not depend on the transaction's block.
+One function, `correct()`, checks the transactions that operators are asked to sign, their
+ancestors, and the transactions that an index reads from blocks. It runs no code of any app.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class CheckedTx:
 
     - `quorum_inputs`: exactly the inputs that the operators sign
     - `charms`: charms of each output
-    - `named`: the roster that the transaction names, or None
+    - `named`: the roster that the transaction writes into the Grail NFT, or None
     """
 
     tx: Tx
@@ -81,7 +81,7 @@ class CheckedTx:
         for entry in self.contracts:
             if entry.contract == contract:
                 return entry
-        raise InvalidInput(f"contract {contract} has no part in this transaction")
+        raise InvalidInput(f"contract {contract} does not appear in this transaction")
 
 
 RULES: tuple[SpellRule, ...] = (
@@ -89,7 +89,7 @@ RULES: tuple[SpellRule, ...] = (
     spell_rules.two_spells,
     spell_rules.foreign_spell,
     spell_rules.spell_invalid,
-    # step 8: the bundles are there, and their keys are safe
+    # step 8: no bundle is missing, and their keys are safe
     spell_rules.bundle_mismatch,
     spell_rules.key_unsafe,
     spell_rules.single_party,
@@ -104,27 +104,27 @@ RULES: tuple[SpellRule, ...] = (
     guard_rules.app_missing,
     guard_rules.state_invalid,
     guard_rules.roster_invalid,
-    # step 10, E1
+    # step 10, E1: an action changes only the charms that it declares
     kept_rules.not_kept,
-    # E2
+    # E2: an action spends and makes only the guarded outputs that it declares
     kept_rules.port_count,
     kept_rules.nft_outside,
     kept_rules.not_fresh,
     kept_rules.port_token_unnamed,
-    # E3
+    # E3: escrows, payments and signers are valid
     kept_rules.row_payee,
     kept_rules.row_charm,
     kept_rules.pay_invalid,
     kept_rules.signer_invalid,
     kept_rules.signer_sighash,
-    # E4
+    # E4: the vault has a sat for each unit of a backed token
     vault_rules.turnstile_broken,
     vault_rules.mint_unseen,
     vault_rules.row_short,
     vault_rules.vault_shape,
-    # step 11
+    # step 11: the height that an action reads is enforced by nLockTime
     proof_rules.height_stale,
-    # step 12
+    # step 12: the proofs are valid
     proof_rules.proof_invalid,
 )
 """All rules, in the order in which they are checked. Step 7 computes charms and refuses nothing."""
@@ -181,9 +181,9 @@ def to_prove(
 def outputs_allowed(checked: CheckedTx) -> None:
     """Check the outputs that the spell does not cover (step 13, only before signing).
 
-    They may be the spell's OP_RETURN and one output for change. The change may not go to a guarded
-    address of zkBTC or of a contract in the spell, nor to the script of an input that the quorum
-    signs. Raises `SpellIncorrect` with rule OutputForbidden.
+    Only the spell's OP_RETURN and one change output are allowed there. The change must not go to a
+    guarded address of zkBTC or of a contract in the spell. It also must not go to the script of an
+    input that the quorum signs. Raises `SpellIncorrect` with rule OutputForbidden.
     """
     spell_scripts = {checked.spell.op_return()}
     contracts = {*checked.spell.contracts, checked.record.zkbtc}
@@ -196,12 +196,27 @@ def outputs_allowed(checked: CheckedTx) -> None:
             continue
         changes += 1
         if output.script[:1] == bytes([Op.RETURN]):
-            refuse("OutputForbidden", f"output {index}", got="an OP_RETURN", expected="one change")
+            refuse(
+                "OutputForbidden",
+                f"output {index} is an extra OP_RETURN",
+                got="an OP_RETURN",
+                expected="a change output",
+            )
         if output.script in forbidden:
             got = output.script.hex()
-            refuse("OutputForbidden", f"output {index}", got=got, expected="no guarded script")
+            refuse(
+                "OutputForbidden",
+                f"output {index} pays change to a guarded script",
+                got=got,
+                expected="no guarded script",
+            )
         if changes > 1:
-            refuse("OutputForbidden", f"output {index}", got="a second change", expected="one")
+            refuse(
+                "OutputForbidden",
+                f"output {index} is one change output too many",
+                got="a second change output",
+                expected="one",
+            )
 
 
 def _checked(case: SpellCase) -> CheckedTx:

@@ -1,8 +1,8 @@
 """Reads and writes spells, and computes the digest that a proof is made for.
 
-A spell assigns charms to the outputs of a transaction. It is written in the layout of Charms,
-version 15, as canonical CBOR. One output contains it: `OP_RETURN "spell" <[spell, proof]>`. See
-docs/protocol.md, sections 2 and 3.
+A spell assigns charms to the outputs of a transaction. It is written as canonical CBOR, in the
+layout that version 15 of the Charms project uses. One output contains the spell:
+`OP_RETURN "spell" <[spell, proof]>`. See docs/protocol.md, sections 2 and 3.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ SPELL_KEYS = frozenset({"version", "tx", "app_public_inputs"})
 
 @dataclass(frozen=True, slots=True)
 class ContractProof:
-    """A proof that a contract's action keeps the app's rules.
+    """A proof that a contract's action follows the app's rules.
 
     `contract` is the contract's position in `Spell.contracts`.
     """
@@ -63,7 +63,8 @@ class Spell:
     """A spell and its proofs. `build()` makes a spell, and `parse()` reads one from a transaction.
 
     - `apps`: all apps that the spell lists
-    - `outs`: charms of the first outputs
+    - `outs`: charms of outputs 0, 1, and so on. The spell "covers" these outputs: its proofs commit
+      to them. Later outputs, such as the change, have no charms.
     - `x`: public inputs of the contracts that have any
     """
 
@@ -83,9 +84,10 @@ class Spell:
     ) -> Spell:
         """Make a spell that lists exactly the apps that it must list.
 
-        These are the apps that have charms on the outputs (`outs`) or on the inputs (`spent`). If a
-        contract in `acting` has no such app, its token is listed. Raises `InvalidInput` for data or
-        numbers that no spell may contain.
+        These are the apps that have charms on the outputs (`outs`) or on the inputs (`spent`).
+        `acting` are the contracts that will have a proof. If such a contract has no charms here,
+        its token is listed, so that the proof can refer to the contract. Raises `InvalidInput` for
+        data or numbers that no spell may contain.
         """
         apps = set(spent)
         for charms in outs:
@@ -98,12 +100,14 @@ class Spell:
         spell = cls(tuple(sorted(apps)), tuple(dict(charms) for charms in outs), public)
         if len(spell.apps) > MAX_APPS or len(spell.contracts) > MAX_CONTRACTS:
             raise InvalidInput(
-                f"spell: {len(spell.apps)} apps of {len(spell.contracts)} contracts, expected at "
-                f"most {MAX_APPS} of {MAX_CONTRACTS}"
+                f"spell: got {len(spell.apps)} apps of {len(spell.contracts)} contracts, expected "
+                f"at most {MAX_APPS} apps of {MAX_CONTRACTS} contracts"
             )
         for contract in public:
             if contract not in spell.contracts:
-                raise InvalidInput(f"x: contract {contract} lists no app in this spell")
+                raise InvalidInput(
+                    f"x: contract {contract} has public inputs, but no app in this spell"
+                )
         return spell
 
     @cached_property
@@ -112,7 +116,7 @@ class Spell:
         return tuple(sorted({app.contract for app in self.apps}))
 
     def inputs(self, contract: Contract) -> Inputs:
-        """The public inputs of this contract. They are `NO_INPUTS` if x is null."""
+        """The public inputs of this contract. They are `NO_INPUTS` if the spell has none."""
         return self.x.get(contract, NO_INPUTS)
 
     @cached_property
@@ -130,7 +134,7 @@ class Spell:
         return codec.encode({"version": VERSION, "tx": {"outs": outs}, "app_public_inputs": public})
 
     def proof_bytes(self, proofs: Sequence[ContractProof] | None = None) -> bytes:
-        """`GRL1`, the number of proofs, and then contract, action and proof for each."""
+        """Serialize the proofs: `GRL1`, their number, then contract, action and proof of each."""
         entries = self.proofs if proofs is None else proofs
         for entry in entries:
             if len(entry.proof) != PROOF_SIZE:
@@ -147,7 +151,7 @@ class Spell:
 
 
 def digest0_preimage(network: Network, tx: Tx, spell: Spell) -> bytes:
-    """The data that D0 hashes: network, outpoints, covered outputs, nLockTime and S."""
+    """The data that `digest0` hashes: network, outpoints, covered outputs, nLockTime and spell."""
     n_outs = len(spell.outs)
     parts = [network.id, len(tx.inputs).to_bytes(4, "little")]
     parts += [entry.outpoint.serialize() for entry in tx.inputs]
@@ -159,12 +163,12 @@ def digest0_preimage(network: Network, tx: Tx, spell: Spell) -> bytes:
 
 
 def digest0(network: Network, tx: Tx, spell: Spell) -> bytes:
-    """D0: the hash that all proofs in this transaction have in common."""
+    """The hash that all proofs in this transaction commit to. docs/protocol.md calls it D0."""
     return tagged_hash("grail/spell/1", digest0_preimage(network, tx, spell))
 
 
 def digest(d0: bytes, contract: Contract, action: int) -> bytes:
-    """D = H("grail/proof/1", D0 || K || u8 action): what the proof of one contract is made for."""
+    """The digest that one contract's proof is made for. `d0` is the result of `digest0`."""
     return tagged_hash("grail/proof/1", d0 + bytes(contract) + bytes([action]))
 
 
@@ -192,25 +196,33 @@ def _read(raw: bytes, index: int, outputs: int) -> Spell:
         case [dict() as body, bytes() as proof] if body.keys() == SPELL_KEYS:
             version, inner, public = body["version"], body["tx"], body["app_public_inputs"]
         case _:
-            invalid("payload: not [{version, tx, app_public_inputs}, proof]")
+            invalid("payload: expected [{version, tx, app_public_inputs}, proof]")
     match inner, public:
         case {"outs": list() as outs}, dict() if len(inner) == 1:
             pass
         case _:
-            invalid("payload: tx is not {outs: [..]}, or app_public_inputs no map")
+            invalid("payload: tx is not {outs: [..]}, or app_public_inputs is not a map")
     if type(version) is not int or version != VERSION:
-        invalid("version", got=version, expected=VERSION)
+        invalid("version of the spell is not supported", got=version, expected=VERSION)
     if len(outs) > outputs:
-        invalid("outs > outputs", got=len(outs), expected=f"at most {outputs}")
+        invalid(
+            "the spell covers more outputs than the transaction has",
+            got=len(outs),
+            expected=f"at most {outputs}",
+        )
     if index < len(outs):
-        invalid("OP_RETURN below n_outs", got=f"output {index}", expected=f"{len(outs)} or above")
+        invalid(
+            "the spell covers its own OP_RETURN",
+            got=f"output {index}",
+            expected=f"{len(outs)} or above",
+        )
     apps = _apps(public)
     check_counts(apps)
     x = _public_inputs(apps, list(public.values()))
     charms = tuple(_charms(apps, entry) for entry in outs)
     spell = Spell(apps, charms, x)
     spell = Spell(apps, charms, x, _proofs(proof, len(spell.contracts)))
-    # The payload is 0x82, S and the proof, so S can be copied from it.
+    # The payload is 0x82, the spell's bytes `S`, and the proof. So `S` needs no new encoding.
     spell.__dict__["S"] = raw[1 : len(raw) - len(codec.encode(proof))]
     return spell
 
@@ -248,7 +260,7 @@ def _parse(tx: Tx) -> Spell | None:
     try:
         return read(tx, index, raw)
     except SpellIncorrect:
-        # Only a spell that cannot be read can have another format.
+        # If the spell is unreadable because it has another format, raise ForeignSpell instead.
         envelope.refuse_foreign(raw)
         raise
 
@@ -276,7 +288,7 @@ def check_counts(apps: Collection[App]) -> None:
 
 
 def _apps(public: dict[Data, Data]) -> tuple[App, ...]:
-    # Canonical CBOR sorts the keys by their bytes, and so are apps sorted.
+    # The apps come out sorted, because canonical CBOR sorts a map's keys in the same order.
     try:
         return tuple(App.from_cbor(key) for key in public)
     except InvalidInput as exc:
@@ -285,11 +297,11 @@ def _apps(public: dict[Data, Data]) -> tuple[App, ...]:
 
 def _charms(apps: tuple[App, ...], entry: Data) -> dict[App, Data]:
     if not isinstance(entry, dict):
-        invalid("outs: an entry is no map")
+        invalid("outs: an entry is not a map")
     charms: dict[App, Data] = {}
     for key, data in entry.items():
         if type(key) is not int or not 0 <= key < len(apps):
-            invalid("outs: app index", got=key, expected=f"below {len(apps)}")
+            invalid("outs: app index is out of range", got=key, expected=f"below {len(apps)}")
         try:
             check_data(apps[key], data)
         except InvalidInput as exc:
@@ -307,7 +319,7 @@ def _public_inputs(apps: tuple[App, ...], values: list[Data]) -> dict[Contract, 
         if value is None:
             continue
         if not first:
-            invalid("x on a second app of a contract", got=str(app))
+            invalid("only the first app of a contract may have public inputs", got=str(app))
         public[app.contract] = read_inputs(value)
     return public
 
@@ -315,10 +327,14 @@ def _public_inputs(apps: tuple[App, ...], values: list[Data]) -> dict[Contract, 
 def _proofs(proof: bytes, contracts: int) -> tuple[ContractProof, ...]:
     size = 2 + PROOF_SIZE
     if len(proof) < 5 or proof[:4] != MAGIC:
-        invalid("proof: shorter than magic and count")
+        invalid("proof: expected GRL1 and the number of proofs at its start")
     count, body = proof[4], proof[5:]
     if len(body) != count * size:
-        invalid("proof: length", got=len(body), expected=f"{count} x {size}")
+        invalid(
+            "proof: length does not match the number of proofs",
+            got=len(body),
+            expected=f"{count} x {size}",
+        )
     entries = tuple(
         ContractProof(body[at], body[at + 1], body[at + 2 : at + size])
         for at in range(0, len(body), size)
@@ -326,5 +342,9 @@ def _proofs(proof: bytes, contracts: int) -> tuple[ContractProof, ...]:
     order = [entry.contract for entry in entries]
     strictly_rising("proof order", order)
     if order and order[-1] >= contracts:
-        invalid("proof order: contract index", got=order[-1], expected=f"below {contracts}")
+        invalid(
+            "proof order: contract index is out of range",
+            got=order[-1],
+            expected=f"below {contracts}",
+        )
     return entries

@@ -38,8 +38,8 @@ def foreign_spell(case: SpellCase) -> None:
 def spell_invalid(case: SpellCase) -> None:
     """The spell is written exactly as docs/protocol.md, section 2, says.
 
-    The inputs hold charms of no more apps than a spell can list, because a spell must list all of
-    them.
+    A spell must list every app that has charms on the inputs. So its limits on the number of apps
+    and contracts also apply to the inputs.
     """
     _ = case.spell
     check_counts(case.spent_apps)
@@ -52,39 +52,52 @@ def bundle_mismatch(case: SpellCase) -> None:
         bundle = case.bundle(contract)
         if bundle is None:
             refuse(
-                "BundleMismatch", f"no bundle of {contract}", got="none", expected=contract.vk.hex()
+                "BundleMismatch",
+                f"no bundle of {contract} is known",
+                got="none",
+                expected=contract.vk.hex(),
             )
         if bundle.vk != contract.vk:
             refuse(
-                "BundleMismatch", "another bundle", got=bundle.vk.hex(), expected=contract.vk.hex()
+                "BundleMismatch",
+                "got another bundle than the contract's vk names",
+                got=bundle.vk.hex(),
+                expected=contract.vk.hex(),
             )
 
 
 @rule("KeyUnsafe", "Z7", "Z11", "Z12")
 def key_unsafe(case: SpellCase) -> None:
-    """No verifying key of the needed bundles has a form for which proofs can be forged."""
+    """Each verifying key in the needed bundles is free of known flaws that allow forged proofs."""
     for contract in case.need_bundle:
         bundle = case.bundle(contract)
         for action in bundle.actions.values() if bundle is not None else ():
             fault = _key_fault(action.vk)
             if fault:
-                refuse("KeyUnsafe", f"action {action.name}: {fault}", got=fault, expected="safe")
+                refuse(
+                    "KeyUnsafe", f"action {action.name}: {fault}", got=fault, expected="a safe key"
+                )
 
 
 @rule("SingleParty", "Z8")
 def single_party(case: SpellCase) -> None:
-    """No key was made by a single party, except on development chains."""
+    """Several parties made the keys, since a single party could forge proofs. Regtest is exempt."""
     if case.network.chain.name in DEVELOPMENT_CHAINS:
         return
     for contract in case.need_bundle:
         bundle = case.bundle(contract)
         if bundle is not None and bundle.setup.single_party:
-            refuse("SingleParty", f"the keys of {contract}", got="one party", expected="several")
+            refuse(
+                "SingleParty",
+                f"the keys of {contract} come from a single party",
+                got="one party",
+                expected="several",
+            )
 
 
 @lru_cache(maxsize=4096)
 def _key_fault(vk: bytes) -> str:
-    """Why the key is unsafe. Returns an empty text for a safe key."""
+    """Why the key is unsafe. Returns an empty string for a safe key."""
     try:
         groth16.check_key(vk, PUBLIC_INPUTS)
     except GrailError as exc:

@@ -21,7 +21,11 @@ _MOST = {"u64": (1 << 64) - 1, "u128": (1 << 128) - 1}
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """A kind of state, with (name, type) of each field. A `free` kind may be at any output."""
+    """A kind of state, with (name, type) of each field.
+
+    A state of a `free` kind may be on any output. Other states must be at the app's guarded
+    address.
+    """
 
     free: bool
     fields: tuple[tuple[str, str], ...]
@@ -43,19 +47,25 @@ def check(kinds: Mapping[int, Kind], state: Data) -> int:
     kind = kinds.get(number) if number is not None else None
     if number is None or kind is None:
         raise SpellIncorrect(
-            "StateInvalid", "no declared kind", got=str(number), expected=str(sorted(kinds))
+            "StateInvalid",
+            "the state has no declared kind",
+            got=str(number),
+            expected=str(sorted(kinds)),
         )
     if len(state) != 1 + len(kind.fields):
         raise SpellIncorrect(
             "StateInvalid",
-            f"kind {number}: fields",
+            f"kind {number}: wrong number of fields",
             got=str(len(state) - 1),
             expected=str(len(kind.fields)),
         )
     for (name, type_), value in zip(kind.fields, state[1:], strict=True):
         if not _fits(type_, value):
             raise SpellIncorrect(
-                "StateInvalid", f"kind {number}: field {name}", got=str(value)[:80], expected=type_
+                "StateInvalid",
+                f"kind {number}: field {name} does not fit its type",
+                got=str(value)[:80],
+                expected=type_,
             )
     return number
 

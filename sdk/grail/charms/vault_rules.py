@@ -1,8 +1,9 @@
 """Rule E4: the vault has a sat for each unit of a backed token (docs/protocol.md, section 7).
 
-The vault consists of all plain outputs of the token's contract. The main rule is the turnstile:
-supply and vault change by the same amount. It needs no circuit, so nobody can mint units even if
-the proof system is broken (threat Z26). A row is an escrow that the transaction spends.
+A token is backed if its contract holds sats for it, as zkBTC does. The vault consists of all plain
+outputs of the token's contract. The main rule is the turnstile: supply and vault change by the same
+amount. This rule needs no circuit, so nobody can mint unbacked units even if the proof system is
+broken (threat Z26). A row is an escrow that the transaction spends.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ CARRIER = 1_000
 """Maximum number of sats in an output that only exists to carry minted units."""
 
 VAULT_OUTPUT = 100_000
-"""Minimum number of sats in a vault output. If all vault outputs together have less, there can
-be only one."""
+"""Minimum number of sats in a vault output. If a transaction pays less than this into the vault, it
+must use a single output."""
 
 MAX_VAULT_OUTPUTS = 2
 MAX_VAULT_INPUTS = 20
@@ -29,7 +30,7 @@ MAX_VAULT_INPUTS = 20
 
 @rule("TurnstileBroken", "Z26", "C1", "S22")
 def turnstile_broken(case: SpellCase) -> None:
-    """E4: supply and vault change by the same amount: S_out - S_in = V_out - V_in."""
+    """E4: the token's supply and the vault's sats change by the same amount."""
     for classes in _backed(case):
         minted = case.minted(classes.contract)
         gained = classes.plain_sats(OUT) - classes.plain_sats(IN)
@@ -49,7 +50,7 @@ def mint_unseen(case: SpellCase) -> None:
         if case.minted(classes.contract) and not classes.signed:
             refuse(
                 "MintUnseen",
-                f"{classes.contract}: supply changes",
+                f"{classes.contract}: supply changes without the quorum's signature",
                 got="no guarded or escrow input of the contract",
                 expected="at least one",
             )
@@ -57,7 +58,7 @@ def mint_unseen(case: SpellCase) -> None:
 
 @rule("RowShort", "G3", "S22")
 def row_short(case: SpellCase) -> None:
-    """E4: a row pays out what the escrow holds, less a fee that its first term limits."""
+    """E4: an escrow's owner gets what it holds, less a fee. Its first term is the highest fee."""
     for classes in _backed(case):
         token = classes.contract.token
         for placed in classes.rows:
@@ -68,11 +69,26 @@ def row_short(case: SpellCase) -> None:
             fee, name = placed.row.terms[0], f"row of input {placed.row.input}"
             paid, least = after.sats + units_paid, before.sats + units_in - fee
             if paid < least:
-                refuse("RowShort", name, got=paid, expected=f">= {least}")
+                refuse(
+                    "RowShort",
+                    f"{name} pays its owner too little",
+                    got=paid,
+                    expected=f">= {least}",
+                )
             if units_in == 0 and after.sats > CARRIER:
-                refuse("RowShort", f"{name}: carrier", got=after.sats, expected=f"<= {CARRIER}")
+                refuse(
+                    "RowShort",
+                    f"{name}: carrier has too many sats",
+                    got=after.sats,
+                    expected=f"<= {CARRIER}",
+                )
             if units_in > 0 and units_paid > 0:
-                refuse("RowShort", f"{name}: units paid", got=units_paid, expected=0)
+                refuse(
+                    "RowShort",
+                    f"{name}: units paid, but only sats are due",
+                    got=units_paid,
+                    expected=0,
+                )
 
 
 @rule("VaultShape", "S22", "S24")
@@ -84,7 +100,10 @@ def vault_shape(case: SpellCase) -> None:
             before, after = _roster_sats(classes, IN), _roster_sats(classes, OUT)
             if after < before:
                 refuse(
-                    "VaultShape", "sats of the roster's port", got=after, expected=f">= {before}"
+                    "VaultShape",
+                    "the sats at the Grail NFT decrease",
+                    got=after,
+                    expected=f">= {before}",
                 )
 
 
@@ -99,15 +118,20 @@ def _caps(classes: Classes) -> None:
     outputs, inputs = classes.plain(OUT), classes.plain(IN)
     if len(outputs) > MAX_VAULT_OUTPUTS:
         got = len(outputs)
-        refuse("VaultShape", "vault outputs", got=got, expected=f"<= {MAX_VAULT_OUTPUTS}")
+        refuse("VaultShape", "too many vault outputs", got=got, expected=f"<= {MAX_VAULT_OUTPUTS}")
     if len(inputs) > MAX_VAULT_INPUTS:
         got = len(inputs)
-        refuse("VaultShape", "vault inputs", got=got, expected=f"<= {MAX_VAULT_INPUTS}")
+        refuse("VaultShape", "too many vault inputs", got=got, expected=f"<= {MAX_VAULT_INPUTS}")
     least = min(VAULT_OUTPUT, classes.plain_sats(OUT))
     for place in outputs:
         if place.holds.sats < least:
             got = place.holds.sats
-            refuse("VaultShape", f"vault output {place.index}", got=got, expected=f">= {least}")
+            refuse(
+                "VaultShape",
+                f"vault output {place.index} is too small",
+                got=got,
+                expected=f">= {least}",
+            )
 
 
 def _roster_sats(classes: Classes, side: int) -> int:

@@ -1,7 +1,7 @@
-"""Finds the spell of Charms in a transaction.
+"""Finds a spell of the upstream project, Charms, in a transaction.
 
-Since version 9 the spell is in an output. In older versions it is in the last input's witness, in
-one piece or more:
+Since version 9 of Charms, the spell is in an output. In older versions it is in the last input's
+witness, in one piece or more:
 
     OP_RETURN "spell" payload
     OP_FALSE OP_IF "spell" piece piece ... OP_ENDIF
@@ -77,8 +77,8 @@ def _pushed(script_pubkey: bytes) -> bytes:
     if len(steps) != 2 or steps[1].data is None:
         raise SpellIncorrect(
             "EnvelopeInvalid",
-            "the output holds something else than one payload",
-            got=f"{len(steps) - 1} steps behind the word",
+            "the output does not hold exactly one payload",
+            got=f"{len(steps) - 1} opcodes after 'spell'",
             expected="one push",
         )
     return steps[1].data

@@ -1,8 +1,8 @@
-"""Reads and writes CBOR in the way of Charms, which reads many forms and writes one.
+"""Reads and writes CBOR as the Charms project does: it reads many encodings, and writes one.
 
-The proofs of Charms cover the data as its library writes it, not the bytes on the chain. The
-library writes integers, lengths and floats in their shortest form, and maps in the order in which
-it read them. The type `Item` therefore preserves the order, repeated keys and tags.
+The proofs of Charms cover the data as Charms' CBOR library writes it, not the bytes on the chain.
+The library writes integers, lengths and floats in their shortest form, and maps in the order in
+which it read them. The type `Item` therefore preserves the order, repeated keys and tags.
 """
 
 from __future__ import annotations
@@ -59,8 +59,8 @@ def read(raw: Reader, depth: int = 0) -> Item:
         raise TooDeep(f"spell: nested deeper than {MAX_DEPTH}")
     item = _read(raw, raw.uint(1), depth)
     if item is _END:
-        raise DecodeError("spell: an end where no list of unknown length is open")
-    return item  # type: ignore[return-value]  # the end is no item
+        raise DecodeError("spell: a break code is outside an item of indefinite length")
+    return item  # type: ignore[return-value]  # `_END` is excluded above
 
 
 class _End:
@@ -80,9 +80,9 @@ def _read(raw: Reader, first: int, depth: int) -> Item | _End:
     if length is None:
         found: list[Item] = []
         while (item := _next(raw, depth)) is not _END:
-            found.append(item)  # type: ignore[arg-type]  # the end is no item
+            found.append(item)  # type: ignore[arg-type]  # `_END` is excluded above
         if major == MAP and len(found) % 2:
-            raise DecodeError("spell: a map ends behind a key")
+            raise DecodeError("spell: a map's last key has no value")
         return _pairs(found) if major == MAP else Unsized(found)
     if major == UINT:
         return length
@@ -93,7 +93,7 @@ def _read(raw: Reader, first: int, depth: int) -> Item | _End:
         return -1 - length
     if major == TAG:
         return _tagged(length, read(raw, depth + 1))
-    # The list grows only as items are read, so a wrong length needs no memory.
+    # The list grows only as items are read, so a huge false length allocates no memory.
     found = [read(raw, depth + 1) for _ in range(length << (major == MAP))]
     return _pairs(found) if major == MAP else tuple(found)
 
@@ -115,25 +115,25 @@ def _argument(raw: Reader, major: int, info: int) -> int | None:
         return int.from_bytes(raw.take(1 << (info - 24)), "big")
     if info == _INDEFINITE and major in (ARRAY, MAP):
         return None
-    raise DecodeError(f"spell: additional information {info}")
+    raise DecodeError(f"spell: additional information {info} is not allowed in this CBOR item")
 
 
 def _simple(raw: Reader, info: int) -> Item:
     if info in (20, 21):
         return info == 21
-    if info == 22:  # null. Charms also reads "undefined" as null: this is refused here
+    if info == 22:  # null. Charms reads "undefined" as null too, but this module refuses it
         return None
     if info in _FLOATS:
         found: float = struct.unpack(_FLOATS[info], raw.take(1 << (info - 24)))[0]
         return found
-    raise DecodeError(f"spell: simple value {info}")
+    raise DecodeError(f"spell: simple value {info} of CBOR is not allowed")
 
 
 def _text(raw: bytes) -> str:
     try:
         return raw.decode()
     except UnicodeDecodeError as exc:
-        raise DecodeError("spell: a text that is not UTF-8") from exc
+        raise DecodeError("spell: a text string is not UTF-8") from exc
 
 
 def _tagged(tag: int, value: Item) -> Item:
@@ -148,7 +148,7 @@ def _tagged(tag: int, value: Item) -> Item:
 
 
 def untagged(item: Item) -> Item:
-    """The value without its tags, which Charms ignores where it expects a certain type."""
+    """The value without its tags. Charms ignores tags wherever it expects a specific type."""
     while isinstance(item, Tagged):
         item = item.value
     return item

@@ -1,7 +1,8 @@
-"""Reads SP1's Groth16 keys from files, and recognises them by their SHA-256.
+"""Reads the keys that verify the proofs of the Charms project from files.
 
-This project does not contain the keys, because the crates with the keys are too large. Only keys
-whose hash is in the table of versions are accepted, so the files can come from anybody.
+Charms proves its spells with SP1, a zero-knowledge virtual machine that makes Groth16 proofs. Grail
+Pro does not ship SP1's verifying keys, because the Rust crates that contain them are too large. A
+key is accepted only if its SHA-256 is in `versions.TABLE`, so the files can come from anybody.
 """
 
 from __future__ import annotations

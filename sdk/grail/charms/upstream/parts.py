@@ -1,7 +1,8 @@
-"""Names the part of a transaction that each byte belongs to.
+"""Says for each byte of a transaction of the Charms project whether the spell's proof covers it.
 
 The proof of a spell covers the spell, the inputs and some outputs. Everything else can change
-without a new proof, for example when a user raises the fee.
+without a new proof, for example when a user raises the fee. Tests use this module to predict the
+effect of a flipped bit. "The program" is the program of Charms whose run is proven.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from grail.types import TxOut
 
 
 class Part(Enum):
-    """A part of a transaction, and whether the proof "stays" valid after a change of the part."""
+    """A part of a transaction. If the part changes, the proof is "refused", or "stays" valid."""
 
     SPELL = ("spell", "refused")
     PROOF = ("proof", "refused")

@@ -1,8 +1,9 @@
-"""Checks that the proof in a transaction proves the spell in it.
+"""Verifies the proof of a spell of the upstream project, Charms.
 
-An SP1 proof shows that a program ended without an error, and returned certain bytes. A digest
-identifies the program. This module computes the bytes from the transaction. So a proof is valid
-only for the same inputs, outputs and spell.
+Charms makes its proofs with SP1, a zero-knowledge virtual machine. An SP1 proof shows that a
+program ended without an error, and returned certain bytes. A digest identifies the program. This
+module computes the expected bytes from the transaction. So a proof is valid only for the same
+inputs, outputs and spell.
 
     values   = CBOR of [the program's digest, the spell with the inputs and the coins]
     digest   = SHA-256 of values, its three top bits cleared
@@ -35,7 +36,7 @@ POINTS = 256
 """Length in bytes of the points A, B and C."""
 
 _PREFIX, _FIELD = 4, 32
-_COMPARE = "a proof holds for one spell, its inputs and its coins: compare them with the chain's"
+_COMPARE = "compare the spell, inputs and outputs with those on the chain: the proof covers them"
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +67,7 @@ def read(tx: Tx) -> Enchanted | None:
     if len(spell.outs) > len(tx.outputs):
         raise SpellIncorrect(
             "SpellInvalid",
-            "the spell describes outputs that are not there",
+            "the spell describes outputs that the transaction does not have",
             got=str(len(spell.outs)),
             expected=f"at most {len(tx.outputs)}",
         )
@@ -85,7 +86,7 @@ def public_values(enchanted: Enchanted) -> bytes:
 
 
 def digest(values: bytes) -> bytes:
-    """The SHA-256 without its three top bits, so that the number is below BN254's r."""
+    """The SHA-256 without its three top bits, so that it is below the order of the curve BN254."""
     hashed = hashlib.sha256(values).digest()
     return bytes([hashed[0] & 0x1F]) + hashed[1:]
 
@@ -113,7 +114,7 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
     """
     # Charms publishes the key for mock proofs, so anybody can make them (threat C4).
     if enchanted.spell.mock:
-        raise SpellIncorrect("MockSpell", "the spell says of itself that its proof is a mock")
+        raise SpellIncorrect("MockSpell", "the spell declares that its proof is a mock")
     if not enchanted.proof:
         raise SpellIncorrect("ProofAbsent", "the spell comes without a proof")
     row = version(enchanted.spell.version)
@@ -123,7 +124,7 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
         raise Unavailable(
             f"the Groth16 key of version {row.number} is not here: "
             f"a file with SHA-256 {row.key.digest.hex()}",
-            hint="it is in the folder vk of the crate charms-client; see docs/charms.md",
+            hint="get it from the folder vk of the crate charms-client; see docs/charms.md",
         )
     statement = [row.program, digest(public_values(enchanted)), *fields]
     try:
@@ -154,11 +155,11 @@ def _header(row: Version, proof: bytes) -> tuple[tuple[bytes, ...], bytes]:
     if vk_root != row.key.vk_root:
         _refuse("vk root", vk_root.hex(), row.key.vk_root.hex())
     if int.from_bytes(nonce, "big") >= native.R:
-        _refuse("nonce", nonce.hex(), "a number below r")
+        _refuse("nonce", nonce.hex(), "a number below the order of BN254")
     return (exit_code, vk_root, nonce), points
 
 
 def _refuse(what: str, got: str, expected: str) -> NoReturn:
     raise SpellIncorrect(
-        "ProofHeader", f"{what} of the proof", got=got, expected=expected, hint=_COMPARE
+        "ProofHeader", f"{what} of the proof is wrong", got=got, expected=expected, hint=_COMPARE
     )

@@ -1,7 +1,7 @@
 """Reads the payload `[NormalizedSpell, proof]` of Charms, and writes the spell as proofs cover it.
 
-As Charms does, it accepts several forms of the same data. It refuses data that could be read in two
-ways.
+Charms is the upstream project whose layout of spells Grail Pro adopts. Like Charms, this module
+accepts several encodings of the same data. It refuses data that could be read in two ways.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ CONTRACT = 32
 
 @dataclass(frozen=True, slots=True)
 class Bound:
-    """The present program of an app that allows later versions of its program."""
+    """The current version of an upgradable app, and the hash of that version's program."""
 
     version: int
     program: bytes
@@ -59,7 +59,7 @@ class Spell:
         return tuple(self.public_inputs)
 
     def committed(self, ins: Item = None, coins: Item = None) -> Item:
-        """The spell as a proof covers it: with the transaction's inputs and coins."""
+        """The spell as a proof covers it: with the transaction's inputs and outputs (`coins`)."""
         tx = {
             "ins": ins,
             "refs": None if self.refs is None else tuple(ref.serialize() for ref in self.refs),
@@ -131,7 +131,7 @@ def _spell(found: Item) -> Spell:
     public_inputs = _public_inputs(_required(fields, "app_public_inputs"))
     outs = tuple(_by_number(out, "out") for out in _array(_required(tx, "outs"), "outs"))
     if any(place >= len(public_inputs) for out in outs for place in out):
-        invalid("outs: an app that the spell does not list")
+        invalid("outs: an app that the spell does not list has a charm")
     beamed = _optional(tx, "beamed_outs", lambda of: _by_number(of, "beamed_outs"))
     scrolls = _optional(tx, "scrolls", lambda of: _array(of, "scrolls"))
     mock = untagged(fields.get("mock", False))
@@ -159,14 +159,14 @@ def _public_inputs(found: Item) -> dict[App, Item]:
     for key, value in _pairs(found, "app_public_inputs"):
         named = untagged(key)
         if isinstance(named, Unsized):  # Charms' reader refuses this, too
-            invalid("app: an array without its length")
+            invalid("app: got an array without its length")
         match named:
             case (tag, identity, vk) if isinstance(tag := untagged(tag), str):
                 app = App(tag, _bytes(identity, "app", CONTRACT), _bytes(vk, "app", CONTRACT))
             case _:
                 invalid("app: expected tag, identity and vk")
         if previous is not None and app.to_cbor() <= previous:
-            invalid("app_public_inputs: apps out of order")
+            invalid("app_public_inputs: apps are out of order")
         previous = app.to_cbor()
         apps[app] = value
     return apps
@@ -178,7 +178,7 @@ def _bound(found: Item) -> dict[bytes, Bound]:
         fields = _struct(value, "versioned app")
         vk = _bytes(key, "versioned_apps", CONTRACT)
         if vk in bound:
-            invalid("versioned_apps: one key twice")
+            invalid("versioned_apps: got one key twice")
         bound[vk] = Bound(
             _uint(_required(fields, "version"), "version"),
             _bytes(_required(fields, "wasm_hash"), "wasm_hash", CONTRACT),
@@ -191,16 +191,16 @@ def _struct(found: Item, what: str) -> dict[str, Item]:
     for key, value in _pairs(found, what):
         name = untagged(key)
         if not isinstance(name, str) or len(name) > MAX_NAME:
-            invalid(f"{what}: a field's name that is no short text")
+            invalid(f"{what}: a field's name is too long, or is not a string")
         if name in fields:
-            invalid(f"{what}: two fields {name[:40]}")
+            invalid(f"{what}: two fields are named {name[:40]}")
         fields[name] = value
     return fields
 
 
 def _required(fields: Mapping[str, Item], name: str) -> Item:
     if name not in fields:
-        invalid(f"no field {name}")
+        invalid(f"the field {name} is missing")
     return fields[name]
 
 
@@ -230,7 +230,7 @@ def _by_number(found: Item, what: str) -> dict[int, Item]:
     for key, value in _pairs(found, what):
         number = _uint(key, what)
         if number in numbered:
-            invalid(f"{what}: one key twice")
+            invalid(f"{what}: got one key twice")
         numbered[number] = value
     return numbered
 

@@ -1,7 +1,7 @@
-"""The versions of Charms, in a table. To support a new version, add a row.
+"""The versions of the upstream project, Charms. To support a new version, add a row to `TABLE`.
 
-Each version has its own program. An SP1 proof names the program's digest, which thereby identifies
-the version's rules.
+Each version has its own program that checks spells. Charms proves a run of this program with SP1, a
+zero-knowledge virtual machine. The proof names the program's digest, and so the version's rules.
 """
 
 from __future__ import annotations
@@ -44,9 +44,8 @@ _S61 = Groth16Key(
 class Version:
     """One version of Charms: the digest of its program, and the key for its proofs.
 
-    Proofs of this version are refused in blocks above `last_height`. This limit is a policy of this
-    project: a month after the next version, at ten minutes a block. The newest version has no
-    limit.
+    Proofs of this version are refused in blocks above `last_height`. Grail Pro chose this limit: it
+    is about a month after the next version appeared. The newest version has no limit.
     """
 
     number: int
@@ -61,7 +60,7 @@ class Version:
 
     @property
     def sees_all_inputs(self) -> bool:
-        """Whether the program sees all inputs of the transaction, and not all but the last."""
+        """Whether the program sees all inputs. Older programs do not see the last input."""
         return self.number >= 10
 
     @property
