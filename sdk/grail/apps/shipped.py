@@ -21,7 +21,7 @@ from grail.submission.apps import Apps
 def shipped(*, simulated: bool = False) -> Apps:
     """The three apps, compiled once in this process.
 
-    `simulated` has the same meaning as in `CompiledApp`.
+    With `simulated`, zkBTC and the token make their proofs by a shortcut for tests (`CompiledApp`).
     """
     zkbtc, token = (replace(compile_app(app), simulated=simulated) for app in (ZkBtc, Token))
     return Apps(zkbtc, token, *kept.compiled(Pool), first_pool())

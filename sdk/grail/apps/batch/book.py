@@ -22,7 +22,10 @@ from grail.draft.escrow import SERVICE_MARGIN
 
 @dataclass(frozen=True, slots=True)
 class Offer:
-    """An order that sells units of `a` or `b` for at least `least` units of the other token."""
+    """An order that sells units of `a` or `b` for at least `least` units of the other token.
+
+    `least` is called the order's limit. `sats` is the reward for the user who clears the order.
+    """
 
     a: int
     b: int
@@ -48,8 +51,8 @@ class Reserves:
         """The indexes of the offers that one clearing can fill without going below any limit.
 
         Offers that pay more sats come first. Each removed offer changes the price for all others.
-        So offers are removed one at a time, beginning with the offer that is furthest below its
-        limit. At the end, each removed offer is added again if it fits.
+        So offers that miss their limit are removed one at a time, beginning with the offer that is
+        furthest below its limit. At the end, each removed offer is added again if it fits.
         """
         waiting = sorted(range(len(offers)), key=lambda i: (-offers[i].sats, i))
         left: list[int] = []
@@ -62,7 +65,7 @@ class Reserves:
         return chosen
 
     def _short(self, offers: Sequence[Offer]) -> dict[int, Fraction]:
-        """The offers that get less than their limit, each with the fraction that it gets."""
+        """The offers that get less than their limit, each with the fraction of it that they get."""
         got = enumerate(zip(self.fill(offers), offers, strict=True))
         return {at: Fraction(n, offer.least) for at, (n, offer) in got if n < offer.least}
 
@@ -113,7 +116,7 @@ def book(market: Any) -> Book:
         Offer(each.holds.get(a, 0), each.holds.get(b, 0), each.least, each.holds.get("sats", 0))
         for each in orders
     ]
-    # an order cannot be cleared if it sells both tokens, is in no block, or can soon be taken back
+    # an order cannot be cleared if it sells both tokens, is unconfirmed, or can soon be taken back
     last = market.height + 1 + SERVICE_MARGIN
     ready = [
         i

@@ -10,8 +10,8 @@ the total of the other token. At this price, the product of the reserves stays t
 - The product of the reserves never decreases.
 
 The user who clears chooses the orders and the time, but not the price. He can place orders and
-swaps of his own before, among and after them. So the limit of an order is the only protection of
-its owner, as in any pool.
+swaps of his own before, among and after them. So an order's only protection is its limit, the
+minimum that its owner accepts.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from grail.contract.values import U64, ceil_div, mul_div, where
 class Exchange(Pool):
     """A pool that also fills orders, many at one price."""
 
-    # the hash of the rules in 0.1.0: `net.app(name, Exchange)` opens exchanges of that version too
+    # The vk of release 0.1.0, so that `net.app(name, Exchange)` opens exchanges of that release.
     _earlier = ("d048585f74f62d872398babd06410b554295a8785f0ca43339f8ad1e2b1de866",)
 
     class Order(Escrow):

@@ -1,14 +1,14 @@
 """A bank: some users lend a token to it, and others borrow this token against collateral.
 
 - Suppliers hold shares of the bank. Each loan is a coin of its own, with its collateral.
-- Interest is added in each block. The rate increases with the part of the bank's token that is
-  lent.
+- Interest is added in each block. The rate increases with the utilisation: the fraction of the
+  supplied tokens that is lent.
 - A new loan is at most 75 % of its collateral's value.
-- From 80 % on, anybody can repay a loan or a part of it, and buys collateral at 95 % of the price.
-- If all collateral brings less than the debt, all suppliers share the loss at once.
-- Two of three oracles sign prices. Nobody can supply while loans may be lost.
+- At 80 % or more, anybody can repay a loan or part of it, and buy collateral at 95 % of the price.
+- A loan is "lost" if its collateral sells for less than its debt. All suppliers share the loss.
+- Two of three oracles sign prices. Nobody can supply soon after a crash, or while a loan is lost.
 
-docs/safe-apps.md says which losses of other banks these rules prevent.
+docs/safe-apps.md says which known attacks on other lending apps these rules prevent.
 """
 
 import grail
@@ -29,17 +29,17 @@ ONE = 10**9
 
 LEAST, MOST = 380, 1_900
 """Interest on a debt of `ONE` in one block. `LEAST` is 2 % a year, for a bank that has lent
-nothing. `MOST` is 10 % a year, for a bank that has lent the part `FULL`."""
+nothing. `MOST` is 10 % a year, for a bank whose utilisation is `FULL`."""
 
 FULL = ONE * 8 // 10
-"""If more than this part is lent, interest rises steeply, so that suppliers can withdraw the
-rest."""
+"""Above this utilisation (80 %), interest rises steeply. That makes borrowers repay, so that
+tokens remain for suppliers who want to withdraw."""
 
 STEEP = 55_000
 """Interest that is added to `MOST` if everything is lent: another 289 % a year."""
 
 HOUR, FAR = 6, 4
-"""A price can be at most `FAR` times the last price, or the last price divided by `FAR`. This
+"""A new price can differ from the last price by a factor of at most `FAR`, up or down. This
 factor grows by 1 for each `HOUR` (in blocks) since the last price."""
 TOO_FAR = "far from the last price, or the deployer's: each hour allows more"
 
@@ -57,14 +57,14 @@ class Bank(grail.PooledApp):
     asset: Token
     collateral: Token
     oracle: OracleKey
-    first_price = "price", "collateral", "asset"  # `deploy` says what the price in `start` means
+    first_price = "price", "collateral", "asset"  # `deploy` shows this price to the deployer
 
     least: U64
     """The least collateral of a loan. 5 % of it must be worth more than a liquidation's fee."""
 
     debt: U64 = 0
     index: U64 = ONE + 1  # above ONE, so that a new debt is rounded up like any other
-    priced: U64 = 0
+    priced: U64 = 0  # the height for which the oracles signed `last_price`
     last_price: U64 = 0
     high: U64 = 0  # the highest price since the last fall, or since somebody took the first loan
     calm_at: U64 = 0  # from this height on anybody can supply
@@ -175,7 +175,7 @@ class Bank(grail.PooledApp):
         bad, cost = self._due(tx, loan, price)
         self._reduce(tx, loan, cost, amount)
         self.lost += where(bad, 1, 0) - where(loan.lost, 1, 0)
-        loan.lost = bad  # else its owner would wait for a better price with a smaller debt
+        loan.lost = bad  # stops the owner from repaying a written-down debt once prices rise
         tx.pay_out(self.collateral, price.buys(amount * 100 // 95), out_of=loan)
 
     def _own(self, tx: Call, loan: Loan) -> None:
@@ -234,7 +234,7 @@ class Bank(grail.PooledApp):
         """Only a bad debt lowers a share's worth; only interest or a lost loan's sale raises it."""
         sells = step.action.startswith("liquidate")
         gain = step.gain(step.before.worth(), self.worth())
-        part = (self.shares + 1) * self.index // ONE  # debts are rounded up to whole parts
+        part = (self.shares + 1) * self.index // ONE  # the most that rounding a debt up can add
         if gain < 0:
             return sells
         return bool(gain <= part) or step.blocks > 0 or (sells and step.given.loan.lost)

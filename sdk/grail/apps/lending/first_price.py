@@ -29,7 +29,8 @@ FAR = 2
 def tell_first_price(session: Session, price: Any, collateral: Any, asset: Any) -> None:
     """Display a bank's first price in words, and compare it with pools of the same two tokens.
 
-    The arguments are what the user typed. Raises `InvalidInput` if one of them cannot be read.
+    `price`, `collateral` and `asset` are unchecked user input. Raises `InvalidInput` if one of them
+    is invalid.
     """
     price, tokens = whole(price, "units"), [session.labels.token(t) for t in (collateral, asset)]
     one, other = map(session.labels.show, tokens)
@@ -42,7 +43,7 @@ def tell_first_price(session: Session, price: Any, collateral: Any, asset: Any) 
                 stacklevel=2,
             )
             return
-    notebook.note(f"{said}. If that is wrong, deploy another one before anybody supplies")
+    notebook.note(f"{said}. If that is wrong, deploy another bank before anybody supplies")
 
 
 def _markets(session: Session, collateral: App, asset: App) -> Iterator[tuple[str, int]]:

@@ -1,4 +1,4 @@
-"""The bank of released versions, where users deploy a bank and supply tokens without a price.
+"""The bank of earlier releases, whose `deploy` and `supply` take no price.
 
 New programs use `grail.apps.lending.bank.Bank`. Only `Bank` protects suppliers after a crash, and
 compares the oracles' first price with the deployer's.
@@ -13,7 +13,7 @@ class Lending(Bank):
 
     least: U64 = 0
 
-    _earlier = (  # hashes of released rules: `net.app(name, Lending)` opens such banks, too
+    _earlier = (  # vks of earlier releases, so that `net.app(name, Lending)` opens their banks
         "6af9a61ec0381b6bab281c8f0e637294491a432eb3df8db89dfe3da4f7c0001c",
         "2a94fb706fffad2b2bceb16886e15d351da960a8eefae5863a2073d433e5eb48",
     )

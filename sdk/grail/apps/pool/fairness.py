@@ -2,7 +2,8 @@
 
 The user is warned if he would get less than 90 % of the fair amount. A swap is refused if he would
 get a quarter or less, and a removal of shares if he would get half or less. Nothing is refused if
-he names the minimum that he accepts. He is warned if this minimum is far too low, such as 1.
+he passes `least`, the minimum that he accepts. He is warned if this minimum is far too low, such as
+1.
 """
 
 from __future__ import annotations
@@ -47,9 +48,9 @@ def check_swap(state: PoolState, quote: SwapQuote, names: Names, *, refuse: bool
     _compare(
         quote.taken,
         fair,
-        f"{amount(quote.paid, gives)} would buy {amount(quote.taken, gets)}, and {fair:,} at the "
+        f"{amount(quote.paid, gives)} would buy {amount(quote.taken, gets)}, but {fair:,} at the "
         f"pool's price: the pool holds {reserve_in:,} and {reserve_out:,}",
-        f"swap less at a time, or take it all the same by least={quote.taken}, or --least",
+        f"swap less at a time, or accept this price with least={quote.taken}, or --least",
         refused=4 if refuse else None,
     )
 
@@ -57,13 +58,13 @@ def check_swap(state: PoolState, quote: SwapQuote, names: Names, *, refuse: bool
 def check_limit(least: int, gets: int, token: str, *, waits: bool = False) -> None:
     """Warn about a minimum that is less than half of what the user gets now.
 
-    A digit may be missing. A minimum of 1 accepts any price: the user is warned about it only if
-    the trade `waits` for others, as an order does.
+    The user may have left out a digit. A minimum of 1 accepts any price: the user is warned about
+    it only if the trade `waits` for others, as an order does.
     """
     if (waits or least > 1) and least < gets // 2:
         warnings.warn(
-            f"least={least:,} is far below the {amount(gets, token)} that this gives now: whoever "
-            f"is faster may keep the difference. Say least={gets * 99 // 100}",
+            f"least={least:,} is far below the {amount(gets, token)} that this gives now: "
+            f"somebody who trades first may keep the difference. Use least={gets * 99 // 100}",
             stacklevel=3,
         )
 
@@ -71,14 +72,14 @@ def check_limit(least: int, gets: int, token: str, *, waits: bool = False) -> No
 def check_size(paid: int, gets: int, small: tuple[int, int], names: Names) -> None:
     """Warn if a trade is so large that it moves the price by more than a tenth.
 
-    `small` is what a small trade pays and gets, which shows the fair price. `names` are the names
-    of the two tokens.
+    `small` is (paid, received) for a small trade, and stands for the fair price. `names` are the
+    names of the two tokens.
     """
     fair = small[1] * paid // max(small[0], 1)
     if min(small) >= 1_000 and gets * 10 < fair * 9:
         warnings.warn(
-            f"{amount(paid, names[0])} would get {amount(gets, names[1])}, and {fair:,} at the "
-            "price for small amounts: that is much for this app, so trade less at a time",
+            f"{amount(paid, names[0])} would get {amount(gets, names[1])}, but {fair:,} at the "
+            "price for small amounts: this trade is large for this app, so trade less at a time",
             stacklevel=3,
         )
 
@@ -88,9 +89,9 @@ def check_removal(
 ) -> None:
     """Warn about shares that give back too little, or raise `Refused` with rule StaleTip.
 
-    This happens if one of the tokens has few units.
+    This happens if one reserve has few units, because payouts are rounded down to whole units.
     """
-    worth = 2 * quote.shares * state.a * state.b // state.lp  # both reserves weigh the same
+    worth = 2 * quote.shares * state.a * state.b // state.lp  # both reserves are of equal value
     got = quote.a * state.b + quote.b * state.a
     fewer, reserve = (names[0], state.a) if state.a < state.b else (names[1], state.b)
     _compare(
@@ -99,8 +100,8 @@ def check_removal(
         f"{quote.shares:,} shares would give {amount(quote.a, names[0])} and "
         f"{amount(quote.b, names[1])}, which is {100 * got // max(worth, 1)} % of what they are "
         f"worth: the pool holds {reserve:,} {fewer}, and pays whole units",
-        f"a unit of {fewer} takes {-(-state.lp // reserve):,} shares: give back as many at once, "
-        f"or take it all the same by least=({quote.a}, {quote.b})",
+        f"a unit of {fewer} takes {-(-state.lp // reserve):,} shares: give back that many at once, "
+        f"or accept the loss with least=({quote.a}, {quote.b})",
         refused=2 if refuse else None,
     )
 
@@ -110,17 +111,17 @@ def check_deposit(
 ) -> None:
     """Raise `Refused` with rule StaleTip for a deposit into an empty pool at an unfair price.
 
-    When all users have left, a pool has only its locked shares. Anybody can then move its price at
-    almost no cost, and the next depositor would lose most of his tokens. If `refuse` is False, the
-    user is only warned. For other pools, this function warns about shares that give back less than
-    90 % of their cost.
+    When all users have left, a pool has only its locked shares, which belong to nobody. Anybody can
+    then move its price at almost no cost, and the next depositor would lose most of his tokens. If
+    `refuse` is False, the user is only warned. For other pools, this function warns about shares
+    that give back less than 90 % of their cost.
     """
     fills = quote.shares > 9 * state.lp
     if not fills or (quote.a * 10 >= a * 9 and quote.b * 10 >= b * 9):
         _warn_of_rounding(state, quote)
         return
     said = (
-        "this pool is all but empty, so anybody could have moved its price. Of "
+        "this pool is almost empty, so anybody could have moved its price. Of "
         f"{amount(a, names[0])} and {amount(b, names[1])} it would take {quote.a:,} and "
         f"{quote.b:,}"
     )
@@ -143,7 +144,7 @@ def check_deposit(
         f"not added: {said}",
         got=f"{quote.a} and {quote.b}",
         expected=f"about {a} and {b}",
-        hint=f"{hint}; or take it all the same by least={quote.shares}",
+        hint=f"{hint}; or accept the pool's price with least={quote.shares}",
     )
 
 
@@ -156,8 +157,8 @@ def warn_of_locked(shares: int, locked: int) -> None:
     if locked < shares < 10 * locked:
         warnings.warn(
             f"{100 * locked // shares} % of both tokens stay in this pool for ever: {locked:,} of "
-            f"its {shares:,} shares are nobody's. More units of both make more shares; a token of "
-            "few units is better issued anew with more, such as 1,000,000 in place of 100",
+            f"its {shares:,} shares belong to nobody. Pay in more units of both tokens. If a token "
+            "has few units, issue it again with more, such as 1,000,000 in place of 100",
             stacklevel=2,
         )
 
@@ -172,11 +173,11 @@ def _warn_of_rounding(state: PoolState, quote: ShareQuote) -> None:
         a = -(-units * state.a // state.b) if few_b else units
         b = units if few_b else -(-units * state.b // state.a)
         if _kept(state, quote_add(state, a, b)) >= 90:
-            fits = f"; {a:,} and {b:,} fit"
+            fits = f"; add {a:,} and {b:,} instead"
             break
     warnings.warn(
         f"shares for {quote.a:,} and {quote.b:,} are worth {kept} % of that: one of the tokens has "
-        f"few units, and is paid in whole ones{fits}",
+        f"few units, and amounts are rounded to whole units{fits}",
         stacklevel=3,
     )
 

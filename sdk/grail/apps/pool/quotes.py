@@ -99,8 +99,7 @@ def without_surplus(state: PoolState, quote: SwapQuote) -> SwapQuote:
     much if the other token has few units.
     """
     reserve_in, reserve_out = state.reserves(quote.side)
-    # With reserves R and Q, s = SCALE and x = paid (s - fee): taken <= Q x / (R s + x), so x >=
-    # taken R s / (Q - taken)
+    # Invert the formula of `quote_swap`: compute `after_fee` from `taken`, rounded up.
     after_fee = -(-quote.taken * reserve_in * SCALE // (reserve_out - quote.taken))
     enough = -(-after_fee // (SCALE - state.fee))
     return quote_swap(state, enough, quote.side) if enough * 10 < quote.paid * 9 else quote
@@ -124,7 +123,7 @@ def quote_remove(state: PoolState, shares: int) -> ShareQuote:
 
 @dataclass(frozen=True)
 class PoolPort:
-    """A pool's unspent output, with the pool's state."""
+    """A pool's port, which is the unspent output that holds its state and its reserves."""
 
     contract: Contract
     coin: Coin
@@ -169,9 +168,9 @@ def pool_port(session: Session, contract: Contract) -> PoolPort:
     """The pool's newest output, confirmed or not. Raises `InvalidInput` if there is none."""
     if contract.vk not in session.apps.pools:
         raise InvalidInput(
-            f"{contract} is no constant-product pool",
-            hint="name one: a pool's name here, or identity/vk as its creation printed it; an app "
-            "that is a class, such as an exchange, is used by wallet.use(app.swap, ..)",
+            f"{contract} is not a constant-product pool",
+            hint="give a pool's name, or the identity/vk that was printed at its creation; for "
+            "another app, such as an exchange, call wallet.use(app.swap, ..)",
         )
     guards = session.ledger.record.guarded(contract, session.network)
     found = [c for c in session.ledger.holders(contract.nft) if c.output.script in guards]
@@ -179,7 +178,7 @@ def pool_port(session: Session, contract: Contract) -> PoolPort:
         raise InvalidInput(
             f"{len(found)} outputs of this network hold the pool {contract.name or contract}, "
             "expected one",
-            hint="is it of another network, or was its creation undone? After a change of roster, "
-            "its last use may have to wait for a block",
+            hint="check that the pool is on this network, and that its creation was not undone; "
+            "after a change of roster, wait for a block",
         )
     return PoolPort.read(contract, found[0])

@@ -20,14 +20,14 @@ if TYPE_CHECKING:
     from grail.contract.audit.invariant import Step
 
 SCALE = 10_000
-"""Fees are in ten-thousandths: 30 is 0.3 %. Both sides of the swap's rule use this number
-(threat L2)."""
+"""Fees are in ten-thousandths: 30 is 0.3 %. A swap multiplies the reserve by this number too, so
+that the reserve and the payment after its fee have the same scale (threat L2)."""
 
 DEFAULT_FEE, MAX_FEE = 30, 1_000
 """The fee of a new pool (0.3 %), and the highest fee (10 %)."""
 
 LOCKED = 1_000
-"""Number of shares that nobody holds. They have their part of the reserves."""
+"""Number of shares that nobody holds. Their part of the reserves stays in the pool for ever."""
 
 
 class Pool(PooledApp):
@@ -46,7 +46,7 @@ class Pool(PooledApp):
         tx.require(self.fee >= 1, "a pool without a fee")
         tx.require(self.fee <= MAX_FEE, "the fee is above 10 %")
         shares = isqrt(a * b)
-        # an audit finds this rule not needed, since `mint` refuses too, but with a less clear error
+        # `mint` would refuse too, so an audit calls this rule redundant. It gives a clearer error.
         tx.require(shares > LOCKED, "the first deposit leaves no share for its owner")
         tx.pay_in(self.asset_a, a)
         tx.pay_in(self.asset_b, b)
@@ -94,6 +94,7 @@ class Pool(PooledApp):
     @invariant
     def swaps_cost_the_fee(self, step: Step) -> bool:
         """A swap leaves its fee in the pool, and costs no more than that."""
+        # That is: with the fee taken out, the product of the reserves is the same as before.
         if step.action != "swap":
             return True
         assets = (self.asset_a, self.asset_b)
@@ -101,7 +102,7 @@ class Pool(PooledApp):
         before, fee = step.before, -step.gets(step.sender, paid) * self.fee
         product = before.holds(paid) * before.holds(bought) * SCALE
         without_fee, left = self.holds(paid) * SCALE - fee, self.holds(bought)
-        return bool(without_fee * (left - 1) < product <= without_fee * left)  # but for rounding
+        return bool(without_fee * (left - 1) < product <= without_fee * left)  # up to rounding
 
     @invariant
     def shares_are_parts_of_both_reserves(self, step: Step) -> bool:

@@ -39,7 +39,9 @@ def fresh_input(coins: Sequence[Coin]) -> Coin:
     """A coin without charms, to identify a new contract. Raises `InsufficientFunds`."""
     free = plain(coins)
     if not free:
-        raise InsufficientFunds("no coin without charms is there", hint="ask the faucet for sats")
+        raise InsufficientFunds(
+            "the wallet has no coin without charms", hint="ask the faucet for sats"
+        )
     return free[0]
 
 

@@ -1,7 +1,8 @@
 """Drafts the first transaction of a network, which creates the Grail NFT.
 
-The NFT's state names the first roster of operators. Input 0 spends the grail outpoint, which
-determines the identity of zkBTC. The NFT goes to the guarded address of its roster.
+The NFT's state names the first roster of operators. Input 0 spends the grail outpoint: a coin that
+is named in the network's parameters, and that determines the identity of zkBTC. The NFT goes to the
+guarded address of its roster.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ from grail.errors import InvalidInput
 from grail.wallet.coins import Coin
 
 NFT_SATS = 10_000
-"""Number of sats in the output with the Grail NFT. It can never decrease (rule VaultShape)."""
+"""Number of sats in the output with the Grail NFT. No later transaction may lower it (rule
+VaultShape)."""
 
 
 def zkbtc_contract(network: Network, app: CompiledApp) -> Contract:

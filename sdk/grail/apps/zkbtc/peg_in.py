@@ -1,7 +1,7 @@
 """Peg-in: the sats of a deposit move into the vault, and the deposit's owner gets as much zkBTC.
 
 The deposit pays the fee, up to the owner's limit: deposit = minted + carrier + fee. So anybody can
-serve a deposit without spending a coin. The vault grows by the minted amount.
+peg in a deposit without spending a coin of his own. The vault grows by the minted amount.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ SETTLE = "settle"
 def draft_peg_in(
     context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, rate: int
 ) -> Assembled:
-    """Draft the transaction that serves a deposit. `rate` is the fee in sats per virtual byte.
+    """Draft the transaction that pegs in a deposit. `rate` is the fee in sats per virtual byte.
 
     Raises `InvalidInput` if the deposit is too small to pay for the transaction.
     """
@@ -32,16 +32,17 @@ def draft_peg_in(
         minted = coin.sats - CARRIER - fee
         if minted < least:
             raise InvalidInput(
-                f"deposit of {amount(coin.sats)} does not pay for its service: {CARRIER:,} stay "
-                f"beside the zkBTC, the fee takes some, and {least:,} or more become zkBTC",
+                f"deposit of {amount(coin.sats)} is too small for a peg-in: it must cover the fee, "
+                f"{CARRIER:,} sats for the output that holds the zkBTC, and at least {least:,} "
+                "that become zkBTC",
                 hint=f"deposit {deposit.max_fee + CARRIER + least:,} sats or more",
             )
         if fee > deposit.max_fee:
             raise InvalidInput(
                 f"deposit of {amount(coin.sats)} with at most {deposit.max_fee:,} for the fee does "
-                f"not pay the {amount(fee)} that its service takes",
-                hint="wait until blocks have room, or take it back after its delay; a new one may "
-                f"allow more: max_fee={2 * fee}",
+                f"not pay the {amount(fee)} that its peg-in costs",
+                hint="wait until blocks have room, or take the deposit back after its delay; for "
+                f"a new deposit, allow more: max_fee={2 * fee}",
             )
         draft = Draft(context)
         draft.pay_guard(context.zkbtc, minted)

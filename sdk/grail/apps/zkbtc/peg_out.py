@@ -43,7 +43,7 @@ def select_vault(vault: Sequence[Coin], burn: int) -> list[Coin]:
     raise InsufficientFunds(
         f"{amount(have)} in {len(chosen)} vault coins: after a payout of {burn:,}, 0 or at least "
         f"{dust:,} must be left",
-        hint="burn less, or wait for a block: vault coins that are being spent return then",
+        hint="burn less, or wait for a block: other transactions may be spending vault coins",
     )
 
 
@@ -58,8 +58,8 @@ def draft_peg_out(
 ) -> Assembled:
     """Draft the transaction that burns `burn` units, and pays the sats to `pay_to`.
 
-    The other charms and sats on the spent coins go back to the purse. Sats that would cost more to
-    spend than they are worth are added to the payout. Raises `InsufficientFunds`, and
+    The other charms and sats on the spent coins go back to the purse. If these sats are too few for
+    an output of their own, they are added to the payout. Raises `InsufficientFunds`, and
     `InvalidInput` if the payout would be dust.
     """
     if burn <= 0:

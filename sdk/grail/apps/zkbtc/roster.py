@@ -1,7 +1,7 @@
 """Drafts the transaction that writes the next roster of operators into the Grail NFT.
 
-The next roster takes over k blocks later (docs/protocol.md, section 11). No coins move, because the
-operators' group key stays the same.
+The next roster takes over once this transaction is final (docs/protocol.md, section 11). No coins
+move, because the operators' group key stays the same.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ ROSTER = "roster"
 def draft_roster(
     context: Context, app: CompiledApp, nft: Coin, roster: Roster, purse: Purse
 ) -> Assembled:
-    """Draft the transaction by which the Grail NFT names the next roster.
+    """Draft the transaction that writes the next roster into the Grail NFT.
 
     `nft` is the coin that holds the Grail NFT. Raises `InsufficientFunds`, and `InvalidInput` if
     `roster` is not of the next epoch.

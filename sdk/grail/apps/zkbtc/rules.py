@@ -1,9 +1,9 @@
 """The rules of zkBTC: there are as many units as sats in the vault.
 
 The state of the Grail NFT names the roster that guards the vault (docs/protocol.md, section 8). The
-action `settle` serves escrows such as deposits, pays out sats, and moves sats within the vault.
-Every transaction is also checked in plain integers by `grail.charms.vault_rules`. So an error in
-the circuit is not enough to mint zkBTC (threat Z26).
+action `settle` spends escrows such as deposits on their owners' terms, pays out sats, and moves
+sats within the vault. Every transaction is also checked in plain integers by
+`grail.charms.vault_rules`. So an error in the circuit is not enough to mint zkBTC (threat Z26).
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ GRAIL = Kind(
 other."""
 
 ROWS = 16
-"""Maximum number of escrows that one `settle` serves."""
+"""Maximum number of escrows that one `settle` spends."""
 
 MAX_QUORUM = 16
 """The largest quorum, and the largest roster."""
@@ -42,7 +42,7 @@ MAX_CARRIER = 1_000
 """Maximum number of sats in the output that gives zkBTC to a deposit's owner."""
 
 MIN_PORT_SATS = 330
-"""Minimum number of sats with which nodes relay a taproot output."""
+"""The dust limit of a taproot output, in sats."""
 
 _EMPTY = blob_fe(b"")
 _NO_SUCCESSOR = blob_fe(NO_SUCCESSOR)

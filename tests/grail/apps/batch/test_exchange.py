@@ -251,8 +251,8 @@ def test_a_swap_pays_no_more_than_the_whole_units_that_it_buys(w: SimpleNamespac
 @pytest.mark.parametrize(
     ("least", "said"),
     [
-        (1_900, r"least=1,900 is far below the 19,\d+ EUR that this gives now.* Say least=1\d{4}"),
-        (1, r"least=1 is far below the 19,\d+ EUR that this gives now.* Say least=1\d{4}"),
+        (1_900, r"least=1,900 is far below the 19,\d+ EUR that this gives now.* Use least=1\d{4}"),
+        (1, r"least=1 is far below the 19,\d+ EUR that this gives now.* Use least=1\d{4}"),
         (190_000, r"least=190,000, and this would get 19,\d+ EUR now: nobody fills it"),
     ],
 )
@@ -266,7 +266,7 @@ def test_an_order_whose_limit_lacks_a_digit_is_warned_of(
 
 def test_a_trade_that_is_much_for_the_exchange_is_warned_of(w: SimpleNamespace) -> None:
     """In 2026 somebody paid 50 million dollars for what cost 36 thousand: he had seen the quote."""
-    much = r"would get [\d,]+ EUR, and [\d,]+ at the price for small amounts: that is much for this"
+    much = r"would get [\d,]+ EUR, but [\d,]+ at the price for small amounts: this trade is large"
     reserve = w.market.state.holds["USD"]
     with pytest.warns(UserWarning, match=much):
         w.alice.place(w.market, {"USD": reserve}, least=reserve)

@@ -52,7 +52,7 @@ def test_who_adds_so_little_that_half_of_it_cannot_come_back_is_told() -> None:
     """Ten bars lie there. Shares for one of them are worth a little less than a whole one."""
     state = pool(10, 10**6, 3_162)
     with pytest.warns(
-        UserWarning, match="1 and 99,937 are worth 49 % of that.*; 5 and 500,000 fit"
+        UserWarning, match="1 and 99,937 are worth 49 % of that.*; add 5 and 500,000 instead"
     ):
         check_deposit(state, 1, 100_000, quote_add(state, 1, 100_000), NAMES)
     check_deposit(state, 5, 500_000, quote_add(state, 5, 500_000), NAMES)
@@ -107,7 +107,7 @@ def test_a_pool_that_all_have_left_is_filled_without_a_loss(w: SimpleNamespace) 
         w.mallory.swap("POOL", "USD", 100_000, least=1)
     w.net.mine()
     before = [w.bob.balance().units(name) for name in NAMES]
-    with pytest.raises(Refused, match="this pool is all but empty") as refusal:
+    with pytest.raises(Refused, match="this pool is almost empty") as refusal:
         w.bob.add_liquidity("POOL", 10**9, 10**9)
     hint = re.search(r"swap (\d+) (\w+) with least=(\d+), then add", str(refusal.value.hint))
     assert hint
@@ -149,7 +149,7 @@ def test_any_price_is_taken_with_the_numbers(w: SimpleNamespace) -> None:
     """`least=1` once switched off all that a wallet says about a price."""
     w.bob.swap("POOL", "USD", MILLION, least=1)  # a fair one needs no word
     with pytest.warns(
-        UserWarning, match=r"would buy 8\d\d,\d{3},\d{3} EUR, and [\d,]+ at the pool's"
+        UserWarning, match=r"would buy 8\d\d,\d{3},\d{3} EUR, but [\d,]+ at the pool's"
     ):
         assert w.bob.swap("POOL", "USD", 5 * 10**9, least=1).got > 8 * 10**8
     with pytest.raises(InsufficientFunds, match="all wallets together have 999,999,000"):

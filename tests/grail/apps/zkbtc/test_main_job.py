@@ -88,7 +88,7 @@ def test_S24_deposit_that_does_not_pay_its_service_is_refused(story: Story) -> N
     for sats in (900, 2_000, 2_100):
         coin = story.give(deposit.script, sats)
         with pytest.raises(
-            InvalidInput, match=r"does not pay .* 330 or more become zkBTC"
+            InvalidInput, match=r"too small for a peg-in.* at least 330 that become zkBTC"
         ) as caught:
             draft_peg_in(story.context, compiled(ZkBtc), deposit, coin, RATE)
         assert caught.value.hint == "deposit 4,330 sats or more"
