@@ -1,7 +1,8 @@
 """Drafts the transaction that calls a method of an app.
 
-The app's coins on the chain hold the state before the call. The app's description computes the
-state after the call, and the circuit proves it.
+The app's coins on the chain hold the state before the call. The app's `Description`, which is
+compiled from its class, computes the state after the call, and the circuit proves it. "The pool" is
+the coin with the app's main state, whatever the app does.
 """
 
 from __future__ import annotations
@@ -26,8 +27,8 @@ from grail.wallet.coins import Coin, plain
 MAX_AMOUNT = (1 << 64) - 1
 
 ScriptOf = Callable[[int], bytes]
-"""Returns the script of an owner, given the hash in an app's state. Raises `InvalidInput` if it is
-unknown."""
+"""Returns the script of an owner, given the hash in an app's state. Raises `InvalidInput` if the
+script is unknown."""
 
 
 @dataclass(frozen=True)
@@ -50,8 +51,8 @@ class Planned:
     """A drafted transaction, the call that it makes, and what the sender gets or pays.
 
     - `flows`: for each token, the units that the sender gets. Negative if the sender pays them.
-    - `sats`: the sats that the sender gets, without the fee. Negative if the sender pays them. An
-      amount of just `CARRIER`, the sats that carry the charms of one coin, counts as 0.
+    - `sats`: the sats that the sender gets, without the fee. Negative if the sender pays them. It
+      is 0 if the only sats that move are the `CARRIER` of one coin that is created or closed.
     """
 
     app: AppOnChain
@@ -127,7 +128,7 @@ class AppOnChain:
         return facts
 
     def _rows(self, escrows: Sequence[OpenEscrow]) -> dict[FactKey, int]:
-        """Return the facts about the settled escrows. Payouts are 0, since they are unknown yet."""
+        """Return the facts about the settled escrows. Payouts are not known yet, and count as 0."""
         refs = self.description.tokens
         values = [len(escrows)]
         for escrow in escrows:
@@ -162,7 +163,7 @@ class AppOnChain:
         return {token for token in found if token is not None}
 
     def state(self, outcome: Outcome, kind: int, fields: Sequence[Terms]) -> list[Data]:
-        """Return a guarded coin's state for its charm. Raises `InvalidInput` for large numbers."""
+        """Return a guarded coin's state for its charm. Raises `InvalidInput` above 64 bits."""
         values: list[Data] = [kind]
         described = self.description.coins[kind].fields
         for (name, type_), terms in zip(described, fields, strict=True):
@@ -178,7 +179,7 @@ class AppOnChain:
     def units(
         self, outcome: Outcome, units: Sequence[tuple[AppRef, Terms]], pool: Sequence[int]
     ) -> dict[App, int]:
-        """Return the units by token, without zeros."""
+        """Evaluate the amounts in `units`, and return them by token. Leaves out amounts of 0."""
         found: dict[App, int] = {}
         for ref, terms in units:
             amount = _amount(outcome.value(terms), "an amount")
@@ -255,13 +256,14 @@ def _first(purse: Purse) -> Coin:
     if not found:
         later = sum(coin.sats for coin in plain(purse.waiting))
         raise InsufficientFunds(
-            "no plain sats are free" + (f"; {later:,} wait for a block" if later else ""),
-            hint="wait for a block, or get some; on a devnet: faucet",
+            "no plain sats (sats on coins without charms) are available"
+            + (f"; {later:,} wait for a block" if later else ""),
+            hint="wait for a block, or get more sats; on a devnet, ask the faucet",
         )
     return found[0]
 
 
 def _amount(value: int, name: str) -> int:
     if value > MAX_AMOUNT:
-        raise InvalidInput(f"{name} would be {value:,}, more than fits 64 bits")
+        raise InvalidInput(f"{name} would be {value:,}, which does not fit in 64 bits")
     return value

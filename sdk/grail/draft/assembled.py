@@ -58,7 +58,7 @@ class Context:
         if epoch is None:
             raise InvalidInput(
                 f"no roster decides at height {self.height}",
-                hint="the first roster decides from k blocks after the deploy",
+                hint="wait until the deploy is final: the first roster decides from then on",
             )
         return epoch.roster
 
@@ -73,7 +73,7 @@ class Context:
 class Spend:
     """An input of a transaction.
 
-    - `witness`: stands for the witness, and has the same size.
+    - `witness`: a placeholder of the real witness's size.
     - `guarded`: the spent output, if the quorum signs this input.
     - `recovery`: the taproot leaf by which an owner takes back an escrow.
     """
@@ -189,7 +189,7 @@ class Assembled:
     def with_spell(self, spelled: Spell) -> Assembled:
         """Return the same transaction, with another spell in its OP_RETURN."""
         if self.spell is None:
-            raise InvalidInput("a transaction without a spell has no place for another")
+            raise InvalidInput("this transaction has no spell to replace")
         carrier = self.spell.op_return()
         outputs = tuple(
             TxOut(out.sats, spelled.op_return()) if out.script == carrier else out

@@ -36,7 +36,7 @@ Charms = Mapping[App, Data]
 
 @dataclass(frozen=True)
 class Payment:
-    """An output that the spell covers."""
+    """An output of a draft: its script, its sats and its charms."""
 
     script: bytes
     sats: int
@@ -113,7 +113,9 @@ class Draft:
         for coin in coins:
             output = self.context.guard(contract)
             if output.script_pubkey != coin.output.script:
-                raise InvalidInput(f"{coin.outpoint} is at no guarded address of this contract")
+                raise InvalidInput(
+                    f"{coin.outpoint} is not at the guarded address of this contract"
+                )
             self.spends.append(Spend(coin, sizes.KEY_PATH, guarded=output))
 
     def spend_escrow(self, contract: Contract, coin: Coin, row: Row) -> None:
@@ -175,7 +177,8 @@ class Draft:
                 if app in found:
                     raise InvalidInput(
                         f"two states of {app} do not fit one output",
-                        hint="choose coins with one of them, or give each an output",
+                        hint="choose coins with only one of the states, or give each its own "
+                        "output",
                     )
                 found[app] = data
         return found
@@ -214,8 +217,8 @@ class Draft:
             tied = sum(max(0, coin.sats - CARRIER) for coin in purse.coins if coin.charms)
             if tied and exc.hint != WAIT:
                 exc.hint = (
-                    f"{amount(tied)} are in coins that hold tokens: a transfer of all units to "
-                    "yourself frees these sats"
+                    f"{amount(tied)} are in coins that hold tokens: to free these sats, "
+                    "transfer all units to yourself"
                 )
             raise
 
@@ -225,8 +228,8 @@ class Draft:
         try:
             self._fund_with_change(purse)
         except InsufficientFunds:
-            # Try again without change, because its dust limit costs sats too, and the user may want
-            # to pay out everything.
+            # Try again without a change output, which needs at least the dust limit in sats. The
+            # user may want to pay out everything.
             if len(purse.coins) > MOST_COINS:
                 raise
             self.change, self.spends = None, before
@@ -274,7 +277,7 @@ class Draft:
     # ---- the whole
 
     def assemble(self) -> Assembled:
-        """Fix inputs, outputs and spell. The proofs are zeros.
+        """Build the transaction and its spell. The proofs are placeholders of zeros.
 
         Raises `WouldBurn` if a charm of an input is on no output, and no action changes it. Raises
         `InvalidInput` if the outputs have more units than the inputs.
@@ -286,7 +289,7 @@ class Draft:
         spelled = bool(self.acts or placed or self.guarded or (charmed and not self.burn))
         if spelled:
             if self.burn:
-                raise InvalidInput("burning is for a transaction without a spell")
+                raise InvalidInput("burn=True is only allowed for a transaction without a spell")
             self._refuse_lost_charms()
         else:
             refuse_burn(charmed, burn=self.burn)
@@ -324,7 +327,9 @@ class Draft:
                     hint="give them an output with keep_rest",
                 )
             if left < 0 and app.contract not in acting:
-                raise InvalidInput(f"{-left:,} units of {app} more on outputs than on inputs")
+                raise InvalidInput(
+                    f"there are {-left:,} units of {app} more on outputs than on inputs"
+                )
         before = _states([spent.coin.charms for spent in self.spends])
         after = _states([payment.charms for payment in self.payments])
         for app in before.keys() | after.keys():
@@ -335,7 +340,7 @@ class Draft:
 def _raise_missing(sats: int, purse: Purse) -> NoReturn:
     """Raise `InsufficientFunds`. The error tells if waiting coins have the missing sats."""
     select_sats((), sats, INPUT_VSIZE * purse.rate, purse.waiting)
-    raise AssertionError("no coins cover some sats")
+    raise AssertionError("select_sats must raise when it gets no coins")
 
 
 def _states(places: Sequence[Charms]) -> dict[App, list[bytes]]:

@@ -3,8 +3,8 @@
 This module makes escrows, finds them on the chain, and takes them back. To make an escrow, the
 owner pays to an address that depends on the app's contract, the owner and the terms
 (docs/protocol.md, section 1). This needs no proof and no operator. The address does not reveal the
-terms, so the next output of the transaction publishes them. Everybody who may settle the escrow can
-read them there.
+terms, so the next output of the transaction publishes them. Anybody who wants to settle the escrow
+(have the app spend it) reads the terms there.
 """
 
 from __future__ import annotations
@@ -135,8 +135,8 @@ def draft_escrow(
 ) -> Assembled:
     """Return the transaction that makes an escrow.
 
-    `holding` has the units and sats in it. The sats that carry the charms are added. Raises
-    `InvalidInput` or `InsufficientFunds`.
+    `holding` has the units and sats to put into the escrow. `CARRIER` sats are added to them.
+    Raises `InvalidInput` or `InsufficientFunds`.
     """
     draft = Draft(context)
     units = {app: amount for app, amount in holding.items() if isinstance(app, App)}
@@ -153,7 +153,7 @@ def draft_escrow(
 def open_escrows(
     context: Context, contract: Contract, tokens: set[App], count: int, ledger: Ledger
 ) -> Iterator[OpenEscrow]:
-    """Yield an app's open escrows that have `count` numbers, and no tokens except `tokens`."""
+    """Yield an app's open escrows with `count` numbers in their terms, that hold only `tokens`."""
     coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
     for outpoint, coin in sorted(coins.items()):
         tx = ledger.ever_seen(outpoint.txid)
@@ -191,9 +191,10 @@ def draft_take_back(
     if first is None or context.height < first:
         when = "" if first is None else f" from height {first:,},"
         raise InvalidInput(
-            f"the escrow can be taken back{when} {terms.delay:,} blocks after its own block; the "
-            f"next block is {context.height:,}",
-            hint=f"the operators may settle it until {SERVICE_MARGIN} blocks before that",
+            f"the escrow can be taken back{when} {terms.delay:,} blocks after its confirmation; "
+            f"the next block is {context.height:,}",
+            hint=f"wait until then; the operators may settle it until {SERVICE_MARGIN} blocks "
+            "before that",
         )
     leaf = escrow.output.leaf(addresses.RECOVERY)
 

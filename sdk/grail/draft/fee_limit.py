@@ -25,9 +25,9 @@ USUAL_RATE = 100
 class FeeLimit:
     """The maximum fee of a transaction.
 
-    The fee rate comes from the node, and nobody can verify it. So a limit is needed. `most` is the
-    user's own limit in sats. Without it, the fee must be small, or in proportion to the `paid`
-    sats.
+    The fee rate comes from the Bitcoin node, and the wallet cannot verify it. So a limit is needed.
+    `most` is the user's own limit in sats. If `most` is None, the limit is half of the `paid` sats,
+    or `USUAL_RATE` if no sats are paid, but never below `SMALL_FEE`.
     """
 
     most: int | None = None
@@ -92,4 +92,4 @@ def at_rate(build: Callable[[int], Assembled], rate: int, below: int = 0) -> Ass
         if need <= fee:
             return built
         fee = need
-    raise InvalidInput("the fee does not settle", hint="take another amount")
+    raise InvalidInput("no fee fits the size of this transaction", hint="try another amount")

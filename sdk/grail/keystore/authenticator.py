@@ -1,9 +1,9 @@
 """The interface to passkeys, which are in a browser or on a security key.
 
-A passkey belongs to the host of a web page. Grail's page runs on the user's own machine, so its
-passkeys belong to `localhost`. Any program on this machine can show a page that asks for them. The
-operators accept answers only from the page's exact origin, including the port. Still, use passkeys
-of `localhost` only for development.
+A passkey belongs to the host name of a web page. Grail's page runs on the user's own machine, so
+its passkeys belong to `localhost`. Any program on this machine can show a page that asks for them.
+The operators accept a passkey's signed answers (WebAuthn assertions) only from the page's exact
+origin, including the port. Still, use passkeys of `localhost` only for development.
 """
 
 from __future__ import annotations
@@ -22,12 +22,13 @@ origin."""
 ORIGIN: Final = f"http://localhost:{PORT}"
 
 PRF_INPUT: Final = hashlib.sha256(b"grail/passkey/prf/1").digest()
-"""The input for the PRF extension of passkeys. Each passkey computes a different secret from it."""
+"""The input for WebAuthn's PRF (pseudo-random function) extension. Each passkey computes a
+different secret from this input."""
 
 
 @dataclass(frozen=True, slots=True)
 class Created:
-    """A new passkey. `prf` is a secret that only this passkey can compute, if it supports that."""
+    """A new passkey. `prf` is its secret for `PRF_INPUT`, or None if it lacks the PRF extension."""
 
     passkey: Passkey
     prf: bytes | None = field(default=None, repr=False)
@@ -35,7 +36,7 @@ class Created:
 
 @dataclass(frozen=True, slots=True)
 class Answered:
-    """The answer of a passkey, the key of its owner's entry, and `prf` as in `Created`."""
+    """A passkey's answer, the public key of its keystore entry, and `prf` as in `Created`."""
 
     answer: Answer
     owner: XOnlyKey
@@ -43,7 +44,7 @@ class Answered:
 
 
 class Authenticator(Protocol):
-    """Creates passkeys and asks for their answers. Both wait for the user, perhaps for minutes."""
+    """Creates passkeys and asks for their answers. Both may wait minutes for the user."""
 
     def create(self, owner: XOnlyKey, name: str) -> Created:
         """Create a passkey for the owner's entry. The user sees `name`. Raises `Unavailable`."""

@@ -1,12 +1,13 @@
 """The entries that users store with the operators (docs/protocol.md, section 14).
 
-Each entry has its own key pair, which the writer generates. The public key identifies the entry,
-and the secret key signs it. The secret key is also in the entry's encrypted contents. So only
-somebody who can open an entry can change its value. The list of readers never changes.
+Each entry has its own key pair, which the writer generates. The public key, called `owner`,
+identifies the entry, and the secret key signs it. The secret key is also in the entry's encrypted
+contents. So only somebody who can open an entry can change its value. The list of readers never
+changes.
 
 The contents are encrypted to a key that depends on the entry's key and on the operators' group key.
-The writer computes this key from the entry's secret key. A quorum of operators computes it from
-their shares of the group key.
+This is a Diffie-Hellman exchange: the writer computes the encryption key from the entry's secret
+key, and a quorum of operators computes the same key from their shares of the group key.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ Keys = Annotated[tuple[Key, ...], Most(MAX_OPERATORS)]
 
 @dataclass(frozen=True, slots=True)
 class Builds(Wired):
-    """The attested enclaves that may read an entry: the SHA-256 of the root, and their PCRs."""
+    """The enclave builds that may read an entry: their root certificate's SHA-256, and PCRs."""
 
     root: Key
     measurements: Annotated[
@@ -67,7 +68,7 @@ class Builds(Wired):
 class Readers(Wired):
     """What a reader of an entry has to show.
 
-    This is an answer of `passkey`, or an attestation of one of `builds`. If both are set, the
+    This is a signature by `passkey`, or an attestation of one of `builds`. If both are set, the
     reader needs both. Raises `InvalidInput` if neither is set.
     """
 
@@ -76,7 +77,9 @@ class Readers(Wired):
 
     def __post_init__(self) -> None:
         if self.passkey is None and self.builds is None:
-            raise InvalidInput("keystore: nobody could read this again", hint="name a passkey")
+            raise InvalidInput(
+                "keystore: the entry has no readers, so nobody could read it", hint="name a passkey"
+            )
         if self.builds is not None:
             _ = self.builds.policy
 
@@ -129,14 +132,14 @@ class Contents(Wired):
 
 
 def purpose(network: bytes, version: int, readers: Readers) -> Purpose:
-    """What an entry is encrypted for. This includes its readers, so nobody can change them."""
+    """The associated data of an entry's encryption. It has the readers, so they cannot change."""
     return Purpose("entry", network, encode([version, readers.fields()]))
 
 
 def entry_key(network: bytes, owner: XOnlyKey, shared: bytes) -> ReceivingKey:
     """The key to which an entry's contents are encrypted.
 
-    `shared` is the x coordinate of the entry's secret key times the group key.
+    `shared` is the x coordinate of the point (the entry's secret key) * (the group key).
     """
     return ReceivingKey(tagged_hash("grail/entry/key/1", network + owner + shared))
 
@@ -173,8 +176,10 @@ def softened(network: bytes, contents: Contents, prf: bytes | None) -> Contents:
         return contents
     if prf is None:
         raise Incorrect(
-            "keystore: the passkey gave no key of its own, and the value is sealed to one",
-            hint="use the browser and the device that made it: they know the PRF extension",
+            "keystore: the value is encrypted with a secret of the passkey, but the passkey "
+            "returned no secret",
+            hint="use the browser and the device that made the passkey: they support the PRF "
+            "extension",
         )
     about = Purpose("passkey", network)
     value = _passkey_key(network, prf).open(Sealed.parse(contents.value), about)
@@ -187,7 +192,7 @@ def _passkey_key(network: bytes, prf: bytes) -> ReceivingKey:
 
 @dataclass(frozen=True, slots=True)
 class OneTimeKey(Wired):
-    """A key for one question to an enclave. The signature is by the operator's key."""
+    """An enclave's encryption key for one read request, signed with the operator's key."""
 
     key: Key
     signature: Annotated[bytes, Size(64)]
@@ -201,9 +206,9 @@ def one_time_digest(network: bytes, key: bytes) -> bytes:
 def challenge(network: bytes, reader: XOnlyKey, reply: bytes, asked: Sequence[bytes]) -> bytes:
     """The digest that a passkey signs, and that an attestation document has to contain.
 
-    It covers the reader's key, the key for the answers, and the one-time keys of all enclaves that
-    are asked. It need not cover the entry, because the entry is in the question, which the reader
-    signs.
+    It covers the reader's key, the key to which enclaves encrypt their replies, and the one-time
+    keys of all enclaves that are asked. It need not cover the entry, because the reader signs the
+    request (`Question`), and the request contains the entry.
     """
     return tagged_hash(
         "grail/keystore/challenge/1", network + encode([bytes(reader), reply, list(asked)])
@@ -222,22 +227,22 @@ class Question(Wired):
 
 
 Part = tuple[GroupKey, Annotated[bytes, Most(97)]]
-"""One member's part in opening an entry: the dealing of the group key that it used, and the result
-that it computed with its share."""
+"""One member's partial decryption of an entry: the dealing that the member's share of the group key
+comes from, and the result that the member computed with this share."""
 
 Parts = Annotated[tuple[Part, ...], Most(1 + 3 * MAX_OPERATORS)]
 
 
 def packed(made: Any) -> bytes:
-    """Encode a question or an answer before it is encrypted."""
+    """Encode a reader's request or an enclave's reply before it is encrypted."""
     return encode(written(made))
 
 
 def read_parts(raw: bytes) -> tuple[Part, ...]:
-    """Decode an enclave's answer. Raises `DecodeError` or `InvalidInput`."""
+    """Decode an enclave's reply. Raises `DecodeError` or `InvalidInput`."""
     return read(Parts, decode(raw, max_bytes=MOST), "parts")
 
 
 def read_question(raw: bytes) -> Question:
-    """Decode a reader's question. Raises `DecodeError` or `InvalidInput`."""
+    """Decode a reader's request. Raises `DecodeError` or `InvalidInput`."""
     return Question.from_fields(decode(raw, max_bytes=MOST))

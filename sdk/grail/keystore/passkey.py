@@ -1,8 +1,9 @@
 """Verifies the answers of passkeys (W3C Web Authentication, level 3, sections 7.1 and 7.2).
 
-Each enclave checks the original bytes of an answer. A passkey answers for one web page only. The
-page's origin has to match exactly, including the port. The host in the origin is the relying party
-ID (RP ID).
+An answer is what WebAuthn calls an assertion: a passkey's signature over a challenge. Each enclave
+checks the original bytes of an answer. A passkey answers for one web page only. The page's origin
+has to match exactly, including the port. The host name in the origin is the relying party ID (RP
+ID).
 """
 
 from __future__ import annotations
@@ -59,8 +60,9 @@ class Passkey(Wired):
     def __post_init__(self) -> None:
         if not _ORIGIN.fullmatch(self.origin):
             raise InvalidInput(
-                f"passkey: origin {self.origin[:80]!r}",
-                hint="https://HOST or http://localhost:PORT: browsers offer passkeys nowhere else",
+                f"passkey: origin {self.origin[:80]!r} is not allowed",
+                hint="use https://HOST or http://localhost:PORT: browsers offer passkeys nowhere "
+                "else",
             )
         _ = self._public
 
@@ -77,7 +79,9 @@ class Passkey(Wired):
         long = isinstance(found, RSAPublicKey) and found.key_size in _RSA_BITS
         if curve or long or isinstance(found, Ed25519PublicKey):
             return found  # type: ignore[return-value]
-        raise InvalidInput("passkey: its public key is neither of P-256 nor Ed25519 nor RSA")
+        raise InvalidInput(
+            "passkey: its public key must be P-256, Ed25519, or RSA of 2,048 to 4,096 bits"
+        )
 
     @property
     def rp_id(self) -> str:
@@ -133,7 +137,7 @@ def check_client(raw: bytes, kind: str, challenge: bytes, origin: str) -> None:
         said = json.loads(raw.decode(), object_pairs_hook=_once, parse_constant=_once)
         found = {name: said.get(name) for name in ("type", "challenge", "origin")}
     except (ValueError, AttributeError, RecursionError) as exc:
-        raise PasskeyInvalid("AnswerForm", "the browser's part cannot be read") from exc
+        raise PasskeyInvalid("AnswerForm", "the browser's client data cannot be read") from exc
     expected = urlsafe_b64encode(challenge).rstrip(b"=").decode()
     for name, wanted in (("type", kind), ("challenge", expected), ("origin", origin)):
         if found[name] != wanted:
@@ -150,24 +154,26 @@ def check_client(raw: bytes, kind: str, challenge: bytes, origin: str) -> None:
 def check_authenticator(raw: bytes, rp_id: str) -> int:
     """Raise `PasskeyInvalid` unless the user was verified. Returns the signature counter."""
     if len(raw) < _HEAD.size:
-        raise PasskeyInvalid("AnswerForm", f"authenticator data of {len(raw)} bytes")
+        raise PasskeyInvalid("AnswerForm", f"authenticator data of {len(raw)} bytes is too short")
     page, flags, counter = _HEAD.unpack_from(raw)
     if bool(flags & MORE) != (len(raw) > _HEAD.size):
-        raise PasskeyInvalid("AnswerForm", "authenticator data with extra bytes")
+        raise PasskeyInvalid(
+            "AnswerForm", "the length of the authenticator data contradicts its flags"
+        )
     if page != hashlib.sha256(rp_id.encode()).digest():
         raise PasskeyInvalid("OriginWrong", "the passkey answered for another host", expected=rp_id)
     if flags & (PRESENT | VERIFIED) != PRESENT | VERIFIED:
         raise PasskeyInvalid(
             "UserUnverified",
             "the passkey did not check who its user is",
-            hint="it has to ask for a PIN, a finger or a face",
+            hint="use a passkey that asks for a PIN, a finger or a face",
         )
     return int(counter)
 
 
 def _once(found: Any) -> dict[str, Any]:
-    """Makes a JSON object. Raises `ValueError` if a name is there twice, and for NaN."""
+    """Makes a JSON object. Raises `ValueError` for a duplicate name, and for NaN."""
     made = dict(found)
     if len(made) != len(found):
-        raise ValueError("a name stands twice")
+        raise ValueError("a name appears twice")
     return made

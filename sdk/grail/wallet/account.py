@@ -1,8 +1,8 @@
 """A wallet's secret key and its address.
 
 Each wallet has one key and one taproot address (BIP 86). The key of a new wallet is derived from
-twelve seed words, and the wallet's file has both. Wallets of earlier versions have no words, and
-work without them.
+twelve seed words, and the wallet's file has the key and the words. Wallets of earlier versions have
+no words, and work without them.
 
 The file also has the name of the chain. Loading it on another chain is an error, so that nobody
 keeps real money under a devnet's key by mistake.
@@ -44,7 +44,7 @@ def check_name(name: str) -> None:
 
 
 class Account:
-    """One secret key and its address. The text form of an account does not show the secret.
+    """One secret key and its address. The `repr` of an account does not show the secret.
 
     `internal_key` is the public key before the BIP 86 tweak. With the same key, the wallet can take
     back its deposits. `script` is the scriptPubKey of the taproot output.
@@ -81,7 +81,7 @@ class Account:
         if KeyPair(seed_words.secret_of(self._words, self.chain)).public != self.internal_key:
             raise InvalidInput(
                 f"wallet {self.name!r}: the file is damaged: its words belong to another key",
-                hint="the wallet itself works; pay its coins and tokens to a new one",
+                hint="pay its coins and tokens to a new wallet; the key in the file still works",
             )
         return self._words
 
@@ -133,7 +133,7 @@ class Account:
 
     @classmethod
     def create_in(cls, store: Store, file: str, chain: Chain, words: str = "") -> Self:
-        """As `create`, but in a store, where the file `wallets/alice.json` has the wallet alice.
+        """As `create`, but in a store. The file `wallets/alice.json` makes a wallet named alice.
 
         To restore an earlier wallet, pass its `words`, in the form that `seed_words.read_words`
         returns.
@@ -167,7 +167,7 @@ class Account:
         try:
             body = {**json.loads(raw), "name": name}
         except (ValueError, TypeError, RecursionError):
-            raise InvalidInput("the stored bytes are no wallet") from None
+            raise InvalidInput("the stored bytes are not a wallet file") from None
         account = cls.parse(name, json.dumps(body).encode(), chain)
         with suppress(FileExistsError):
             store.create(file, json.dumps(body).encode())
@@ -179,7 +179,7 @@ class Account:
 
         Raises `InvalidInput` if the file has another key. When a devnet returns to an earlier
         state, it deletes the files of newer wallets. A program that still uses such a wallet may
-        receive payments, and then needs the key.
+        receive payments, so it writes the file again in order not to lose the key.
         """
         if store.read(file, secret=True) is None and self._words:
             self.create_in(store, file, self.chain, self._words)
@@ -218,6 +218,6 @@ class Account:
         if made_for != chain.name:
             raise InvalidInput(
                 f"wallet {name!r}: made for {str(made_for)[:20]!r}, expected {chain.name!r}",
-                hint="keys stay on the chain they were made for",
+                hint="use this wallet only on the chain that it was made for",
             )
         return cls(name, KeyPair(secret), chain, words)

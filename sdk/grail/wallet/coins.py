@@ -2,8 +2,8 @@
 
 A charm is a number of units of a token, or the state of an app. A transaction destroys the charms
 of the coins that it spends, unless it has a spell that moves them. So a payment of sats spends only
-coins without charms (threat C8). If the wallet cannot check the history of an output, the output
-counts as a coin with charms.
+coins without charms (threat C8). Messages call the sats on such coins "plain sats". If the wallet
+cannot check the history of an output, the output might hold charms, so no payment spends it.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ WAIT = (
 """Hint in an error if there are enough coins, but some of them are unconfirmed."""
 
 MORE = (
-    "get more of it first, or ask for less; after a change of roster some coins count only once "
-    "they are in a block"
+    "get more of this token first, or use a smaller amount; after a change of roster, some coins "
+    "count only once they are in a block"
 )
 """Hint in an error if there are too few units of a token."""
 
@@ -104,7 +104,8 @@ def plain(coins: Iterable[Coin]) -> list[Coin]:
 def surest_first(coins: Iterable[Coin]) -> Iterator[list[Coin]]:
     """Three sets of coins, to try one after the other; fewer if some would be equal.
 
-    The first has the confirmed coins, the second also the owner's change, and the third all coins.
+    The first has the confirmed coins, the second also the owner's unconfirmed change, and the third
+    all coins.
     """
     coins = list(coins)
     sure = [coin for coin in coins if coin.height is not None]
@@ -122,8 +123,8 @@ def select_sats(
     """Choose coins without charms that cover `need` sats, and the fee for spending the coins.
 
     The order is that of `surest_first`. The largest coins are chosen first, because fewer inputs
-    cost a lower fee. `per_input` is the fee for spending one coin. Coins that are worth less are
-    left out.
+    cost a lower fee. `per_input` is the fee for spending one coin. Coins that are not worth more
+    than this fee are left out.
 
     Raises `InsufficientFunds`, which says whether it would be enough to wait for the coins in
     `waiting`. Raises `InvalidInput` if the payment needs more than `MOST_COINS`.
@@ -182,7 +183,7 @@ def _choose(
             total += value(coin)
         if total >= need and len(chosen) <= MOST_COINS:
             return chosen, total
-        if total >= need:  # the next set may have one large coin of change
+        if total >= need:  # too many coins; the next set may have a large unconfirmed coin
             too_many = too_many or chosen
     if not too_many:
         return chosen, total
@@ -192,7 +193,7 @@ def _choose(
         what, merge = f"units of {app}", f"wallet.merge({name!r}), or `grail merge {name}`"
     held = sum(map(value, too_many[:MOST_COINS]))
     raise InvalidInput(
-        f"{need:,} {what} take {len(too_many):,} coins, a transaction has room for "
+        f"{need:,} {what} take {len(too_many):,} coins, but a transaction has room for "
         f"{MOST_COINS:,}, which hold {held:,}" + ("" if app else " after fees"),
         hint=f"move less at once, or merge the coins first: {merge}, then wait for a block",
     )

@@ -1,8 +1,8 @@
 """The coins, charms and roster record of a chain, as a wallet needs them.
 
-A ledger follows one node block by block, through reorganisations, and adds the mempool. It trusts
-the node for the blocks of the chain, but checks every spell itself (`grail.charms.index`). With
-history "anchored" it does not check spells that the quorum signed. It needs no wallet RPC.
+A ledger follows one Bitcoin node block by block, through reorganisations, and adds the mempool. It
+trusts the node for the blocks of the chain, but checks every spell itself (`grail.charms.index`).
+If `history` is "anchored", it does not check spells that the quorum signed. It needs no wallet RPC.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Ledger:
         self.bundles = {bundle.vk: bundle for bundle in bundles}
         self._zkbtc = zkbtc
         self._reader = BlockReader(node, CHUNK)
-        self._owners: dict[int, bytes] = {}  # `_start` does not clear these: users named some
+        self._owners: dict[int, bytes] = {}  # `_start` keeps these: some are not on the chain
         self._start()
 
     def _start(self) -> None:
@@ -92,13 +92,13 @@ class Ledger:
     def judge_by(self, rules: Sequence[SpellRule]) -> None:
         """Judge new transactions by these rules.
 
-        Lessons leave out a rule to show what it prevents.
+        The course's notebooks leave out a rule, to show what the rule prevents.
         """
         self._index.judge_by(rules)
         self._viewed = None
 
     def missing_bundles(self) -> set[bytes]:
-        """The vks of apps whose transactions the ledger cannot judge without their bundles."""
+        """The vks of the bundles that the ledger lacks, and needs to judge some transactions."""
         judged = [each for each in self._view.judged.values() if each.unknown]
         if self._index.incomplete is not None:
             judged += [each for each in self._verdicts.values() if each.unknown]
@@ -125,7 +125,8 @@ class Ledger:
                 if says(exc, PRUNED):
                     raise NodeUnfit(
                         f"node {self.node.url}: it has deleted old blocks (it runs with -prune)",
-                        hint="use a node without -prune: charms are followed from the first block",
+                        hint="use a node without -prune: the wallet reads every block to find "
+                        "charms",
                     ) from exc
                 raise
             if await self.node.getbestblockhash() == tip:
@@ -239,14 +240,17 @@ class Ledger:
         return found
 
     def coin(self, outpoint: OutPoint) -> Coin | None:
-        """The unspent output of this outpoint; None when it is spent, unknown, or unreadable."""
+        """The coin at this outpoint; None if it is spent or unknown, or has unknown charms."""
         found = self._view.coin(outpoint)
         if found is None or found.charms is None:
             return None
         return self._coin(outpoint, found)
 
     def beside(self, begins: bytes) -> set[bytes]:
-        """The scripts that begin with these bytes, on outputs directly after an unspent output."""
+        """The scripts with the prefix `begins`, among outputs that directly follow an unspent one.
+
+        The output after an escrow publishes the escrow's terms in such a script.
+        """
         found = set[bytes]()
         for outpoint, _ in self._view.unspent():
             tx = self.ever_seen(outpoint.txid)
@@ -255,17 +259,17 @@ class Ledger:
         return found
 
     def holders(self, app: App, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
-        """The unspent outputs that hold `such` charms of an app, unconfirmed ones too."""
+        """The coins, confirmed or not, with a charm of this app that passes the filter `such`."""
         found = self._view.holding(app)
         held = [self._coin(at, coin) for at, coin in found if such((coin.charms or {})[app])]
         return sorted(held, key=_place)
 
     def meet(self, script: bytes) -> None:
-        """Remember the script of an owner that a user named, since perhaps no output has it yet."""
+        """Remember a script for `owner_script`, which otherwise knows only scripts of outputs."""
         self._owners[script_fe(script)] = script
 
     def owner_script(self, owner: int) -> bytes | None:
-        """The script with this hash, which names an owner in an app's state; None if never seen."""
+        """The script with this hash; None if never seen. Apps store owners as such hashes."""
         for txs in (self._transactions, self._mempool):
             for txid in txs.keys() - self._owners_of:
                 self._owners_of.add(txid)
@@ -279,7 +283,7 @@ class Ledger:
     def _coin(self, outpoint: OutPoint, found: history.Coin) -> Coin:
         """An unspent output as wallets see it.
 
-        Cached once it is in a block, since it stays the same.
+        A confirmed coin is cached, since it no longer changes.
         """
         known = self._shown.get(outpoint)
         if known is None or known.height != found.height or known.charms is not found.charms:
@@ -355,8 +359,9 @@ class Ledger:
     def only_by(self, scripts: Collection[bytes], txid: Txid) -> bool:
         """Whether only the owner of these scripts could double-spend an unconfirmed transaction.
 
-        Each input must be signed by a quorum or spend one of these scripts. In the second case an
-        unconfirmed parent must pass the same test.
+        Each input must be signed by a quorum or spend one of these scripts. If an input spends one
+        of these scripts, and its parent transaction is unconfirmed, the parent must pass the same
+        test.
         """
         queue, seen = [txid], {txid}
         while queue:
@@ -393,7 +398,7 @@ class Ledger:
         """The hash and the txids of a block. Raises `InvalidInput` for a height above the tip."""
         if not 0 <= height <= self.height:
             raise InvalidInput(
-                f"there is no block {height:,}", hint=f"the newest one is {self.height:,}"
+                f"there is no block {height:,}", hint=f"the newest block is {self.height:,}"
             )
         return self._hashes[height], self._txids[height]
 
@@ -419,7 +424,7 @@ class Ledger:
 
 
 def _place(coin: Coin) -> tuple[Txid, int]:
-    """Sorts coins as their outpoints do, several times faster."""
+    """A sort key that orders coins by outpoint, several times faster than comparing outpoints."""
     return coin.outpoint.txid, coin.outpoint.vout
 
 
@@ -434,7 +439,9 @@ def parents_first(txs: Mapping[Txid, Tx]) -> dict[Txid, Tx]:
             if not any(txin.outpoint.txid in left for txin in tx.inputs)
         }
         if not ready:  # impossible in a mempool: a transaction cannot spend its own child
-            raise Unavailable("the node's mempool holds a circle of transactions")
+            raise Unavailable(
+                "the node's mempool holds transactions that spend each other in a cycle"
+            )
         ordered |= ready
         left = {txid: tx for txid, tx in left.items() if txid not in ready}
     return ordered

@@ -52,8 +52,8 @@ Token = str | App | HasToken
 an object that has a token."""
 
 Pool = str | Contract | HasContract | HasPool
-"""A contract may be given by its name on this machine, by its text, as a `Contract`, or as an
-object that has one."""
+"""A contract may be given by its name on this machine, by its id `identity/vk`, as a `Contract`, or
+as an object that has a contract."""
 
 DEPOSIT_OF = "'s deposit"
 """The end of a deposit's name, such as `alice's deposit`. Names of wallets have no spaces, so no
@@ -75,7 +75,7 @@ class Labels:
         self.read()
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Pickle only the names, because the store also has keys."""
+        """Pickle only the names, because the store also holds secret keys."""
         return _sent, (self._file(self._apps), self._zkbtc, self.owners)
 
     def _file(self, apps: Mapping[str, App]) -> bytes:
@@ -100,7 +100,7 @@ class Labels:
     def taken(self, name: str) -> tuple[str, App] | None:
         """The app with this name, and the name as it was first written; None if it is free.
 
-        Upper and lower case are the same. Raises `InvalidInput` if the text cannot be a name.
+        The comparison ignores case. Raises `InvalidInput` if the text cannot be a name.
         """
         self._check_form(name)
         self.read()
@@ -115,7 +115,9 @@ class Labels:
     @staticmethod
     def _check_form(name: str) -> None:
         if not isinstance(name, str):
-            raise WrongArguments(f"name: got {as_given(name)}, expected a text", hint='name="TOK"')
+            raise WrongArguments(
+                f"name: got {as_given(name)}, expected a string", hint='write name="TOK"'
+            )
         if not NAME.fullmatch(name):
             raise InvalidInput(
                 f"name: got {name[:40]!a}{foreign(name)}",
@@ -123,7 +125,8 @@ class Labels:
             )
         if name.lower() == "sats":
             raise InvalidInput(
-                "name: 'sats' is bitcoin: a balance would show both under one name",
+                "name: 'sats' is bitcoin: a balance would show the token and bitcoin under one "
+                "name",
                 hint="choose another name",
             )
 
@@ -170,7 +173,7 @@ class Labels:
             return found[1]
         if "/" in text:
             return App.from_text("".join(text.split()))
-        names = f"names here: {', '.join(self._apps)}; without a name, paste its text whole"
+        names = f"names here: {', '.join(self._apps)}; without a name, paste the whole id"
         raise InvalidInput(
             f"no {kind} is called {text[:40]!a} here",
             hint=" ".join(filter(None, (nearest(text, self._apps), names))),
@@ -188,7 +191,8 @@ class Labels:
         if isinstance(found, App):
             return found
         raise WrongArguments(
-            f"got {as_given(which)}, expected a token", hint="give its name, or what issue() gave"
+            f"got {as_given(which)}, expected a token",
+            hint="give its name, or what issue() returned",
         )
 
     def contract(self, which: Pool, kind: str = "pool") -> Contract:
@@ -203,7 +207,7 @@ class Labels:
             return found
         raise WrongArguments(
             f"got {as_given(which)}, expected {'an' if kind == 'app' else 'a'} {kind}",
-            hint="give its name, or what create_pool() or deploy() gave",
+            hint="give its name, or what create_pool() or deploy() returned",
         )
 
     def named(self, text: str) -> str:

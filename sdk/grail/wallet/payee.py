@@ -45,7 +45,7 @@ def wallet_names(store: Store, such: Callable[[str], bool] = lambda _: True) -> 
 
 
 def _is_copy(store: Store, name: str) -> bool:
-    """Whether the file has the key of a wallet with another name, as `alice-backup.json` may."""
+    """Whether the file is a copy, such as `alice-backup.json`: it names another wallet inside."""
     raw = store.read(f"{WALLETS}/{name}.json")
     try:
         found = json.loads(raw or b"")["name"]
@@ -146,5 +146,7 @@ def _of_another_network(address: str, chain: Chain) -> str:
                 addresses.from_address(address, hrp)
             except InvalidInput:
                 continue
-            return f"this is an address of {name}; those of this one begin with {chain.hrp}1"
+            return (
+                f"this is an address of {name}; addresses of this network begin with {chain.hrp}1"
+            )
     return ""

@@ -1,6 +1,6 @@
 """Seed words, from which a wallet can be restored, and the keys that are derived from them.
 
-Twelve words have 128 random bits (BIP 39). The keys are derived by BIP 32 on the paths of BIP 86,
+Twelve words encode 128 random bits (BIP 39). The keys are derived by BIP 32 on the paths of BIP 86,
 so other wallet programs find the same addresses. Anybody who has the words can spend the coins, so
 errors and logs never quote a word.
 """
@@ -36,8 +36,8 @@ def new_words() -> str:
 def read_words(text: str) -> str:
     """Read seed words as users type them; returns them in lower case, separated by one space.
 
-    Numbers and punctuation are ignored. Four letters of a word are enough. Raises `InvalidInput`,
-    which does not quote a word.
+    Numbers and punctuation are ignored. The first four letters of a word are enough. Raises
+    `InvalidInput`, which does not quote a word.
     """
     from bip39_slip39 import bip39, mnemonic
 
@@ -52,7 +52,7 @@ def read_words(text: str) -> str:
     found = [word for word in words if word is not None]
     if len(found) < len(words):
         raise InvalidInput(
-            f"word {words.index(None) + 1} is none of the 2,048 English words of BIP 39",
+            f"word {words.index(None) + 1} is not one of the 2,048 English words of BIP 39",
             hint="look for a wrong letter in it",
         )
     if not bip39.is_valid_mnemonic(" ".join(found), ENGLISH):

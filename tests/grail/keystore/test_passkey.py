@@ -77,7 +77,7 @@ def test_W6_another_type_key_or_encoding() -> None:
     for signature in (b"", answer.signature + b"\x00", answer.signature[:-1], bytes(64)):
         assert rule(replace(answer, signature=signature)) == "PasskeyWrong"
     wrong_curve = replace(HERS, key=ec.generate_private_key(ec.SECP256K1()))
-    with pytest.raises(InvalidInput, match="neither of P-256"):
+    with pytest.raises(InvalidInput, match="must be P-256"):
         _ = wrong_curve.passkey
 
 

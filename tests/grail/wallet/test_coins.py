@@ -112,7 +112,7 @@ def test_missing_units_that_only_wait_for_a_block_are_told_of() -> None:
     assert caught.value.hint == WAIT
     with pytest.raises(InsufficientFunds, match="7 more wait for a block") as caught:
         select_units(have, ZKBTC, 13, later)
-    assert caught.value.hint.startswith("get more of it first, or ask for less")
+    assert caught.value.hint.startswith("get more of this token first, or use a smaller amount")
     with pytest.raises(InsufficientFunds) as caught:
         select_units(have, ZKBTC, 13)
     assert "wait" not in str(caught.value) + caught.value.hint

@@ -86,7 +86,7 @@ def test_words_are_read_as_people_write_them(typed: str) -> None:
     [
         ("", "got 0 words"),
         (LEGAL + " zoo", "got 13 words"),
-        (LEGAL.replace("sausage", "sausgae"), "word 6 is none of the 2,048"),
+        (LEGAL.replace("sausage", "sausgae"), "word 6 is not one of the 2,048"),
         (LEGAL.replace("yellow", "zoo"), "checksum is wrong"),
     ],
 )
