@@ -54,7 +54,7 @@ async def built(
 
 
 def own_ancestors(ledger: Ledger, made: Assembled) -> int:
-    """Return the number of unconfirmed ancestors that only the user's own coins have.
+    """Return how many unconfirmed ancestors the user's coins add to those of the guarded coins.
 
     Returns 0 if the transaction spends no guarded coin.
     """
@@ -67,8 +67,8 @@ def own_ancestors(ledger: Ledger, made: Assembled) -> int:
 async def size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int, int]:
     """Return the total virtual size and the total fees of these transactions.
 
-    They are computed from the transactions, because a node could report false numbers, and users
-    would pay too much.
+    Both are computed from the transactions themselves. The node is not asked, because false numbers
+    from the node would make users pay too much.
     """
     vsize = fees = 0
     for txid in txids:

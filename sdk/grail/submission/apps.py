@@ -1,4 +1,4 @@
-"""The apps that come with the project."""
+"""The built-in apps: zkBTC, tokens and pools. A session needs them to check spells."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from grail.dataclasses import dataclass
 class Apps:
     """The project's own apps, which every session knows.
 
-    - `pool`: the bundle of pools.
-    - `pool_about`: the encoded description of pools.
-    - `first_pool`: the bundle of the first release's pools, which can only be read.
+    - `pool`: the bundle of the pool app.
+    - `pool_about`: the encoded description of the pool app, which tells wallets how to use it.
+    - `first_pool`: the bundle of the first release's pool app. Its pools can be read, but not used.
     """
 
     zkbtc: CompiledApp
@@ -29,5 +29,5 @@ class Apps:
 
     @property
     def pools(self) -> tuple[bytes, bytes]:
-        """The vks of the present pools, and of the first release's pools."""
+        """The vks (bundle hashes) of the present pool app, and of the first release's pool app."""
         return self.pool.vk, self.first_pool.vk

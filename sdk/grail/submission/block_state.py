@@ -1,7 +1,8 @@
 """Finds the state that an app had in the newest block, without any unconfirmed transactions.
 
 Somebody may change a pool's price just before another user's swap. It is much harder to keep the
-price changed for a whole block, because everybody else could trade at this price.
+price changed for a whole block, because everybody else could trade at this price. So the price in
+the newest block is a safer reference than the newest price.
 """
 
 from __future__ import annotations
@@ -17,9 +18,9 @@ from grail.types import OutPoint
 def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) -> OutPoint:
     """Return the output that held the app's state in the newest block.
 
-    If the state has never been in a block, this is its first output. With `or_own`, unconfirmed
-    transactions of this machine's wallets count as if they were in a block, because their owner
-    knows them.
+    `at` is the state's present output. If the state has never been in a block, the result is the
+    output that first held it. With `or_own`, unconfirmed transactions of this machine's wallets
+    count as if they were in a block, because their owner knows them.
     """
     while session.ledger.confirmed_at(at.txid) is None:
         if or_own and session.outbox.get(at.txid) is not None:
@@ -34,6 +35,6 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
 
 
 def charms_at(session: Session, at: OutPoint) -> Mapping[App, Any]:
-    """Return the charms on an output, which may be spent."""
+    """Return the charms on an output, even if the output is already spent."""
     judged = session.ledger.verdict(at.txid)
     return {} if judged is None else judged.charms[at.vout] or {}

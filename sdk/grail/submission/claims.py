@@ -2,9 +2,11 @@
 
 Several threads and programs can use the same wallet at once. A call claims the coins of its
 transaction before it proves, signs or sends the transaction. Other calls then choose other coins. A
-claim ends when the call returns or fails, or when its process ends. Until then, no other program
-completes the call's transaction. If another program makes the same call meanwhile, that is a second
-payment.
+claim ends when the call returns or fails, or when its process ends.
+
+A program normally finishes the transaction of an interrupted call when the user repeats that call.
+It does not finish a transaction whose coins are still claimed. So two equal calls that run at the
+same time are two payments, on purpose.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ class Claims:
     def claimed(self) -> set[OutPoint]:
         """Return the coins that running calls have claimed. Raises `DecodeError` or `TooNew`."""
         answers.settle()
-        before = self._claimed  # reused, because a merge claims thousands of coins
+        before = self._claimed  # avoids parsing outpoints again: a merge claims thousands
         self._claimed = {
             text: before.get(text) or OutPoint.from_text(text) for text in self._read()
         }
@@ -66,7 +68,8 @@ class Claims:
 
     def _release(self, call: str) -> None:
         _CALLS.discard(call)
-        with contextlib.suppress(Unavailable), self._store.locked():  # a full disk does not matter
+        # A full disk is ignored: the claim counts as ended when this process ends, at the latest.
+        with contextlib.suppress(Unavailable), self._store.locked():
             self._write(self._read())
 
     def _read(self) -> dict[str, str]:
@@ -82,8 +85,8 @@ class Claims:
             raise
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as exc:
             raise DecodeError(
-                f"{self._store.shown(CLAIMS)}: not a list of chosen coins",
-                hint="end your programs that use this network, then delete it",
+                f"{self._store.shown(CLAIMS)}: the file is not a valid list of claimed coins",
+                hint="end your programs that use this network, then delete the file",
             ) from exc
 
     def _write(self, held: dict[str, str]) -> None:
@@ -99,12 +102,12 @@ def _check_free(coins: Collection[OutPoint], held: Collection[str]) -> None:
     if both:
         raise CoinsTaken(
             f"{both[0]} is being spent by another call of the same wallet",
-            hint="ask again when that one is done",
+            hint="try again when the other call has finished",
         )
 
 
 def _runs(call: str) -> bool:
-    """Whether a call is still running. For other processes, whether the process is running."""
+    """Whether a call is running. A call of another process counts while that process runs."""
     pid, started, _ = call.split()
     if int(pid) == os.getpid():
         return call in _CALLS

@@ -1,4 +1,4 @@
-"""Draws the coins of a transaction as bands.
+"""Draws the coins of a transaction as bands, as in a Sankey diagram. Receipts show it.
 
 The width of a band is proportional to the coin's sats. The bands run from the earlier owners on the
 left, through the transaction, to the new owners on the right. Names and amounts are ordinary text
@@ -35,11 +35,11 @@ class Strand:
     """A coin in the picture.
 
     - `whose`: its owner.
-    - `held`: what it holds, one line of text each.
+    - `held`: its amounts of sats and tokens, as one line of text for each amount.
     - `look`: "own" if the owner's key spends it, "kept" if only the operators can spend it, or
       "fee".
     - `title`: its tooltip.
-    - `to`: the address of its link.
+    - `to`: the URL that the owner's name links to, or empty.
     """
 
     whose: str

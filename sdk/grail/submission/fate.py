@@ -27,13 +27,13 @@ class Fate(Shown):
 
     confirmed   in a block, `depth` blocks deep
     waiting     in the node's mempool
-    dropped     no longer in the mempool, and `why` says what failed; if a wallet here stores the
-                transaction (`ours`), it is sent again at each refresh
+    dropped     no longer in the mempool, and `why` has the node's reason; if a wallet on this
+                machine stores the transaction (`ours`), the wallet sends it again at each refresh
     overtaken   `by`, an unconfirmed transaction, spends the same output
     lost        `by`, a transaction in a block, spends the same output; only a reorganisation can
                 bring this transaction back
     replaced    `by` is the same payment with another fee, `depth` blocks deep
-    unknown     this network never had the transaction, or has returned to an earlier state
+    unknown     this network never had the transaction, or was reset to a time before it
 
     A transaction is final when it is `needed` blocks deep. From then on, the operators rely on it
     too.
@@ -72,9 +72,9 @@ class Fate(Shown):
             REPLACED: waits,
             DROPPED: "the node dropped it; it is sent again when blocks have room"
             if self.ours
-            else "the node dropped it, and no wallet here sends it again",
-            OVERTAKEN: "another one spends the same coin, and one of the two will count",
-            LOST: "another one spent the same coin, so nothing of it took place",
+            else "the node dropped it, and no wallet on this machine sends it again",
+            OVERTAKEN: "another transaction spends the same coin, and only one can confirm",
+            LOST: "another transaction spent the same coin, so this one had no effect",
             UNKNOWN: "this network does not know it",
         }
         if self.final:
@@ -124,7 +124,8 @@ class Fate(Shown):
 class Outlook:
     """Computes the state of a transaction whenever it is read, as of the network's last refresh.
 
-    This sends no request. A pickled copy keeps the state of the moment when it was made.
+    Reading the state sends no request to the node. A pickled copy keeps the state of the moment
+    when it was made.
     """
 
     def __init__(self, look: Callable[[], Fate] | Fate) -> None:

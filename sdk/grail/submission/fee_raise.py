@@ -1,7 +1,7 @@
 """Raises the fee of an unconfirmed transaction, by a child or by a replacement.
 
 A child spends an output that the wallet owns, with its charms, and pays the fee for both
-transactions (CPFP). This is preferred, because it does not change the transaction.
+transactions (CPFP). A child is preferred, because the first transaction stays as it is.
 
 A replacement is the same transaction with less change (BIP 125). The operators sign it without a
 new vote, because it belongs to the same family (threat G9). Transactions that spend outputs of the
@@ -78,17 +78,18 @@ async def raise_fee(
 def newest_use(session: Session, account: Account, app: Contract) -> Txid:
     """Return the newest unconfirmed use of an app that has an output to this wallet.
 
-    A child of this transaction pays for all earlier uses too. Raises `InvalidInput` if there is
-    none.
+    A child of that transaction also raises the fee of all earlier uses. Raises `InvalidInput` if
+    there is none.
     """
     ledger, show = session.ledger, session.labels.show
     waiting = ledger.unconfirmed_below(coin.outpoint for coin in ledger.holders(app.nft))
     mine = waiting & {coin.outpoint.txid for coin in ledger.coins(account.script)}
     if not mine:
         raise InvalidInput(
-            f"{len(waiting)} uses of {show(app.token)} wait for a block, and none of them left "
-            f"wallet {account.name!r} anything",
-            hint="use it: your call raises the fee of all before it, as far as fee_limit= allows"
+            f"{len(waiting)} uses of {show(app.token)} wait for a block, and none of them has an "
+            f"output to wallet {account.name!r}",
+            hint="use the app yourself: your call also pays for the earlier uses, as far as "
+            "fee_limit= allows"
             if waiting
             else "",
         )
@@ -129,7 +130,7 @@ class _Raising:
 
     @staticmethod
     async def _weighed(session: Session, tx: Tx) -> MempoolEntry:
-        """Return a transaction's size and fee, and those with all its unconfirmed ancestors."""
+        """Return a transaction's size and fee, both alone and with its unconfirmed ancestors."""
         vsize, fee = await size_and_fees(session.ledger, [tx.txid])
         ancestors = session.ledger.unconfirmed_ancestors(tx)
         above, fees = await size_and_fees(session.ledger, ancestors)
@@ -153,14 +154,14 @@ class _Raising:
         if sent is None:
             raise InvalidInput(
                 f"the fee of {txid} cannot be raised: the node dropped it",
-                hint="whoever sent it has it, and can raise it",
+                hint="ask the sender to raise the fee: only the sender still has the transaction",
             )
         above = session.outbox.dropped_parents(session.ledger, sent.tx)
         if above:
             raise InvalidInput(
                 f"the fee of {txid} cannot be raised: its parent {above[0].txid} was dropped by "
                 "the node too",
-                hint="raise the fee of that one first",
+                hint="raise the fee of the parent first",
             )
         mine = [
             Coin(sent.tx.outpoint(index), sent.tx.outputs[index])
@@ -172,9 +173,9 @@ class _Raising:
         free = [coin for coin in mine if coin.outpoint not in held]
         if mine and not free:
             raise InvalidInput(
-                f"the fee of {txid} cannot be raised: another transaction that waits spends its "
+                f"the fee of {txid} cannot be raised: another dropped transaction spends its "
                 "change",
-                hint="wait: both are sent again when the mempool has room",
+                hint="wait: both transactions are sent again when the mempool has room",
             )
         size, fee = sent.tx.vsize, Sats(sent.fee)
         entry = MempoolEntry(txid, size, fee, 1, 1, (), (), size, fee)
@@ -183,8 +184,9 @@ class _Raising:
     def _check(self, fee: int, vsize: int) -> None:
         """Raise `InvalidInput` for a fee above the user's own limit.
 
-        Without such a limit, a fee is refused if it is above both the paid sats and `SMALL_FEE`.
-        Other unusual fees give a warning, because people mistake the rate for the whole fee.
+        Without such a limit, a fee is refused if it is above both `SMALL_FEE` and the amount that
+        the transaction pays to others. Other unusual fees give a warning, because people mistake
+        the rate for the whole fee.
         """
         paid = self._paid_to_others()
         if self.fee_limit.most is not None:
@@ -193,13 +195,13 @@ class _Raising:
             raise InvalidInput(
                 f"raising the fee to {self.rate} sat/vB would cost {amount(fee)}, and "
                 f"{self.tx.txid} pays {amount(paid)}",
-                hint=f"the rate is for each of {vsize:,} bytes: ask for a lower one, or allow it: "
-                f"fee_limit={fee}, or --fee-limit",
+                hint=f"the rate is for each of {vsize:,} bytes: ask for a lower rate, or allow "
+                f"this fee with fee_limit={fee} or --fee-limit",
             )
         elif not self.fee_limit.allows(fee, vsize):
             warnings.warn(
                 f"this raise costs {amount(fee)}: the rate of {self.rate} is for each of {vsize:,} "
-                "bytes. fee_limit= or --fee-limit sets the most that it may cost",
+                "bytes. fee_limit= or --fee-limit sets the maximum cost",
                 stacklevel=2,
             )
 
@@ -215,16 +217,16 @@ class _Raising:
         """Send one of the transaction's outputs back to the wallet, and pay the fee for both."""
         if not self.mine:
             raise InvalidInput(
-                f"no output of {self.tx.txid} is wallet {self.account.name!r}'s",
-                hint="whoever received it can raise it",
+                f"no output of {self.tx.txid} belongs to wallet {self.account.name!r}",
+                hint="raise the fee from a wallet that received one of its outputs",
             )
         bare = plain(self.mine)
         first = bare[0] if bare else max(self.mine, key=lambda coin: coin.sats)
         paid = await self._paid()
         if paid >= self.rate:
             raise InvalidInput(
-                f"{self.tx.txid} pays {paid:.1f} sat/vB with its unconfirmed parents and children, "
-                f"asked for {self.rate}",
+                f"{self.tx.txid} already pays {paid:.1f} sat/vB with its unconfirmed parents and "
+                f"children, and you asked for {self.rate}",
                 hint="ask for a higher rate",
             )
         # Add only confirmed coins, because another unconfirmed parent would need a fee of its own.
@@ -239,9 +241,10 @@ class _Raising:
                     WHAT, built, self.account, fee_limit=most, intent=self.intent
                 )
         raise InsufficientFunds(
-            f"the {len(spare)} plain coins in blocks and the output of {amount(first.sats)} do not "
-            f"pay {self.rate} sat/vB for {self.entry.ancestor_vsize} vB and the child",
-            hint="get more plain sats, or ask for a lower rate",
+            f"the wallet's {len(spare)} confirmed coins without tokens and its output of "
+            f"{amount(first.sats)} do not pay {self.rate} sat/vB for {self.entry.ancestor_vsize} "
+            "vB and for the child transaction",
+            hint="add sats to the wallet, or ask for a lower rate",
         )
 
     def _child(self, first: Coin, extra: Sequence[Coin]) -> Assembled | None:
@@ -287,7 +290,7 @@ class _Raising:
             raise InvalidInput(
                 f"{len(children)} transactions spend outputs of {old.txid}: a replacement would "
                 "undo them",
-                hint="raise it by a child",
+                hint="raise the fee by a child transaction instead",
             )
         prevouts = await self._prevouts()
         index = self._change()
@@ -302,8 +305,8 @@ class _Raising:
         if left < script.dust_limit(self.account.script):
             raise InsufficientFunds(
                 f"the change of {amount(old.outputs[index].sats)} does not pay "
-                f"{fee - self.entry.fee:,} more",
-                hint="raise it by a child",
+                f"{fee - self.entry.fee:,} more sats of fee",
+                hint="raise the fee by a child transaction instead",
             )
         self._check(fee, self.entry.vsize)
         outputs = list(old.outputs)
@@ -334,7 +337,7 @@ class _Raising:
         if sent is None or not sent.request:
             raise InvalidInput(
                 f"the signing request of {self.tx.txid} is not stored here",
-                hint="raise it by a child, or on the machine that made it",
+                hint="raise the fee by a child, or on the machine that made the transaction",
             )
         before = SigningRequest.parse(sent.request)
         bare = replace(made, inputs=tuple(replace(txin, witness=()) for txin in made.inputs))
@@ -354,8 +357,9 @@ class _Raising:
         for index, output in enumerate(found):
             if index not in quorum and output.script != self.account.script:
                 raise InvalidInput(
-                    f"input {index} of {self.tx.txid} is not wallet {self.account.name!r}'s",
-                    hint="raise it by a child",
+                    f"input {index} of {self.tx.txid} does not belong to wallet "
+                    f"{self.account.name!r}",
+                    hint="raise the fee by a child transaction instead",
                 )
         return tuple(found)
 
@@ -369,15 +373,15 @@ class _Raising:
         if not own:
             raise InvalidInput(
                 f"{self.tx.txid} has no change of wallet {self.account.name!r} to take a fee from",
-                hint="raise it by a child"
+                hint="raise the fee by a child transaction instead"
                 if self.mine
-                else "whoever it pays can raise it from his wallet, by a child",
+                else "ask the receiver to raise the fee by a child transaction",
             )
         return own[-1]
 
 
 def _past_the_spell(tx: Tx, own: bytes) -> list[int]:
-    """Return the outputs to this script after the spell's outputs. They have no charms."""
+    """Return the indexes of the outputs to script `own` that the spell does not list."""
     spell = spells.parse(tx)
     first = 0 if spell is None else len(spell.outs)
     outputs = enumerate(tx.outputs)

@@ -29,9 +29,9 @@ async def in_turn(
 ) -> Receipt:
     """Call `attempt` when it is this wallet's turn, and return its result.
 
-    Without turns, another use of the app could make the wallet's proof worthless. If the app allows
-    no further unconfirmed uses, this function waits up to `patience` seconds for a block, and then
-    raises `ChainFull`.
+    A proof is for one particular coin of the app. Without turns, another user could spend that coin
+    first, and the wallet would have to prove again. If the app allows no further unconfirmed uses,
+    this function waits up to `patience` seconds for a block, and then raises `ChainFull`.
     """
     until = anyio.current_time() + patience
     while True:

@@ -1,7 +1,8 @@
 """Stores the bundles and descriptions of apps. Wallets need them to use an app.
 
-Missing ones are fetched from the operators' hosts. The hosts need not be trusted: a bundle is
-verified by the vk in the app's contract, and a description by the hash in its bundle.
+A bundle has an app's verifying keys, and a description tells how to call the app's actions. Missing
+ones are fetched from the operators' hosts. The hosts need not be trusted: the bundle's hash is the
+vk in the app's contract, and the description's hash is in the bundle.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ OFFER_SECONDS = 1.0
 
 
 class KnownApps:
-    """The apps in a user's store, and those that hosts have.
+    """Reads and writes apps in a user's store, and exchanges them with the operators' hosts.
 
     `shipped` has the encoded descriptions of the apps that come with the project, by vk.
     """
@@ -95,7 +96,8 @@ class KnownApps:
         """
         if bundle.about is None:
             raise InvalidInput(
-                "this app has no description of how to use it", hint="ask its author for a program"
+                "this app has no description of how to use it",
+                hint="ask the app's author for a program that uses it",
             )
         async for raw in _answers(hosts, apps.ask(bundle.vk, "description"), bundle.vk):
             with contextlib.suppress(GrailError):
@@ -104,18 +106,19 @@ class KnownApps:
                     return raw
         raise Unavailable(
             "no operator's host has this app's description",
-            hint="the wallet that deployed it uploads it then, or when it first uses the app",
+            hint="use the app once from the wallet that deployed it: that wallet then uploads the "
+            "description",
         )
 
     async def offer(self, vk: bytes, txid: Txid, hosts: HostTransport) -> int:
         """Upload an app's bundle and description to all hosts. Returns how many hosts stored them.
 
         A host stores an app only if its operator has signed for the app, or if the transaction
-        `txid` names the app. Hosts keep only the apps that were used last. So the app is uploaded
-        once, and again if a host has deleted it.
+        `txid` names the app. Hosts keep only the apps that were used last. So this method uploads
+        an app once, and again if a random host no longer has it.
 
-        The user waits for a receipt meanwhile. So the timeout is short, and errors of a full disk
-        are ignored until the next use.
+        The user waits for a receipt meanwhile, so the timeout is short. A full disk is ignored: the
+        upload is then repeated at the next use of the app.
         """
         name, taken = f"{APPS}/{vk.hex()}", list[int]()
         with contextlib.suppress(Unavailable), anyio.move_on_after(OFFER_SECONDS):

@@ -1,4 +1,8 @@
-"""A user's access to a network: its node, its operators, its chain, and the user's coins."""
+"""Reads a network's state for a user: the chain, the operators, and the user's coins.
+
+`Session` extends `NetworkAccess` with signing and publishing. The network's file lists the
+addresses of the node and of the operators.
+"""
 
 from __future__ import annotations
 
@@ -115,9 +119,9 @@ class NetworkAccess:
         configuration = Configuration.from_file(network.configuration)
         if apps.zkbtc.vk != configuration.zkbtc_vk:
             raise Incorrect(
-                f"zkBTC's key: this SDK has {apps.zkbtc.vk.hex()}, the network "
+                f"zkBTC's key: this SDK has {apps.zkbtc.vk.hex()}, but the network has "
                 f"{configuration.zkbtc_vk.hex()}",
-                hint="the network was started by another version",
+                hint="the network was started by another version of the SDK: use that version",
             )
         node = Node(network.node_url, network.node_cookie)
         session = cls(network, configuration, node, apps, history=history, store=store)
@@ -215,7 +219,7 @@ class NetworkAccess:
             name = getattr(payee, "name", "this wallet")
             raise InvalidInput(
                 f"{name} is a wallet of another network: nothing was paid",
-                hint=f"take the one of this network: net.wallet({name!r}), or {name!r} alone",
+                hint=f"use this network's wallet: pass net.wallet({name!r}), or the name {name!r}",
             )
         if (keep_key := getattr(payee, "keep_key", None)) is not None:
             keep_key()
@@ -225,9 +229,9 @@ class NetworkAccess:
         """Raise `InvalidInput` for a token that no output of this network holds."""
         if token.contract not in self.ledger.contracts():
             raise InvalidInput(
-                f"{token.name or token} is no token of this network: nothing was paid",
-                hint="it is of another network, or its issue was undone; net.token(name) has this "
-                "network's own",
+                f"{token.name or token} is not a token of this network: nothing was paid",
+                hint="get this network's token with net.token(name). Yours is from another "
+                "network, or the transaction that issued it was undone",
             )
 
     async def known(self, txid: Txid) -> Tx:
@@ -236,7 +240,7 @@ class NetworkAccess:
         return sent.tx if sent is not None else await self.ledger.transaction(txid)
 
     def outlook(self, txid: Txid) -> Outlook:
-        """Return the state of a transaction, to be computed whenever its receipt is shown."""
+        """Return an object that computes a transaction's state whenever its receipt is shown."""
 
         def look() -> Fate:
             try:
@@ -279,9 +283,9 @@ class NetworkAccess:
         return [c for c in self.held(script) if c.spendable(height, unconfirmed=False)]
 
     def held(self, script: bytes) -> list[Coin]:
-        """Return the coins at a script, except those that dropped transactions spend.
+        """Return the coins at a script, except those that are reserved for dropped transactions.
 
-        Only dropped transactions that will be sent again count.
+        A transaction that the node dropped reserves its inputs only if it will be sent again.
         """
         return [c for c in self.ledger.coins(script) if c.outpoint not in self._held_for_resend]
 
@@ -310,15 +314,15 @@ class NetworkAccess:
         """Return the coins with which the owner of a script can pay.
 
         Coins that another running call has claimed are left out. Coins of an unfinished transaction
-        are left out too, because that transaction may still complete. But if the new transaction is
-        for the same `intent`, it must spend a coin of the unfinished one, so that at most one of
-        the two can confirm.
+        (one whose call was interrupted) are left out too, because that transaction may still
+        complete. `intent` identifies the call. If an unfinished transaction has the same `intent`,
+        the new transaction must spend one of its coins, so that at most one of the two can confirm.
 
         - `unconfirmed`: include unconfirmed change, and unconfirmed coins from other wallets of
           this machine. Only transactions that need no operators can spend them.
         - `foreign`: include unconfirmed coins from other people, who can still double-spend them.
-        - `give_up`: include the coins of unfinished transactions. The new transaction then pays so
-          high a fee rate that none of the unfinished ones can replace it.
+        - `give_up`: include the coins of unfinished transactions. The new transaction then pays a
+          fee rate that is high enough that no unfinished transaction can replace it.
         """
         height = self.ledger.height + 1
         first = self.reserved.must_respend(intent, script)
@@ -335,7 +339,7 @@ class NetworkAccess:
                     if not own[txid]:
                         here = here or {script, *scripts(self.store, self.network.chain)}
                         own[txid] = self.ledger.only_by(here, txid)
-                coin = replace(coin, own=own[txid])  # noqa: PLW2901 -- the same, with `own` set
+                coin = replace(coin, own=own[txid])  # noqa: PLW2901 -- only sets `own`
             wanted = coin.height is not None or coin.own or foreign
             free = wanted and coin.spendable(height, unconfirmed=unconfirmed)
             (coins if free else waiting).append(coin)
@@ -362,7 +366,9 @@ class NetworkAccess:
             began.setdefault(epoch, outpoint)
         rosters = self.ledger.record.rosters
         if sorted(began) != list(range(len(rosters))) or not rosters:
-            raise Incorrect(f"Grail NFTs of epochs {sorted(began)} on chain, not of every epoch")
+            raise Incorrect(
+                f"the chain has Grail NFTs of epochs {sorted(began)}, expected one of every epoch"
+            )
         network, digest = self.network.id, self.configuration.digest
         return [scope(network, roster, began[roster.epoch], digest) for roster in rosters]
 
@@ -387,7 +393,7 @@ class NetworkAccess:
     async def mine(self, blocks: int = 1) -> int:
         """Mine blocks on a regtest network. Returns the new height. Raises `InvalidInput`."""
         if self.network.chain.name != "regtest":
-            raise InvalidInput("blocks are mined on regtest only")
+            raise InvalidInput("blocks can be mined on regtest only")
         if blocks < 1:
             raise InvalidInput(f"blocks: got {blocks}, expected at least 1")
         script = self.faucet().script
@@ -398,9 +404,9 @@ class NetworkAccess:
     async def reorg(self, depth: int, left_out: Collection[Txid]) -> int:
         """Replace the last blocks of a regtest network. Returns the new height.
 
-        The transactions in `left_out` and their descendants are unconfirmed again. All others stay
-        at the same height, because some of them would be invalid in an earlier block. One empty
-        block is added. Raises `InvalidInput`.
+        The transactions in `left_out` and their descendants are unconfirmed again. All other
+        transactions stay at the same height, because some of them would be invalid in an earlier
+        block. One empty block is added, so that the new chain is longer. Raises `InvalidInput`.
         """
         height, first = await self.node.getblockcount(), self.configuration.pinned.height
         if not 1 <= depth <= height - first:
@@ -418,7 +424,8 @@ class NetworkAccess:
                 else:
                     kept[-1].append(tx.serialize().hex())
         await self.node.invalidateblock(old[0][0])
-        # A random reward script, because an identical block would be the one that was invalidated.
+        # Pay the reward to a random script. Otherwise a new block could be identical to the
+        # invalidated block, and the node would refuse it.
         nobody = op_return(secrets.token_bytes(8)).hex()
         for held in (*kept, []):
             await self.node.call("generateblock", f"raw({nobody})", held)
@@ -428,5 +435,7 @@ class NetworkAccess:
         """Return the devnet's own wallet, which gets the mining rewards. Raises `InvalidInput`."""
         found = Account.find(self.store, FAUCET, self.network.chain)
         if found is None:
-            raise InvalidInput(f"only a devnet has a faucet: no file {self.store.shown(FAUCET)}")
+            raise InvalidInput(
+                f"only a devnet has a faucet: there is no file {self.store.shown(FAUCET)}"
+            )
         return found

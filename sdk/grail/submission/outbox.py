@@ -1,9 +1,9 @@
 """Stores published transactions until they are final, and sends dropped ones again.
 
 A node can forget a transaction because of a restart, an expiry, a full mempool or a reorganisation.
-So the wallet stores each transaction until it is k blocks deep. At every refresh, it looks whether
-the chain or the mempool still has the transaction. If not, the wallet sends it again, unless
-another transaction has spent the same output.
+So the wallet stores each transaction until it is final (k blocks deep). At every refresh, the
+wallet checks whether the chain or the mempool still has the transaction. If not, the wallet sends
+it again, unless another transaction has spent the same output.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ class Sent:
 
     - `height`: the height of the chain when the transaction was published.
     - `request`: the signing request, or empty if the operators did not sign the transaction.
-    - `replaces`: the user's earlier transactions that conflict with this one. The value tells
-      whether the earlier transaction was for the same payment.
+    - `replaces`: the user's earlier transactions that conflict with this one. For each txid, the
+      value is True if the earlier transaction was for the same payment.
     """
 
     what: str
@@ -64,7 +64,7 @@ class Sent:
         )
         sent = cls(what, tx, fee, height, request, dict(replaced))
         if sent.serialize() != raw:
-            raise DecodeError("sent: not written as expected")
+            raise DecodeError("sent: the file is not in canonical form")
         return sent
 
 
@@ -86,11 +86,11 @@ class Outbox:
         found: dict[Txid, Sent] = {}
         for name in self._store.names(SENT):
             if len(name) != 64:
-                continue  # not the file of a transaction
+                continue  # the name is not a txid
             txid = Txid.from_hex(name)
             if txid in self._sent:
                 found[txid] = self._sent[txid]
-            elif (raw := self._store.read(f"{SENT}/{name}")) is not None:  # else just deleted
+            elif (raw := self._store.read(f"{SENT}/{name}")) is not None:  # None if deleted
                 found[txid] = _read(raw, txid, self._store.shown(f"{SENT}/{name}"))
         self._sent = found
         self._why = {txid: why for txid, why in self._why.items() if txid in found}
@@ -121,10 +121,10 @@ class Outbox:
     async def tend(self, ledger: Ledger, node: Node, depth: int) -> bool:
         """Delete transactions that are `depth` blocks deep, and send dropped ones again.
 
-        Returns True if the node accepted any of them. A transaction that waits for room in the
-        mempool is never deleted. If a transaction was replaced, its txid stays in the file of its
-        replacement, because the user may have a receipt with this txid. Raises `Unavailable` if the
-        node is down.
+        Returns True if the node accepted a transaction that was sent again. A transaction that
+        waits for room in the mempool is never deleted. If a transaction was replaced, its txid
+        stays in the file of its replacement, because the user may have a receipt with this txid.
+        Raises `Unavailable` if the node is down.
         """
         missing: dict[Txid, Tx] = {}
         for sent in self:
@@ -139,7 +139,7 @@ class Outbox:
                 if self.replacement(txid) is not None:
                     self.drop(txid)
             elif fate.state in (LOST, OVERTAKEN) and self._late(ledger, txid):
-                self.drop(txid)  # lost ones stay until then, so that users see them
+                self.drop(txid)  # it was kept for a week, so that its user could see that it lost
             elif not ledger.is_live(txid) and fate.by is None:
                 missing[txid] = sent.tx
         taken, refused = False, dict[Txid, NodeError]()
@@ -166,7 +166,7 @@ class Outbox:
     async def _send(
         self, node: Node, tx: Tx, below: list[Tx], refused: dict[Txid, NodeError]
     ) -> None:
-        """Send a transaction. If its dropped parents lack fees that it pays, send them together."""
+        """Send a transaction, in a package with its refused parents if the total fee suffices."""
         least = [
             found / each.vsize
             for each in below
@@ -186,7 +186,7 @@ class Outbox:
         return max(found)[1:] if found else None
 
     def dropped_parents(self, ledger: Ledger, tx: Tx) -> list[Tx]:
-        """Return the stored parents of a transaction that the node dropped."""
+        """Return those parents of `tx` that are stored here and that the node dropped."""
         kept = [self._sent[txid].tx for txid in parents_of(tx) if txid in self._sent]
         return [each for each in kept if self.fate(ledger, each.txid).state == DROPPED]
 
@@ -281,11 +281,15 @@ def _read(raw: bytes, txid: Txid, where: str) -> Sent:
         sent = Sent.parse(raw)
     except InvalidInput as exc:
         raise DecodeError(
-            f"{where}: cannot be read ({exc}), so nobody watches the payment in it",
-            hint="a newer version may have written it; else see grail fate, then delete it",
+            f"{where}: cannot be read ({exc}), so its payment is no longer followed",
+            hint="try a newer version, which may have written the file; otherwise check the "
+            "payment with `grail fate`, then delete the file",
         ) from exc
     if sent.tx.txid != txid:
-        raise DecodeError(f"{where}: it holds another transaction", hint="delete it")
+        raise DecodeError(
+            f"{where}: the file holds another transaction than its name says",
+            hint="delete the file",
+        )
     return sent
 
 
@@ -293,7 +297,7 @@ def same_but_fee(one: Tx, two: Tx) -> bool:
     """Whether two transactions differ only in one amount, as after a fee raise.
 
     Such transactions are the same payment, even if the program that raised the fee was killed
-    before it recorded this. The user must not be told to pay again.
+    before it recorded the replacement. The user must not be told to pay again.
     """
     inputs = [[txin.outpoint for txin in tx.inputs] for tx in (one, two)]
     scripts = [[output.script for output in tx.outputs] for tx in (one, two)]

@@ -23,10 +23,10 @@ MOST = 200
 
 
 def intent_of(what: str, details: Sequence[object], once: str | None = None) -> bytes:
-    """Return bytes that identify a payment.
+    """Return a call's intent: bytes that are equal whenever the user repeats the same call.
 
-    These are the encoded call, or the user's key `once` and the call's hash. Raises `InvalidInput`
-    for an invalid key.
+    Without `once`, the intent is the encoded call. With `once`, it is that key and the call's hash.
+    Raises `InvalidInput` for an invalid key.
     """
     call = codec.encode([what, *details])
     return call if once is None else under_key(once, call)
@@ -35,14 +35,14 @@ def intent_of(what: str, details: Sequence[object], once: str | None = None) -> 
 def under_key(once: object, call: bytes) -> bytes:
     """Return the bytes that identify a payment with a key.
 
-    Raises `InvalidInput` for an invalid key. Blanks around a key do not count. Different Unicode
+    Raises `InvalidInput` for an invalid key. Whitespace around a key is ignored. Different Unicode
     forms of the same letters are the same key.
     """
     key = unicodedata.normalize("NFC", pasted(once)) if isinstance(once, str) else ""
     if not 0 < len(key) <= MOST:
         raise InvalidInput(
             f"once: got {as_given(once, 60)}, expected a text of 1 to {MOST} characters",
-            hint='name what is paid, such as once="rent-2026-12"',
+            hint='choose a key that names the payment, such as once="rent-2026-12"',
         )
     return codec.encode(["once", key, sha256(call).digest()])
 
@@ -89,13 +89,15 @@ class PaidOnce:
             whole = job.signed is not None
         except DecodeError as exc:
             raise DecodeError(
-                f"{self._store.shown(_file(script, key))}: cannot be read ({exc}), and {key!r} has "
-                "paid something",
-                hint="a newer version may have written it; else see what the wallet holds, then "
-                "delete it",
+                f"{self._store.shown(_file(script, key))}: cannot be read ({exc}), and a payment "
+                f"was already made with the key {key!r}",
+                hint="try a newer version, which may have written the file; otherwise check the "
+                "wallet's balance, then delete the file",
             ) from exc
         if not whole:
-            raise DecodeError(f"{self._store.shown(_file(script, key))}: it lacks signatures")
+            raise DecodeError(
+                f"{self._store.shown(_file(script, key))}: the stored transaction lacks signatures"
+            )
         return job
 
 

@@ -23,11 +23,11 @@ class Receipt(Shown):
     - `proving_seconds`: the time for all proofs.
     - `signing_seconds`: the time from the request to the operators' last signature.
     - `signers`: the number of operators that signed.
-    - `absent`: the last answer or error of each operator that did not help.
+    - `absent`: the last answer or error of each operator that was silent or lied.
     - `flow`: the transaction's coins and signers, for a picture.
     - `outlook`: the state of the transaction as of the last refresh.
-    - `earlier`: whether an earlier call, which was interrupted, had begun this transaction. In this
-      case, nothing was paid twice.
+    - `earlier`: whether this call only finished a transaction that an earlier, interrupted call had
+      begun. The payment was still made only once.
     """
 
     what: str
@@ -94,15 +94,15 @@ class Receipt(Shown):
         if self.signers:
             rows.append(("signed in", _span(self.signing_seconds)))
         # Operators' names are in the second column, because a txid beside them would not fit into
-        # 80 columns. Each error is shown only up to the first colon: the rest may describe the
-        # machine, and notebooks are shared.
+        # 80 columns. Each error is shown only up to the first colon, because the rest may reveal
+        # details of this machine, and people share their notebooks.
         absent = ((name, said.partition(":")[0]) for name, said in self.absent.items())
         rows += [("no help", f"{name}: {said}") for name, said in absent]
         return rows
 
 
 def _id(made: App | Contract) -> str:
-    """Return the id of a new token or pool. A page may shorten it only if it has a name here."""
+    """Return the id of a new token or pool. It may be shown shortened only if it has a name."""
     return Id(made) if made.name else str(made)
 
 
@@ -144,7 +144,7 @@ def txid_of(which: Receipt | Txid | str) -> Txid:
     if not isinstance(which, Txid | str):
         raise InvalidInput(
             f"got {type(which).__name__}, expected a receipt or a txid",
-            hint="a receipt is what a paying call returns; several of them go in a list",
+            hint="pass the receipt that a paying call returned; put several receipts in a list",
         )
     return which if isinstance(which, Txid) else txid(which)
 
@@ -153,7 +153,7 @@ class Receipts(Table, list[Receipt]):
     """A table of receipts, with one line each. `to_frame` also returns sizes and times."""
 
     def to_frame(self) -> Any:
-        """Return a pandas DataFrame with one line a transaction, and times in milliseconds."""
+        """Return a pandas DataFrame with a row for each transaction, and times in milliseconds."""
         return frame_of([each.as_dict() for each in self])
 
     def _title(self) -> str:

@@ -21,10 +21,12 @@ V = TypeVar("V")
 async def request_for(
     psbt: Psbt, bundles: Iterable[bytes], ledger: Ledger, most: int
 ) -> tuple[SigningRequest, list[HistoryPart]]:
-    """Return the request for a PSBT, and the parts of its history that operators must check before.
+    """Return the signing request for a PSBT, and the history that does not fit into the request.
 
-    - `bundles`: bundles that the ledger may not have. Operators refuse unnecessary bundles, so only
-      those that the transactions name are used.
+    That history is divided into parts, which operators must check before they get the request.
+
+    - `bundles`: bundles that the ledger may not have. Operators refuse unnecessary bundles, so the
+      request gets only the bundles of apps that its transactions use.
     - `most`: maximum number of ancestors in a request.
 
     Raises `NodeError` for an input that neither the chain nor the mempool has.

@@ -1,4 +1,4 @@
-"""A log of how each operator answered the newest requests, for display.
+"""A log of how each operator answered the newest signing requests, for display.
 
 No decision depends on this log. The operators' signatures on votes and refusals were verified when
 the answers arrived.
@@ -30,7 +30,8 @@ class LoggedRequest:
     """A request, and the operators' answers.
 
     - `outcome`: why the request was not signed, or empty if it was signed.
-    - `votes`, `signatures`: for each operator "yes", or why there was none.
+    - `votes`, `signatures`: for each operator, "yes" or the reason why it gave no vote or
+      signature.
     - `refusals`: for each operator that refused, the rule and the reason.
     - `at`: the time, in seconds since 1970.
     - `shares`: each signer's signature shares in hexadecimal, one for each input that the operators
@@ -57,7 +58,7 @@ class LoggedRequest:
         shares: Mapping[int, Sequence[bytes]] = MappingProxyType({}),
         why: str = "",
     ) -> LoggedRequest:
-        """Create the entry from a report. `names` has the operators' names by rank."""
+        """Create the entry from a report. `names` has the operators' names in roster order."""
         stages: dict[str, dict[str, str]] = {"voted": {}, "signed": {}}
         refusals = {}
         for answer in report.answers:
@@ -77,7 +78,7 @@ class LoggedRequest:
 
 
 class RequestLog:
-    """The log of all programs of this user."""
+    """The log, which all programs of this user share."""
 
     def __init__(self, store: Store) -> None:
         self._store = store

@@ -1,9 +1,10 @@
 """Finds out which coins of a user are reserved, by running calls or by unfinished transactions.
 
-An unfinished transaction may still complete until a block has another transaction that spends one
-of its inputs. So its coins are not used for other payments. If the user makes the same payment
-again, the new transaction spends one of these coins on purpose, so that only one of the two
-transactions can confirm.
+An unfinished transaction is one whose call failed or was interrupted after others may have received
+the transaction. It may still complete, until a conflicting transaction confirms. So its coins are
+not used for other payments. If the user makes the same payment again, the new transaction spends
+one of these coins on purpose, so that only one of the two transactions can confirm. An intent is
+the bytes by which a repeated call is recognised.
 """
 
 from __future__ import annotations
@@ -32,10 +33,10 @@ class Reserved:
     outbox: Outbox
 
     def coins(self, intent: bytes = b"", *, give_up: bool = False) -> set[OutPoint]:
-        """Return the coins that a new transaction must not spend, unless it has the same intent.
+        """Return the coins that a new transaction with this intent must not spend.
 
-        With `give_up`, the coins of unfinished transactions are reserved only while a call works on
-        them.
+        Unfinished transactions with the same intent reserve nothing. With `give_up`, no unfinished
+        transaction reserves coins: only the coins that running calls have claimed are returned.
         """
         claimed = self.claims.claimed()
         return claimed if give_up else claimed | self._kept_for(self._unreplaced(), intent)
@@ -66,10 +67,10 @@ class Reserved:
         return self._must_respend(same, script)
 
     def to_give_up(self, script: bytes) -> list[Coin]:
-        """Return coins of a script that, once spent, stop all its unfinished transactions.
+        """Return coins of a script to spend in order to cancel all its unfinished transactions.
 
-        This also stops payments that the node dropped and that would be sent again. It does not
-        stop peg-ins, because they spend no coin of the user. Raises `Unavailable`.
+        Spending them also cancels payments that the node dropped and that would be sent again.
+        Peg-ins cannot be cancelled, because they spend no coin of the user. Raises `Unavailable`.
         """
         begun = [job.coins for job in self._unreplaced() if script in job.accounts]
         for sent in self.outbox.waiting(self.ledger):
@@ -125,9 +126,9 @@ class Reserved:
         return found
 
     def check_alive(self, job: Unfinished) -> None:
-        """Raise `Superseded` if a block has another transaction that spends an input of this one.
+        """Raise `Superseded` if a confirmed transaction conflicts with this unfinished one.
 
-        Only a block proves that the transaction can no longer complete. The record is then deleted.
+        Only a block proves that the transaction can no longer complete. Its file is then deleted.
         After a replacement for the same payment, this method does not raise, because the user still
         has to get the receipt of the replacement.
         """
@@ -160,8 +161,9 @@ class Reserved:
     def _kept_for(self, begun: Iterable[Unfinished], intent: bytes) -> set[OutPoint]:
         """Return the coins of transactions that may still complete, except those of this intent.
 
-        If another transaction was faster at a pool or the vault, the coins are free again. A new
-        transaction that spends them makes sure that the earlier one cannot return.
+        If somebody else spent the same coin of a pool or of the vault first, the user's coins are
+        free again. A new transaction that spends them also prevents the earlier one from confirming
+        later.
         """
         others = (job for job in begun if not intent or job.intent != intent)
         return set[OutPoint]().union(*(o.coins for o in others if not self.overtaken(o.psbt.tx)))
@@ -170,7 +172,8 @@ class Reserved:
         """Return a few coins, so that each earlier transaction spends at least one of them.
 
         `begun` has the coins of each earlier transaction. A new transaction that spends the
-        returned coins excludes all earlier ones. Raises `Unavailable` if there are no such coins.
+        returned coins conflicts with all earlier ones. Raises `Unavailable` if there are no such
+        coins.
         """
         found: dict[OutPoint, Coin] = {}
         for coins in begun:
@@ -183,7 +186,7 @@ class Reserved:
                     hint="wait for a block, then make the call again",
                 )
             own = [coin for coin in known if coin.output.script == script]
-            if own:  # else the coin is a deposit, which each of its peg-ins spends anyway
+            if own:  # otherwise it is a deposit, and a repeated peg-in spends that anyway
                 shared = {c.outpoint: sum(c.outpoint in each for each in begun) for c in own}
                 best = max(own, key=lambda c: (shared[c.outpoint], bool(c.charms), c.outpoint))
                 found[best.outpoint] = best

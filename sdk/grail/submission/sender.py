@@ -66,16 +66,16 @@ class Sender:
         """Build and publish a transaction, or finish an earlier, interrupted call.
 
         `what` and `details` identify the call. If an equal call was interrupted, its transaction is
-        finished, and nothing new is built. With the user's key `once`, the payment is made only
-        once, for ever. The transaction is built again if another call of the same wallet, or
-        another user of a pool or the vault, was faster.
+        finished, and nothing new is built. With the idempotency key `once`, the payment is never
+        repeated, no matter how much later the call is made again. The transaction is built again if
+        another call of the same wallet, or another user of a pool or the vault, was faster.
 
         - `build`: returns the transaction, given the coins that may pay for it.
         - `allowed`: raises `Refused` if the user's limits no longer allow the call.
         - `unconfirmed`: the transaction needs no operators, so it may spend unconfirmed change. If
           no other coins are enough, it also spends the coins of unfinished transactions, which are
           thereby cancelled.
-        - `foreign`: it may spend unconfirmed coins from other people.
+        - `foreign`: the transaction may spend unconfirmed coins from other people.
         - `app`: the app whose coin the transaction spends. All users of the app queue for this
           coin. If the app allows no further unconfirmed uses, the call waits up to `patience`
           seconds for a block, and then raises `ChainFull`.
@@ -129,7 +129,7 @@ class Sender:
                     if exc.rule != "HeightStale":
                         raise
                     winner = "a new block"
-                    return None  # the transaction has a height that is too old by now
+                    return None  # the block height in the transaction is too old by now
                 except (Refused, NodeError) as exc:
                     winner = await _winner(session, built.tx, exc)
                     return None
@@ -150,8 +150,8 @@ class Sender:
                         return receipt
                 raise Refused(
                     "StaleTip",
-                    f"others were faster {REBASES + 1} times, the last was {winner}",
-                    hint="try again: nothing of it took place",
+                    f"others were faster {REBASES + 1} times; the last attempt lost to {winner}",
+                    hint="try again: this call had no effect",
                 )
 
             if app is None:
@@ -160,7 +160,7 @@ class Sender:
 
 
 async def _winner(session: Session, tx: Tx, refusal: Refused | NodeError) -> str:
-    """Return the txid of the transaction that spent an input of `tx`.
+    """Return the txid of the other transaction that spent an input of `tx`.
 
     Raises `refusal` if there is none. The operators may know that transaction before this wallet's
     node does.
@@ -176,8 +176,8 @@ async def _winner(session: Session, tx: Tx, refusal: Refused | NodeError) -> str
         if anyio.current_time() >= deadline:
             if named:
                 refusal.hint = (
-                    f"{named} was decided and the node dropped it, or never took it: whoever "
-                    "made it raises its fee, or it is sent again when blocks made room"
+                    f"the operators chose {named}, but the node dropped it or never accepted it. "
+                    "Ask its sender to raise its fee, or wait until the mempool has room"
                 )
             raise refusal
         await anyio.sleep(0.02)
@@ -203,7 +203,7 @@ async def finish_all(session: Session, script: bytes) -> Receipts:
         except CoinsTaken:
             continue  # another call works on it
         except (Refused, NodeError, Superseded) as exc:
-            if not replaced:  # else the user replaced it, which is no error
+            if not replaced:  # it is no error if the user replaced the transaction
                 failed = failed or exc
     if failed is not None:
         raise failed

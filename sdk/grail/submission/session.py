@@ -1,6 +1,10 @@
 """Takes a drafted transaction to the chain: checks it, proves it, gets it signed, and publishes it.
 
 `grail.apps` decides what a transaction does, and `grail.charms` whether it is correct.
+
+A transaction is stored as unfinished until its caller has the receipt. It is stored with its
+intent: bytes that identify the call. So a call that is interrupted and then repeated finds its
+transaction, and pays only once. A key in this module is the user's idempotency key (`once=`).
 """
 
 from __future__ import annotations
@@ -60,12 +64,13 @@ from grail.wallet.account import Account
 BEHIND = frozenset(
     {"NotConfirmed", "DepositDepth", "ViewStale", "EpochClosed", "EpochBegins", "HistoryMissing"}
 )
-"""Refusals that may end within seconds, so the operator is asked again. It has not seen the newest
-block yet, its roster is changing, or it has restarted and must check the history again."""
+"""Refusals that may end within seconds, so the operator is asked again. The operator has not seen
+the newest block yet, its roster is changing, or it has restarted and must check the history
+again."""
 
 OUTDATED = frozenset({"FeeTooLow", "HeightStale", "RecoveryNear"})
-"""Refusals that do not end: the required fee has risen, or the height in the transaction is too
-old. The same call then builds a new transaction with the same coins."""
+"""Refusals that a retry cannot fix: the required fee has risen, or the block height in the
+transaction is too old. The same call then builds a new transaction with the same coins."""
 
 LAG_SECONDS = 10.0
 """Maximum number of seconds to wait until operators have seen a block that this node has."""
@@ -82,7 +87,7 @@ TAKEOVER = frozenset({"QuorumNotReached", "ParentUnsafe"})
 cannot check unconfirmed transactions before it has the record of rosters."""
 
 BUSY_SECONDS = 30.0
-"""Maximum number of seconds that a call waits for the change of the wallet's other running
+"""Maximum number of seconds that a call waits for change outputs from the wallet's other running
 calls."""
 
 BUSY_PAUSE = 0.05
@@ -95,20 +100,21 @@ Allowed = Callable[[Unfinished], bool]
 """Whether an unfinished transaction is within the limits of this call, such as the maximum fee."""
 
 KEPT_HINT = (
-    "no money moved yet, as far as this wallet knows, but it still may. Ask again when enough "
-    "operators answer, by wallet.retry(), `grail retry` or the same call: it happens once. The "
-    "same call then has the price of that moment"
+    "no money moved yet, as far as this wallet knows, but the transaction may still complete. "
+    "When enough operators answer, run wallet.retry() or `grail retry`, or make the same call "
+    "again: you pay only once. A repeated call uses the price at that time"
 )
 
 REPEAT_HINT = (
-    "{txid} is kept, and may be paid already: make the same call again, and it happens once. That "
-    f"holds until {REPEAT_BLOCKS} blocks (a day) after it was paid, and for ever with once=KEY or "
-    "--once KEY"
+    "{txid} is stored, and may be paid already: make the same call again, and you pay only once. "
+    f"That holds until {REPEAT_BLOCKS} blocks (a day) after it was paid, and for ever with "
+    "once=KEY or --once KEY"
 )
 
 OUTDATED_HINT = (
-    "no money moved yet, as far as this wallet knows, but it still may. Make the same call again: "
-    "it builds a new transaction on the same coins, so it happens once"
+    "no money moved yet, as far as this wallet knows, but the transaction may still complete. "
+    "Make the same call again: it builds a new transaction from the same coins, so you pay only "
+    "once"
 )
 
 ROOM_HINT = "wait for a block; on a devnet: net.mine(), or `grail devnet mine`"
@@ -130,9 +136,9 @@ class Session(NetworkAccess):
         """Check a transaction, prove it, get it signed and publish it.
 
         First, the coins are claimed, so that no other call of the same users spends them. The
-        request is stored with `intent` before an operator gets it. This is necessary because
-        operators remember their votes, and may complete the transaction even if this process is
-        killed. This method raises:
+        signing request is stored with `intent` before an operator gets the request. This is
+        necessary because operators remember their votes, and may complete the transaction even if
+        this process is killed. This method raises:
 
         - `CoinsTaken` if another call was faster.
         - `SpellIncorrect` if the operators would refuse the transaction. This is found out before
@@ -172,7 +178,7 @@ class Session(NetworkAccess):
     async def _check_unspent(self, assembled: Assembled, intent: bytes, *, give_up: bool) -> None:
         """Raise `CoinsTaken` if another call spent one of the coins before they were claimed.
 
-        The owner of an escrow may take it back even if an unfinished transaction settles it.
+        The owner of an escrow may take it back even if an unfinished transaction spends the escrow.
         """
         await self.refresh()
         back = {spend.coin.outpoint for spend in assembled.spends if spend.recovery}
@@ -188,10 +194,10 @@ class Session(NetworkAccess):
     ) -> tuple[Unfinished, Receipt] | None:
         """Finish an earlier transaction with the same intent, if there is one that can be finished.
 
-        So a call that was interrupted and then repeated pays only once. If a transaction is not
-        `allowed`, it is finished only if it was already published. If this method returns None, the
-        caller builds a new transaction that spends one of the same coins (`purse`), so that only
-        one of the two can confirm. Raises `QuorumNotReached` or `Refused`.
+        So a call that was interrupted and then repeated pays only once. A transaction for which
+        `allowed` returns False is finished only if it was already published. If this method returns
+        None, the caller builds a new transaction that spends one of the same coins (`purse`), so
+        that only one of the two can confirm. Raises `QuorumNotReached` or `Refused`.
         """
         stopped_calls.may_complete(self.unfinished, script, intent)
         await self.refresh()
@@ -220,12 +226,12 @@ class Session(NetworkAccess):
                 return job, replace(await self.retry(txid, step), earlier=True)
             except CoinsTaken:
                 if key_of(intent) is not None:
-                    raise  # a key pays once, so wait for the other call
+                    raise  # a key allows only one payment, so the caller waits for the other call
                 continue  # the other call is still running, so this call is a second payment
             except QuorumNotReached as exc:
                 if exc.rule not in OUTDATED:
                     raise
-                continue  # build a new one with the same coins
+                continue  # the caller builds a new transaction from the same coins
             except (Refused, NodeError) as exc:
                 await self.refresh()
                 # An input may be gone although nothing spent it, because a fee raise replaced its
@@ -233,11 +239,11 @@ class Session(NetworkAccess):
                 gone = isinstance(exc, Refused) and exc.rule == "InputSpent"
                 if not self.reserved.overtaken(job.psbt.tx) and (not gone or self._is_sent(job)):
                     raise
-        stopped_calls.may_complete(self.unfinished, script, intent)  # without those just dropped
+        stopped_calls.may_complete(self.unfinished, script, intent)  # some were deleted above
         return None
 
     async def take_key(self, script: bytes, intent: bytes) -> None:
-        """Wait until no other call of the wallet uses the payment's key, if any, and lock it."""
+        """If the intent has a key, wait until no other call of the wallet uses it, and lock it."""
         key = key_of(intent)
         if key is None:
             return
@@ -319,7 +325,8 @@ class Session(NetworkAccess):
     async def retry_while_busy(self, script: bytes, attempt: Callable[[], Awaitable[T]]) -> T:
         """Call `attempt`, and retry it while other running calls use coins of this script.
 
-        The change of these calls may soon be available. Raises the same errors as `attempt`.
+        The change outputs of those calls may soon be spendable. Raises the same errors as
+        `attempt`.
         """
         until = anyio.current_time() + BUSY_SECONDS
         while True:
@@ -340,7 +347,8 @@ class Session(NetworkAccess):
             coin = spend.coin
             if coin.height is None and not coin.signed_by_quorum and spend.guarded is not None:
                 raise ChainFull(
-                    f"{coin.outpoint} is in no block, and its operators did not sign it",
+                    f"{coin.outpoint} is unconfirmed, and the operators did not sign the "
+                    "transaction that created it",
                     hint=ROOM_HINT,
                 )
         found = self.ledger.unconfirmed_ancestors(assembled.tx)
@@ -348,29 +356,31 @@ class Session(NetworkAccess):
         most = self.configuration.places(own)
         if own and len(found) > most:
             raise ChainFull(
-                f"your own coins bring {own} unconfirmed ancestors to the {len(found) - own} that "
-                "others have, too: operators leave room for them",
+                f"your own coins bring {own} unconfirmed ancestors, in addition to the "
+                f"{len(found) - own} of the app's coins. That is too many: operators leave room "
+                "for other users",
                 hint=ROOM_HINT,
             )
         if len(found) > most:
             raise ChainFull(
-                f"the next transaction would have {len(found)} unconfirmed ancestors, operators "
-                f"take at most {most}",
+                f"the next transaction would have {len(found)} unconfirmed ancestors, and "
+                f"operators accept at most {most}",
                 hint=ROOM_HINT,
             )
         if len(found) == self.configuration.max_unconfirmed:
             _, paid = await ancestor_fees.size_and_fees(self.ledger, found)
             if assembled.fee < paid:
                 raise ChainFull(
-                    f"{len(found)} others wait for a block here, and the last place is for whoever "
+                    f"{len(found)} earlier transactions wait for a block, and the last place is "
+                    "for whoever "
                     f"pays as much as all of them: {amount(paid)}",
-                    hint=f"{ROOM_HINT}; or raise the fee of all by that: "
-                    f"fee_limit={paid * 11 // 10}, or --fee-limit",
+                    hint=f"{ROOM_HINT}; or allow that fee with fee_limit={paid * 11 // 10} or "
+                    "--fee-limit",
                 )
 
     @contextlib.asynccontextmanager
     async def turn(self, contract: Contract) -> AsyncIterator[Turn]:
-        """Wait for a turn in the operators' queue for a contract. The queue locks nothing."""
+        """Wait in the operators' queue for a contract. A turn reserves no coin."""
         transport = self.ranked(self.scope().keys)
 
         async def newest() -> list[OutPoint]:
@@ -381,7 +391,7 @@ class Session(NetworkAccess):
             yield turn
 
     async def retry(self, txid: Txid, step: Step = lambda _: None) -> Receipt:
-        """Finish an unfinished transaction. This never makes a new one.
+        """Finish an unfinished transaction. This method never builds a new transaction.
 
         Raises `CoinsTaken` while another call works on the transaction, or if another call has just
         finished it. Raises the same errors as `complete`.
@@ -390,7 +400,7 @@ class Session(NetworkAccess):
         with self.claims.claiming(() if job is None else job.coins):
             job = self.unfinished.get(txid)
             if job is None:
-                raise CoinsTaken(f"transaction {txid} is not unfinished here")
+                raise CoinsTaken(f"there is no unfinished transaction {txid} on this machine")
             await self.refresh()
             later = self.reserved.replacement(job)
             if later is not None and not self.ledger.is_live(txid):
@@ -409,8 +419,9 @@ class Session(NetworkAccess):
     ) -> Receipt:
         """Publish a stored transaction. If it needs the operators, they sign it first.
 
-        `again` says that an earlier call may have published it. If the node refuses the
-        transaction, its record is deleted only if nobody else can have the transaction.
+        `again` says that an earlier call may have published the transaction. If the node refuses
+        it, the stored copy is deleted only if neither an operator nor an earlier call has had the
+        transaction.
         """
         tx, collected = job.signed, None
         if tx is None:
@@ -424,12 +435,12 @@ class Session(NetworkAccess):
             if collected is None and not again:
                 self.unfinished.drop(tx.txid)
                 raise
-            if least_fee(exc) is None:  # else it is sent again when blocks have room
+            if least_fee(exc) is None:  # a low fee is no error: the outbox sends it again later
                 exc.hint = exc.hint or REPEAT_HINT.format(txid=tx.txid)
                 raise
         except ChainFull as exc:
-            repeat = "make the same call again, and it happens once"
-            exc.hint = f"{tx.txid} is kept. {ROOM_HINT}; then {repeat}"
+            repeat = "make the same call again, and you pay only once"
+            exc.hint = f"{tx.txid} is stored. {ROOM_HINT}; then {repeat}"
             raise
         except Unavailable as exc:  # the node may have received it
             exc.hint = REPEAT_HINT.format(txid=tx.txid)
@@ -448,7 +459,9 @@ class Session(NetworkAccess):
             ) from exc.__cause__
         except Refused as exc:
             if not exc.hint or exc.rule == "InputSpent":  # the host may be wrong about InputSpent
-                exc.hint = "it is kept: make the same call again, and it happens once"
+                exc.hint = (
+                    "the transaction is stored: make the same call again, and you pay only once"
+                )
             raise
 
     def _record_done(self, job: Unfinished, tx: Tx, collected: Collected | None) -> Receipt:
@@ -465,7 +478,7 @@ class Session(NetworkAccess):
         self.once.keep(job, tx)
         for txid in self.unfinished.of(job.accounts[0], job.intent) if job.intent else ():
             if txid != tx.txid and self.outbox.replacement(txid) is not None:
-                self.unfinished.drop(txid)  # the same payment: one record is enough
+                self.unfinished.drop(txid)  # it was replaced by `tx`, which is the same payment
         answers.once_heard(str(tx.txid), partial(self.unfinished.drop, tx.txid))
         receipt = self._receipt_of(job, tx, collected)
         self.receipts.append(receipt)
@@ -500,7 +513,7 @@ class Session(NetworkAccess):
         A call that is stopped before the request is stored never pays.
         """
         with answers.beginning(str(job.psbt.tx.txid), if_stopped(job)):
-            await anyio.lowlevel.checkpoint()  # raises if the call was stopped, as during a proof
+            await anyio.lowlevel.checkpoint()  # raises if the call was cancelled while it proved
         self.unfinished.keep(job)
         return await self._sign_and_publish(job, step)
 
@@ -515,9 +528,10 @@ class Session(NetworkAccess):
             if is_first_format(self.ledger.record):
                 raise QuorumNotReached(
                     "QuorumNotReached",
-                    "0 operators: nothing is signed on a network of the first format any more",
+                    "0 operators: this network has the first format, from the first release, and "
+                    "nothing is signed on it any more",
                     replies={},
-                    hint="what its wallets hold can be transferred, and deposits taken back",
+                    hint="transfer what your wallets hold, or take deposits back: both still work",
                 )
             scope, job = self.scope(), SigningJob.read(self.network, request)
             report, names = Report(), [self.file.name_of(key) for key in scope.keys]
@@ -566,7 +580,7 @@ class Session(NetworkAccess):
             return request  # a parent is gone: the operators will refuse the request, and say why
 
     async def _prepared(self, psbt: Psbt, bundles: Iterable[bytes]) -> bytes:
-        """Return the signing request for a PSBT. History that has no room in it is sent before."""
+        """Return the signing request for a PSBT. History that does not fit is sent in advance."""
         most = self.configuration.max_ancestors
         request, first = await request_for(psbt, bundles, self.ledger, most)
         if first:
@@ -608,7 +622,8 @@ class Session(NetworkAccess):
         except NodeError as exc:
             if says(exc, NO_ROOM):
                 raise ChainFull(
-                    f"the node takes no more before a block: {exc}", hint=ROOM_HINT
+                    f"the node allows no longer chain of unconfirmed transactions: {exc}",
+                    hint=ROOM_HINT,
                 ) from exc
             if exc.code != ALREADY_CONFIRMED and not await self.node.has(tx):
                 raise
@@ -619,13 +634,14 @@ def _check_room(coins: int, size: int, most: int, what: str) -> None:
     """Raise `InvalidInput` for a transaction that is too large for nodes or operators."""
     if size > most:
         raise InvalidInput(
-            f"it would spend {coins:,} coins and take {size:,} {what}, expected at most {most:,}",
-            hint=f"take less at once: {coins * most // size:,} coins have room; or first "
-            "put them together by wallet.merge(), those of a token by wallet.merge(token)",
+            f"the transaction would spend {coins:,} coins and take {size:,} {what}, expected at "
+            f"most {most:,}",
+            hint=f"spend less at once: {coins * most // size:,} coins fit. Or first combine your "
+            "coins with wallet.merge(), or a token's coins with wallet.merge(token)",
         )
 
 
 def _coins_of(assembled: Assembled) -> list[OutPoint]:
-    """Return the users' own coins that a transaction spends, or all coins if there are none."""
+    """Return the users' own inputs of a transaction. If it has none, return all its inputs."""
     own = [spend.coin.outpoint for spend in assembled.spends if spend.guarded is None]
     return own or [spend.coin.outpoint for spend in assembled.spends]

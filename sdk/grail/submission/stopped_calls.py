@@ -1,4 +1,7 @@
-"""Tells users which stopped calls may still pay, and how to finish or cancel them."""
+"""Tells users which interrupted calls may still pay, and how to finish or cancel them.
+
+An intent is the bytes that identify a call. Two calls are equal if they have the same intent.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +18,19 @@ from grail.submission.transaction_picture import flow_of
 from grail.submission.unfinished import Unfinished, UnfinishedFolder
 
 REPEAT_BLOCKS = 144
-"""After this many confirmations (a day), an equal call is a new payment, and no longer the
-repetition of an interrupted one. Otherwise, this month's payment would count as next month's rent
-too. Payments with a key (`once=`) have no such limit."""
+"""Once an interrupted call's transaction has this many confirmations (a day), an equal call is a
+new payment. Without this limit, the call for next month's rent would count as a repetition of this
+month's call, and would pay nothing. Payments with a key (`once=`) have no such limit."""
 
 RECOVERY = "recovery"
-"""In receipts, the name of a deposit or an order that its owner took back."""
+"""In receipts, the name of the transaction by which an owner takes back a deposit or an order."""
 
 GIVEN_UP = "given up"
 """In receipts, the name of the transaction that cancels unfinished ones."""
 
-CANCEL = "wallet.give_up(), or `grail give-up`, cancels it for a fee, unless it is done by then"
+CANCEL = (
+    "wallet.give_up(), or `grail give-up`, cancels it for a fee, unless it has completed by then"
+)
 
 
 def if_stopped(job: Unfinished) -> str:
@@ -35,13 +40,13 @@ def if_stopped(job: Unfinished) -> str:
     called = "cancellation" if job.what == GIVEN_UP else job.what
     return (
         f"the {called} had begun, and may still take place, even if you do nothing: "
-        f"{job.psbt.tx.txid}. {f'{CANCEL}. ' if own else ''}The same call again finishes it: it "
-        "happens once"
+        f"{job.psbt.tx.txid}. {f'{CANCEL}. ' if own else ''}To finish it, make the same call "
+        "again: you pay only once"
     )
 
 
 def may_complete(unfinished: UnfinishedFolder, script: bytes, intent: bytes | None = None) -> None:
-    """Record a wallet's unfinished transactions, for the message to a user who stops this call too.
+    """Record a wallet's unfinished transactions, to list them if the user stops the running call.
 
     With an `intent`, only transactions with this intent count.
     """
@@ -67,24 +72,24 @@ def warn_of_others(
             continue
         what, depth = _wanted(network, script, job), network.ledger.confirmations(txid)
         if what == job.what or (key_of(job.intent) is None and depth > REPEAT_BLOCKS):
-            continue  # it pays nobody else, or was long ago
+            continue  # it pays nothing to others, or it confirmed more than a day ago
         if network.ledger.is_live(txid):
-            said = "it took place all the same. wallet.retry(), or `grail retry`, gives its receipt"
+            said = "it took place anyway. Get its receipt with wallet.retry(), or `grail retry`"
         elif job in network.reserved.begun(script):
             said = f"it may still take place. {CANCEL}"
             if not job.coins.isdisjoint(spent):
-                said = "this call takes its coins, so it will not take place. Make it again if you "
-                said += "want both"
+                said = "the present call spends its coins, so it will not take place. Repeat the "
+                said += "earlier call if you want both"
         else:
             continue  # another transaction has spent its coins
         warnings.warn(f"a call was cut short before: {what}. {txid}: {said}", stacklevel=2)
 
 
 def note_finished(what: str, receipt: Receipt) -> None:
-    """Tell a user that this call has finished an equal one, and is not a second payment."""
+    """Tell a user that this call finished an interrupted one, and is not a second payment."""
     notebook.note(
         f"an equal {what} was cut short before. This call has finished it, and nothing is paid "
-        f"twice: {receipt.txid}. Make the call again if you want another one"
+        f"twice: {receipt.txid}. Make the call again if you want a second {what}"
     )
 
 
@@ -95,7 +100,7 @@ def what_frees_coins(network: NetworkAccess, script: bytes) -> str:
         held = sum(c.sats for c in spent if c is not None and c.output.script == script)
         if held:
             return (
-                f"{amount(held)} are kept for {sent.what} {sent.tx.txid}, which the node "
+                f"{amount(held)} are reserved for {sent.what} {sent.tx.txid}, which the node "
                 f"dropped: raise its fee by wallet.raise_fee({str(sent.tx.txid)!r}, "
                 f"{network.rate}), or `grail raise-fee`, or wait until blocks have room"
             )
@@ -104,11 +109,16 @@ def what_frees_coins(network: NetworkAccess, script: bytes) -> str:
     begun = " and ".join(map(partial(_wanted, network, script), network.reserved.begun(script)))
     if held and begun:
         return (
-            f"{amount(held)} are reserved for what was begun and may still complete: {begun}. "
-            "If you want that, finish it by wallet.retry(), or `grail retry`; if not, cancel "
+            f"{amount(held)} are reserved for an interrupted call that may still complete: "
+            f"{begun}. If you still want it, finish it by wallet.retry(), or `grail retry`; if "
+            "not, cancel "
             "it by wallet.give_up(), or `grail give-up`, for a fee"
         )
-    return f"{amount(held)} are reserved for a call that still runs: wait" if held else ""
+    return (
+        f"{amount(held)} are reserved for a call that still runs: wait until it has finished"
+        if held
+        else ""
+    )
 
 
 def _wanted(network: NetworkAccess, script: bytes, job: Unfinished) -> str:

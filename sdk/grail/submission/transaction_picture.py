@@ -32,21 +32,22 @@ MOST_SAID = 3
 """Maximum number of owners named in one line."""
 
 SATS = ""
-"""Stands for sats among the names of tokens, because no token has an empty name."""
+"""The key for sats in mappings by token name. No token has an empty name, so it cannot clash."""
 
 VAULT, DEPOSIT, ORDER = "the vault", "a deposit", "an order"
 MINED, NOBODY = "new coins", "data, no coin"
 
 QUORUM = "the operators"
-"""Names the signers if it is unknown which operators signed."""
+"""The label for the signers if it is unknown which operators signed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """A coin.
+    """One input or output of the transaction.
 
     - `charms`: the units of each token by its name, and None for each state.
-    - `locked`: whether it is a separate coin of an app, such as the collateral of a loan.
+    - `locked`: whether it is a coin that an app guards apart from its main state, such as the
+      collateral of a loan.
     - `kept`: whether only the operators can spend it.
 
     An output that contains only data is listed too, with `NOBODY` as its owner, so that the
@@ -97,7 +98,8 @@ class Flow:
         """One line about who paid and who got what. Empty if nothing changes hands.
 
         The amounts do not include the fee, which is shown separately. But if the fee was deducted
-        from what somebody got, as the vault does it, the amounts are those after the fee.
+        from what somebody received, as in a peg-in or peg-out, the amounts are those after this
+        deduction.
         """
         before = {part.whose for part in self.spent}
         nets = {who: self._net(who) for who in self.owners if who in before}
@@ -160,7 +162,7 @@ class Flow:
 
     @property
     def change(self) -> frozenset[OutPoint]:
-        """The new coins that only return to signers what they had before."""
+        """The change outputs: new coins that return a part of a signer's inputs to that signer."""
         if not self.happened:
             return frozenset()
         nets = {who: self._net(who) for who in self.owners}
@@ -196,7 +198,7 @@ class Flow:
 
         The coins are bands whose width is proportional to their sats. Each operator is a square. A
         square is full if the operator signed. It is crossed out if the operator is `absent`, which
-        means that it was asked and did not help. `to` returns the address of a coin's link.
+        means that it was asked and did not help. `to` returns the URL that a coin links to.
         """
         fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
         paid = [Strand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
@@ -345,7 +347,7 @@ def flow_of(
 
 
 class Outputs:
-    """Finds the owners of outputs, by their names on this machine."""
+    """Finds the owners of outputs, and labels them with the names that this machine has."""
 
     def __init__(self, ledger: Ledger, labels: Labels) -> None:
         self._ledger = ledger
@@ -385,7 +387,7 @@ class Outputs:
 
 
 def named(charms: Mapping[App, Data], labels: Labels) -> dict[str, int | None]:
-    """Return the units of each token by its name on this machine, then the states, with None."""
+    """Return charms by their names here: first the tokens with units, then the states with None."""
     held: dict[str, int | None] = {}
     for app, data in charms.items():
         if app.tag == TOKEN:

@@ -33,7 +33,7 @@ class Unfinished(Wired):
     - `request`: the signing request. It contains the transaction with the users' witnesses.
     - `accounts`: the scripts of the wallets that made the transaction.
     - `intent`: bytes that identify the call, so that an equal call finds the transaction.
-    - `units_received`: always 0. Earlier versions read it.
+    - `units_received`: always 0. The field stays because earlier versions expect it in the file.
 
     The other fields are for the receipt.
     """
@@ -60,10 +60,10 @@ class Unfinished(Wired):
 
     @cached_property
     def coins(self) -> frozenset[OutPoint]:
-        """The inputs that users signed, or all inputs if there are none, as in a peg-in.
+        """The inputs that users signed. If users signed none, as in a peg-in, all inputs.
 
-        Only their owners can spend signed inputs in another transaction. A deposit can be spent by
-        anybody's peg-in, which pays the same owner.
+        Only the users themselves can spend their signed inputs in another transaction. Anybody can
+        peg in a deposit, but every such peg-in pays the deposit's owner.
         """
         spent = [txin.outpoint for txin in self.psbt.tx.inputs]
         pairs = zip(spent, self.psbt.inputs, strict=True)
@@ -87,7 +87,7 @@ class Unfinished(Wired):
 
 
 def request_of(tx: Tx) -> bytes:
-    """Return a transaction that has all its signatures, in the form in which it is stored."""
+    """Encode a fully signed transaction as a signing request, the form in which it is stored."""
     psbt = Psbt.of(tx)
     known = [
         replace(each, final_script_witness=txin.witness)
@@ -132,7 +132,9 @@ class UnfinishedFolder:
             except DecodeError as exc:
                 raise _damaged(self._store.shown(name), str(exc)) from exc
             if not fits:
-                raise _damaged(self._store.shown(name), "it holds another transaction")
+                raise _damaged(
+                    self._store.shown(name), "it holds another transaction than its name says"
+                )
             self._read[txid] = job
         return self._read[txid]
 
@@ -150,7 +152,7 @@ class UnfinishedFolder:
                 yield txid, job
 
     def of(self, account: bytes, intent: bytes | None = None) -> list[Txid]:
-        """Return the txids of an account's unfinished transactions. `intent` limits the result."""
+        """Return the txids of an account's unfinished transactions, optionally of one intent."""
         return [
             txid
             for txid, job in self.jobs()
@@ -160,6 +162,7 @@ class UnfinishedFolder:
 
 def _damaged(where: str, why: str) -> DecodeError:
     return DecodeError(
-        f"{where}: cannot be read ({why}), and what it holds may have happened",
-        hint="a newer version may have written it; else see what the wallet holds, then delete it",
+        f"{where}: cannot be read ({why}), and the payment in it may have happened",
+        hint="try a newer version, which may have written the file; otherwise check the wallet's "
+        "balance, then delete the file",
     )

@@ -106,7 +106,7 @@ def test_what_nobody_here_sends_again_is_not_promised(outbox: Outbox, chain: Cha
     chain.ever_seen = {RIVAL.txid: RIVAL}.get  # type: ignore[method-assign]
     of_others, own = (outbox.fate(chain, tx.txid) for tx in (RIVAL, PARENT))  # type: ignore[arg-type]
     assert (of_others.state, own.state) == (DROPPED, DROPPED)
-    assert "no wallet here sends it again" in of_others.finality
+    assert "no wallet on this machine sends it again" in of_others.finality
     assert "it is sent again" in own.finality
 
 
