@@ -1,7 +1,7 @@
 """Asks several operators in parallel, and verifies refusals.
 
 The caller verifies all other answers. A `Report` records what each operator answered, or that an
-operator did not answer.
+operator did not answer. An operator is given by its index in the roster.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Limits:
     """Timeouts in seconds, and numbers of retries. Safety does not depend on them.
 
     - `answer`: timeout for an answer.
-    - `opener`: shorter timeout for the operator that opens a round.
+    - `opener`: shorter timeout for the operator that opens a round of voting.
     - `straggler`: extra time for slow operators after a quorum has answered but does not agree.
     - `tries`: how many times to ask an operator that does not answer.
     - `base`, `cap`: after a failed round, the caller waits for a random time of at most `base`
@@ -93,8 +93,8 @@ class Operators:
     def members(self) -> list[int]:
         """The operators whose messages count: all except the expelled ones.
 
-        An operator counts as expelled if so many others report it that at least one of them is
-        honest.
+        An operator counts as expelled if more than `scope.spare` others report its expulsion,
+        because at least one of these reporters is honest.
         """
         spare = self.scope.spare
         return [at for at in range(self.scope.n) if len(self._accused.get(at, ())) <= spare]
@@ -112,9 +112,9 @@ class Operators:
     ) -> None:
         """Ask operators in parallel until `heard` or `hopeless` returns True, or the time is over.
 
-        - `heard` gets each reply. Refusals are verified before, all other replies are not. It
-          raises `Refused` for a valid reply that does not help, and another error for an invalid
-          reply.
+        - `heard` gets each reply. Refusals are already verified; `heard` has to verify all other
+          replies. `heard` raises `Refused` for a valid reply that does not help, and another error
+          for an invalid reply.
         - `hopeless` gets the number of operators that have not answered yet.
         - `patient` tells whether slow operators get the full time to answer.
         """
@@ -144,7 +144,7 @@ class Operators:
     def _judge(
         self, stage: str, frame: Frame, heard: Heard, operator: int, said: Reply | GrailError
     ) -> tuple[str, str, bool]:
-        """Return the verdict on an answer, an explanation, and whether this is enough answers."""
+        """Return the verdict on an answer, an explanation, and whether to stop asking."""
         if isinstance(said, DecodeError):
             return LIED, f"unreadable answer: {said}", False
         if isinstance(said, Refused):
@@ -170,7 +170,7 @@ class Operators:
             return LIED, str(exc), False
 
     def too_few_left(self, *rules: str) -> bool:
-        """Whether so many operators refused by these rules that the others are no quorum."""
+        """Whether so many operators refused by these rules that fewer than a quorum remain."""
         told = sum(self.report.refusing(rule) for rule in rules)
         return told > self.scope.n - self.scope.quorum
 
@@ -182,7 +182,7 @@ class Operators:
     def next_round(self, number: int) -> int:
         """Return the next round whose opener did not fail or refuse when it was last asked.
 
-        If there is no such round, this is the round after `number`.
+        The opener of round r is operator r mod n. If every opener failed, returns `number` + 1.
         """
         last = self.report.latest.values()
         useless = {a.operator for a in last if a.verdict in {SILENT, REFUSED}}

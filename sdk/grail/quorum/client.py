@@ -68,12 +68,12 @@ async def collect(
     - `chance`: random source for pauses and rounds. With a seeded source, they are repeatable.
     - `decided`: votes of a decision for this transaction, if the caller has them.
     - `report`: gets all answers, even if this function raises.
-    - `slow`: operators that recently committed to sign, and then did not. This function adds
-      further ones.
+    - `slow`: operators that recently offered to sign, and then sent no signature share. This
+      function adds the operators that do so now.
 
-    Raises `Refused` OutpointTaken if the other transaction spends one of the same outpoints. `got`
-    is the txid of the other transaction. Raises `QuorumNotReached`, with every operator's answer,
-    if too few operators agree.
+    Raises `Refused` OutpointTaken if the other transaction spends one of the same outpoints. The
+    error's `got` is the txid of the other transaction. Raises `QuorumNotReached`, with every
+    operator's answer, if too few operators agree.
     """
     started = anyio.current_time()
     report = report or Report()
@@ -94,10 +94,10 @@ async def collect(
 async def show(
     parts: Iterable[HistoryPart], scope: Scope, transport: Transport, limits: Limits
 ) -> None:
-    """Send the history of a request to the operators in advance.
+    """Send the ancestors of a transaction to the operators, in advance of its signing request.
 
-    They check it, and keep the results. Missing answers and refusals are ignored, because the
-    operators answer again when they get the request itself.
+    The operators check the ancestors, and cache the results. Missing answers and refusals are
+    ignored, because the operators answer again when they get the request itself.
     """
     operators = Operators(scope, transport, limits)
     for part in parts:

@@ -3,10 +3,11 @@
 Any program can be a coordinator, and nobody has to trust it, because enclaves verify every
 certificate themselves. The coordinator first asks all operators for a vote in round 0. If there is
 no quorum of votes, or too few operators can lock the decision, the coordinator asks an operator to
-open the next round. In that round the operators make promises. The promises show whether the
+open the next round. In that round the operators make promises, as in Paxos: each operator promises
+to vote in no lower round, and names the decisions that it has locked. The promises show whether the
 operators may vote for the transaction, or which other transaction has to be completed first.
 
-docs/glossary.md explains the terms.
+A rival is another transaction that blocks this one. docs/glossary.md explains the other terms.
 """
 
 from __future__ import annotations
@@ -66,9 +67,9 @@ async def unpublished(_tx: Tx) -> None:
 class _Rival:
     """Another transaction that has to be completed first, and the votes that decided it.
 
-    `highest` tells whether enough operators name this decision that at least one of them is honest.
-    If so, no decision of a higher round can be signed. Otherwise liars may be showing an outdated
-    decision.
+    `highest` is True if so many operators name this decision that at least one of them is honest.
+    Then no decision of a higher round can be signed. If it is False, the operators that name the
+    decision may all be liars, and the decision may be outdated.
     """
 
     proposal: Proposal
@@ -109,7 +110,7 @@ class Coordinator:
     """Transactions with an input that a block has spent. Operators may still name them, but they
     block nothing."""
     _shown_once: set[Family] = field(default_factory=set, repr=False)
-    """Transactions that a single operator showed as decided. Each of them may delay this
+    """Rivals whose decision a single operator showed. Each of them may delay the coordinator's own
     transaction only once."""
     _under_way: tuple[Family, ...] = field(default=(), repr=False)
 
@@ -128,9 +129,9 @@ class Coordinator:
         except QuorumNotReached as exc:
             if exc.rule != "InputSpent":
                 raise
-            if not self.operators.too_few_left("InputSpent"):  # so few may all lie
+            if not self.operators.too_few_left("InputSpent"):  # these few may all be liars
                 raise QuorumNotReached("QuorumNotReached", exc.detail, replies=exc.replies) from exc
-            # `Refused` tells callers that a retry cannot help. After `QuorumNotReached`, it may.
+            # `Refused` tells callers that a retry cannot help. After `QuorumNotReached`, it can.
             raise Refused(exc.rule, exc.detail, hint=SPENT) from exc
 
     async def _complete(self, job: SigningJob, decided: Sequence[Vote]) -> GroupSigned:
@@ -155,12 +156,16 @@ class Coordinator:
                 if lonely >= LONELY:
                     raise operators.report.failure("promised", outcome.alive, self._scope.quorum)
                 if operators.too_few_left("InputSpent"):
-                    raise Refused("InputSpent", "most operators saw a spend in a block", hint=SPENT)
+                    raise Refused(
+                        "InputSpent",
+                        "several operators report that an input is spent in a block",
+                        hint=SPENT,
+                    )
                 number = max(number, outcome.above)
                 if outcome.behind is not None:
                     # Some operators are so far behind that they refuse this round. So open a round
-                    # that they accept first. It is chosen at random, because the opener of a fixed
-                    # round may refuse.
+                    # that they accept first. That round is chosen at random, because a fixed round
+                    # would always have the same opener, which may refuse.
                     number = outcome.behind + operators.chance.randrange(self._scope.n)
                 await operators.pause(attempt)
             number = operators.next_round(number)
@@ -217,8 +222,9 @@ class Coordinator:
             return known[0]
         if len(votes) >= quorum:
             return check_decision(self._scope, list(votes.values()), proposal)
-        # With so many votes, at least one voter is honest. In a later round, this convinces the
-        # operators that refused the request as too late.
+        # Some operators may have refused only because a deadline has passed. With more than `spare`
+        # votes, at least one honest operator accepted the request in time. In a later round, that
+        # convinces the refusing operators.
         convincing = len(votes) > spare and len(votes) + len(late) >= quorum
         if not contested and not convincing:
             raise self.operators.report.failure("voted", len(votes), quorum)
@@ -328,7 +334,7 @@ class Coordinator:
         """Complete a rival. Raises `Refused` OutpointTaken if our transaction conflicts with it."""
         name = rival.proposal.family
         if name in self._under_way:
-            if rival.highest:  # the rival waits for ours, and has won against it
+            if rival.highest:  # we are already completing the rival, and it has beaten ours
                 raise _taken(rival.proposal, mine)
             return
         proven = rival.votes[0].head.roster == self._scope.roster
@@ -375,7 +381,9 @@ class Coordinator:
                 if told.body:
                     proposal = self.read(told.body).proposal
                     if (proposal.family, proposal.outpoints) != (rival.family, rival.outpoints):
-                        raise SignatureInvalid("the body is another transaction's")
+                        raise SignatureInvalid(
+                            "the operator sent the request of another transaction"
+                        )
                     found.append(proposal)
             return bool(found)
 
@@ -401,7 +409,7 @@ class Coordinator:
         try:
             decision = check_decision(self._scope, votes, about)
         except Refused as exc:
-            raise SignatureInvalid(f"the votes shown are no decision: {exc}") from exc
+            raise SignatureInvalid(f"the operator's votes do not prove a decision: {exc}") from exc
         if own:
             return [decision]
         self._shown_once.add(name)
@@ -416,18 +424,21 @@ class Coordinator:
         this coordinator may not have seen the newest block.
         """
         if message.head.roster != self._scope.roster:
-            raise Refused("ViewStale", "the operator decides with another roster")
+            raise Refused("ViewStale", "the operator's message is for another roster")
         message.verify(self._scope)
         if message.head.sender != operator:
-            raise SignatureInvalid(f"{message.KIND}: of operator {message.head.sender}")
+            raise SignatureInvalid(
+                f"{message.KIND}: got a message of operator {message.head.sender}, expected "
+                f"{operator}"
+            )
         if (message.round, message.family) != (number, of.family):
-            raise SignatureInvalid(f"{message.KIND}: for another ballot")
+            raise SignatureInvalid(f"{message.KIND}: the message is for another ballot")
 
     def _vote(self, operator: int, reply: Reply, number: int, of: Proposal) -> Vote:
         message = Vote.parse(reply.blob())
         self._check_signed_for(operator, message, number, of)
         if message.outpoints != of.outpoints:
-            raise SignatureInvalid("vote: over other outpoints")
+            raise SignatureInvalid("vote: the vote is for other outpoints")
         return message
 
 
@@ -438,5 +449,5 @@ def _taken(by: Proposal, mine: Proposal) -> Refused:
         f"another transaction spends {shared}",
         got=str(by.txid),
         expected=str(mine.txid),
-        hint="build the transaction again on the winner's outputs",
+        hint="build the transaction again on the outputs of the other transaction",
     )

@@ -3,10 +3,12 @@
 To lock a decision is to store it, and to sign no other transaction for its outputs unless there is
 a higher decision.
 
-With FROST, an attempt to sign fails if one of the signers is silent or lies. The next attempt
-leaves out this signer, and asks the others for new commitments (as in ROAST). So signing succeeds
-if at most n - q operators are faulty. For some minutes, a signer that did not answer in time is
-asked only if there is no quorum without it. So it does not delay every transaction.
+The signature scheme is FROST. Each member first sends an offer with nonce commitments, and the
+chosen signers then send signature shares. An attempt fails if one of them is silent or lies. The
+next attempt leaves out this signer, and asks the others for new commitments (as in ROAST). So
+signing succeeds if at most n - q of the n operators are faulty, where q is the quorum. For some
+minutes, a signer that did not answer in time is asked only if there is no quorum without it. So one
+slow signer does not delay every transaction.
 
 A dealing is one distribution of shares of the key. Only shares of the same dealing can be combined.
 """
@@ -82,7 +84,7 @@ async def sign_together(
         offers = await _offers(operators, job, decision, out | slow, last)
         if isinstance(offers, dict) and len(offers) < scope.quorum and slow:
             warned |= slow
-            slow.clear()  # the others are too few
+            slow.clear()  # ask the slow signers again, because the others are no quorum
             offers = await _offers(operators, job, decision, out, last)
         if isinstance(offers, Overtaken):
             return offers
@@ -109,7 +111,7 @@ async def sign_together(
         # Check each share only if the shares together give no valid signature.
         wrong |= await anyio.to_thread.run_sync(_wrong, job, group, package, shares)
         for operator in sorted(wrong):
-            operators.report.add("signed", operator, LIED, "its share of a signature is wrong", 0.0)
+            operators.report.add("signed", operator, LIED, "its signature share is invalid", 0.0)
         out |= wrong | (silent & warned)
         slow |= silent - warned
         if len(out) > scope.spare:
@@ -125,7 +127,7 @@ async def _offers(
 ) -> dict[int, Offer] | Overtaken:
     """Return one offer of each operator, all for the same dealing of the key.
 
-    These are fewer than a quorum if too few operators offered to sign. `last` are slow operators.
+    The result may have fewer offers than a quorum. `last` are slow operators.
     If a quorum is possible only with them, the others get a little more time to answer.
     """
     scope = operators.scope
@@ -193,19 +195,20 @@ def _check_offer(
 ) -> None:
     """Raise `SignatureInvalid` for an offer that the other signers would refuse.
 
-    Otherwise, the other signers would refuse the whole package, and the report would blame them.
+    Without this check, the other signers would refuse the whole set of commitments, and the report
+    would blame them for the failure.
     """
     commit, proposal, scope = offer.commit, job.proposal, operators.scope
     commit.verify(scope)
     said = commit.head.sender, commit.round, commit.family, commit.outpoints
     if said != (operator, decision.round, proposal.family, proposal.outpoints):
-        raise SignatureInvalid("commit: of another operator, or for another ballot")
+        raise SignatureInvalid("commit: it is from another operator, or for another ballot")
     if offer.group.key != scope.internal_key or len(commit.nonces) != len(job.roots):
-        raise SignatureInvalid("commit: of another key, or not for every input")
+        raise SignatureInvalid("commit: it is for another group key, or lacks nonces for an input")
     if commit.dealing != dealing_digest(offer.group):
-        raise SignatureInvalid("commit: for another dealing than it shows")
+        raise SignatureInvalid("commit: it is for another dealing than the offer's group key")
     if not all(map(frost.are_commitments, commit.nonces)):
-        raise SignatureInvalid("commit: nonces that are not two points of the curve")
+        raise SignatureInvalid("commit: a nonce commitment is not two points of the curve")
 
 
 def _agreeing(offers: Mapping[int, Sequence[Offer]]) -> dict[int, Offer]:
@@ -231,7 +234,7 @@ async def _shares(
         if reply.refusal is None:
             shares = read_shares(reply.body)
             if len(shares) != len(job.roots):
-                raise SignatureInvalid("shares: not one for every input")
+                raise SignatureInvalid("shares: expected one signature share for every input")
             found[operator] = shares
         return len(found) == len(commits)
 

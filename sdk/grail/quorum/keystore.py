@@ -1,7 +1,8 @@
 """Asks the operators to store a secret for a user, and to open it (docs/protocol.md, section 14).
 
 A stored secret is called an entry. Silent and dishonest operators do not matter as long as the
-other operators are a quorum. `asking.report` names them. All functions raise `QuorumNotReached`.
+other operators are a quorum. `asking.report` names the silent and dishonest ones. All functions
+raise `QuorumNotReached` if there are too few good answers.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ async def newest(asking: Operators, owner: XOnlyKey) -> Entry | None:
         if reply.refusal is None and reply.body is not None:
             entry = read(Entry, reply.body, "entry")
             if entry.owner != owner:
-                raise Incorrect("another's entry")
+                raise Incorrect("the entry belongs to another owner")
             entry.check(asking.scope.network)
             found.append(entry)
         return len(answered) == asking.scope.n
@@ -76,10 +77,10 @@ async def newest(asking: Operators, owner: XOnlyKey) -> Entry | None:
 
 @dataclass(frozen=True)
 class Opening:
-    """A request to open an entry. All of its keys are generated for this request only.
+    """A request to open an entry. All keys except `group` are generated for this request only.
 
     - `group`: the network's group key.
-    - `keys`: the one-time keys of the operators that answered, by rank.
+    - `keys`: the one-time keys of the operators that answered, by their index in the roster.
     """
 
     asking: Operators
@@ -141,15 +142,17 @@ class Opening:
         return frost.joined(dealing, parts)
 
     def _parts(self, operator: int, owner: XOnlyKey, reply: Reply) -> list[tuple[GroupKey, bytes]]:
-        """Return an operator's verified parts, one for each of its shares of the key."""
+        """Return an operator's verified parts of the secret, one for each of its key shares."""
         scope, said = self.asking.scope, read(Sealed, reply.body, "parts")
         if said.sender != scope.keys[operator]:
-            raise Incorrect("somebody else's answer")
+            raise Incorrect("the answer is from another sender than this operator")
         about = Purpose("parts", scope.network, self.keys[operator])
         parts = read_parts(self.reply.open(said, about))
         for dealing, part in parts:
             if (dealing.key, dealing.quorum) != (self.group, scope.quorum):
-                raise Incorrect("a part for another key than the network's")
+                raise Incorrect(
+                    "the operator's part is for another key than the network's group key"
+                )
             frost.check_part(dealing, operator + 1, owner, scope.network, part)
         return list(parts)
 

@@ -1,6 +1,8 @@
 """Collects the operators' promises in one round, and finds out whether they allow votes.
 
-A promise names the decisions that its operator has locked (`grail.rounds.messages`).
+The coordinator uses this module. As in Paxos, an operator promises to vote in no lower round, and
+names the decisions that it has locked (`grail.rounds.messages`). A rival is another transaction
+that spends one of the same outpoints.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ class Promises:
     - `refused`: operators whose promise is blocked by another transaction or round.
     - `lagging`: operators that refused this round as too far ahead, each with the highest round
       that it knows.
-    - `late`: operators that refused the request as too late.
+    - `late`: operators that refused because a deadline of the request has passed.
     """
 
     scope: Scope
@@ -48,9 +50,11 @@ class Promises:
     def take(self, operator: int, told: Promised) -> None:
         """Add a promise. The caller has verified its signature. Raises `Incorrect` or `Refused`."""
         if told.promise.outpoints != self.wanted.outpoints:
-            raise SignatureInvalid("promise: over other outpoints")
+            raise SignatureInvalid("promise: the promise is for other outpoints")
         if len(told.decisions) != len({each.lock for each in told.promise.told} - {None}):
-            raise SignatureInvalid("promise: with decisions that it does not name")
+            raise SignatureInvalid(
+                "promise: the attached decisions are not those that the promise names"
+            )
         shown = self._shown(told)
         check_locks(self.scope, told.promise, shown)
         self._decisions.update(shown)
@@ -66,7 +70,7 @@ class Promises:
     def allowing(self, *, doubted: bool = False) -> dict[int, Promise]:
         """Return the promises that together allow votes.
 
-        `doubted` includes promises that may name a decision which does not exist.
+        With `doubted`, promises also count if they name a decision that cannot be verified here.
         """
         promises = {at: each.promise for at, each in self.promised.items()}
         believed = promises if doubted else _believed(promises, self.scope)
@@ -75,8 +79,8 @@ class Promises:
     def patient(self) -> bool:
         """Whether operators that have not answered yet get the full time to answer.
 
-        This is the case until a quorum has promised. It is also the case while the operators that
-        name a rival are so few that all of them may lie.
+        They do until a quorum has promised. They also do while only a few operators name a rival,
+        because these few may all be liars.
         """
         counted, quorum = len(self.allowing()), self.scope.quorum
         others = len(self.promised) - counted
@@ -86,8 +90,8 @@ class Promises:
         """Whether to stop waiting for the `unheard` operators that have not answered yet.
 
         Operators that refused because they lag behind, or because the request is too late, may
-        still promise. They do so when they see the promises of so many operators that at least one
-        of these operators is honest.
+        still promise. They promise once they see more than `scope.spare` promises of others,
+        because at least one of those promises is from an honest operator.
         """
         self._unheard, quorum = unheard, self.scope.quorum
         if len(self.promised) + unheard >= quorum:
@@ -136,8 +140,8 @@ class Promises:
     def _shown(self, promised: Promised) -> dict[LockName, Decision]:
         """Return the decisions in a promise, verified as far as a client can.
 
-        A client cannot verify decisions of earlier rosters. Enclaves verify them, and the operators
-        vote again for their transactions in any case.
+        A client cannot verify decisions of earlier rosters. Enclaves verify those decisions, and
+        the present roster votes again on such a transaction before it is signed.
         """
         found = {}
         for votes in promised.decisions:
@@ -156,9 +160,9 @@ class Promises:
 def _believed(promises: Mapping[int, Promise], scope: Scope) -> dict[int, Promise]:
     """Leave out the promises that may name a decision which does not exist.
 
-    A coordinator cannot verify a decision of an earlier roster, and enclaves refuse all promises if
-    one of them names a false decision. So a decision of an earlier roster counts only if enough
-    operators name it that at least one of them is honest.
+    A coordinator cannot verify a decision of an earlier roster, and enclaves refuse a whole set of
+    promises if one promise names a false decision. So a decision of an earlier roster counts only
+    if enough operators name it that at least one of them is honest.
     """
     locks = {at: {told.lock for told in promise.told} for at, promise in promises.items()}
     named = Counter(lock for each in locks.values() for lock in each)

@@ -9,8 +9,9 @@ from grail.dataclasses import dataclass, field
 from grail.errors import QuorumNotReached
 
 SILENT, LATE, REFUSED, RIVAL, LIED = "silent", "late", "refused", "rival", "lied"
-"""The verdicts on answers that do not help. The verdict on a good answer is the name of its stage,
-such as "voted"."""
+"""The verdicts on answers that do not help. LATE means that the answer was no longer needed, and
+RIVAL that another transaction or round blocks the request. The verdict on a good answer is the name
+of its stage, such as "voted"."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +32,7 @@ class Answer:
 
 
 def name(operator: int) -> str:
-    """Return an operator's name in reports, by its rank in the roster."""
+    """Return an operator's name in reports, by its index in the roster."""
     return f"operator {operator}"
 
 
@@ -74,8 +75,8 @@ class Report:
     def failure(self, stage: str, good: int, quorum: int) -> QuorumNotReached:
         """Return the error for too few good answers.
 
-        It names the missing operators, and the reasons. If refusals are the cause, the error has
-        the rule by which most operators refused.
+        The error names the operators that were silent or lied. If refusals are the cause, the error
+        has the rule by which most operators refused.
         """
         rules = Counter(
             answer.text.partition(":")[0]

@@ -46,7 +46,7 @@ class Host:
 
 
 NOBODY = Host("http://127.0.0.1:9", "")
-"""Stands for a host that is unknown or did not answer."""
+"""A placeholder for a host that is unknown or did not answer."""
 
 
 class HostTransport(Transport, Protocol):
@@ -54,7 +54,7 @@ class HostTransport(Transport, Protocol):
 
     @property
     def hosts(self) -> tuple[Host, ...]:
-        """The hosts, by rank."""
+        """The hosts, in the order of the roster."""
 
     async def tell(
         self, operator: int, path: str, body: Mapping[str, str | bool]
@@ -69,14 +69,14 @@ class HostTransport(Transport, Protocol):
 
 
 Connect = Callable[[Sequence[Host]], HostTransport]
-"""Creates the transport to these hosts, which are given by rank."""
+"""Creates the transport to these hosts, which are given in the order of the roster."""
 
 
 class HttpTransport:
-    """The transport over HTTP. `hosts` are given by rank.
+    """The transport over HTTP. `hosts` are given in the order of the roster.
 
-    `timeout` is the number of seconds from the first byte of a request to the last byte of its
-    answer.
+    `timeout` is the maximum number of seconds from the first byte of a request to the last byte of
+    its answer.
     """
 
     def __init__(
@@ -102,7 +102,7 @@ class HttpTransport:
         host = self.hosts[operator]
         response, raw = await self._post(host, frame.kind, frame.raw, CBOR)
         if response.headers.get("content-type", "").partition(";")[0] != CBOR:
-            raise DecodeError(f"host {host.url}: the answer is no CBOR")
+            raise DecodeError(f"host {host.url}: the answer is not CBOR")
         return Reply.parse(raw, frame.kind)
 
     async def tell(
@@ -114,9 +114,9 @@ class HttpTransport:
         try:
             said = json.loads(raw[:MAX_PROBLEM])
         except (ValueError, RecursionError) as exc:
-            raise DecodeError(f"host {host.url}: the answer is no JSON") from exc
+            raise DecodeError(f"host {host.url}: the answer is not JSON") from exc
         if not isinstance(said, dict):
-            raise DecodeError(f"host {host.url}: the answer is no JSON object")
+            raise DecodeError(f"host {host.url}: the answer is not a JSON object")
         return said
 
     async def post(self, operator: int, path: str, body: bytes) -> bytes:

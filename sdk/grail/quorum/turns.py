@@ -3,9 +3,9 @@
 The host of one operator keeps the queue of a pool. The pool's guard id, a hash of its contract,
 determines which host. If this host is down, the wallet asks the next one.
 
-A queue is only a hint. A swap also works without it, and the operators' votes decide which
-transaction is signed (`grail.rounds.acceptor`). A wallet that has waited too long swaps anyway, and
-avoids the host for some minutes.
+A queue only avoids wasted work. A swap also works without the queue, because the operators' votes
+decide which transaction is signed (`grail.rounds.acceptor`). A wallet that has waited too long
+swaps anyway, and avoids the host for some minutes.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ QUEUE_SECONDS = 120.0
 """Maximum number of seconds in a queue. A dishonest host could let all other wallets go first."""
 
 PAUSE = 0.1
-"""Seconds between two requests, in case a dishonest host answers at once."""
+"""Seconds between two requests. Without a pause, a host that answers at once causes a busy loop."""
 
 STAY_SECONDS = 1.5
 """Seconds between two reports that the wallet still uses its turn."""
@@ -91,7 +91,7 @@ class Turns:
                         await self.transport.tell(operator, "turn/done", told)
 
     async def _stay(self, operator: int, asked: dict[str, str | bool]) -> None:
-        """Report regularly that the turn is still in use, otherwise the host ends it."""
+        """Report regularly that the turn is still in use. Without reports, the host ends it."""
         while True:
             await asyncio.sleep(STAY_SECONDS)
             with contextlib.suppress(GrailError):

@@ -1,17 +1,20 @@
 """One operator's voting state in one epoch, and the rules that change it.
 
-A later ballot can replace a vote, but nothing can take back a signature. So operators vote first,
-and sign later. An operator signs a transaction only after a quorum has voted for it in one ballot.
-Such votes are called a decision. Before the operator signs, it locks the decision: it stores the
-decision, and signs nothing else for the same outputs unless there is a higher decision.
+This is the acceptor of a protocol like Paxos, and each enclave runs it. The roster has n operators,
+and its quorum is q. A later ballot can replace a vote, but nothing can take back a signature. So
+operators vote first, and sign later. An operator signs a transaction only after a quorum has voted
+for it in one ballot. Such votes are called a decision. Before the operator signs, it locks the
+decision: it stores the decision, and signs nothing else for the same outputs unless there is a
+higher decision.
 
 Operators vote for a family: all versions of a transaction that differ only in the amount of the
 change. Guarded outpoints are those that only the quorum can spend. Each call acts on all guarded
 outpoints of its transaction, or on none. A refusal changes nothing (threat S34). The same request
 gets the same answer again.
 
-The answer to a request is a signed message or a `Blocker`. A `Blocker` names the transaction or
-ballot that blocks the request, and has the data to complete it.
+Voting begins in round 0. Before a later round, operators promise to vote in no lower ballot. The
+answer to a request is a signed message or a `Blocker`. A `Blocker` names the ballot or the rival (a
+conflicting transaction) that blocks the request, and has the data to complete the rival.
 
 `take_changes` returns what a call has changed. The enclave stores these changes before it sends the
 answer, and `restore` loads them after a restart. So a restart forgets no vote, promise or lock, and
@@ -66,7 +69,7 @@ from grail.types import OutPoint, XOnlyKey
 
 @dataclass
 class Acceptor:
-    """The voting state of one operator under one roster. It allows only one caller at a time.
+    """The voting state of one operator under one roster. It is not thread-safe.
 
     - `scopes`: the `Scope` of each known epoch, with this epoch's scope last. A `Scope` is the
       context in which the messages of one roster are valid.
@@ -108,7 +111,7 @@ class Acceptor:
         """Rule 1: vote in round 0, or return what blocks the vote. Raises `Refused`."""
         self._check_going_on()
         self.check_alive(proposal)
-        self.memory.complete(proposal)  # also if a promise forbids the vote
+        self.memory.complete(proposal)  # store a missing request even if the vote is then blocked
         places, name = self.memory.places(proposal), proposal.family
         blocker = self._locked_here(proposal) or self._lock_in_the_way(proposal)
         if blocker is not None:
@@ -126,7 +129,7 @@ class Acceptor:
     def open(
         self, number: int, proposal: Proposal, best: BestHeader, shown: Sequence[Promise] = ()
     ) -> Open | Blocker:
-        """Open round `number` for this transaction, and for no rival on the same outpoints.
+        """Open round `number` for this transaction. Rivals then cannot open the same round.
 
         `shown` are promises of other operators. They prove which round these operators have
         reached. Raises `Refused` NotOpener if another operator has to open this round.
@@ -157,9 +160,10 @@ class Acceptor:
     ) -> Promised | Blocker:
         """Rule 2: promise a ballot that is higher than all earlier ones, and name the locks.
 
-        A round that is more than n above the highest round known here needs evidence: promises in
-        `shown` by more than n - q members, so that at least one of them is honest. Raises `Refused`
-        NotOpened if `opened` is invalid or for another transaction.
+        If the round is more than n above the highest round known here, the request must prove that
+        others have come that far. For this, `shown` must have promises by more than n - q members,
+        so that at least one promise is from an honest member. Raises `Refused` NotOpened if
+        `opened` is invalid or for another transaction.
         """
         self._check_open(opened, proposal)
         self._check_going_on()
@@ -239,7 +243,7 @@ class Acceptor:
         return Commit(self._head(best), *ballot, dealing, nonces).signed(self.key)
 
     def check_package(self, commits: Sequence[Commit], proposal: Proposal) -> Decision:
-        """Rule 5: check a package of commits, and return the locked decision that it is for.
+        """Rule 5: check the signers' commits (a package), and return the decision that they sign.
 
         An operator signs only after this check. Raises `Refused` NotCommitted.
         """
@@ -258,7 +262,7 @@ class Acceptor:
         return lock
 
     def began_before(self, proposal: Proposal, evidence: Evidence) -> bool:
-        """Whether a transaction has already passed the rules that depend on time.
+        """Whether a transaction was accepted earlier, so that its deadlines need no new check.
 
         This is true if this operator voted for the transaction, promised it or locked it. It is
         also true if `evidence` has a decision for it, or promises by so many members that at least
@@ -282,10 +286,10 @@ class Acceptor:
     # Rule 6: transactions that the chain has decided
 
     def check_alive(self, proposal: Proposal, shown: Sequence[Spend] = ()) -> None:
-        """Raise `Refused` InputSpent if the transaction can no longer confirm, or is k blocks deep.
+        """Raise `Refused` InputSpent if the transaction can no longer confirm, or is already final.
 
-        It can no longer confirm if a block has a conflicting transaction. `shown` are confirmed
-        spends that came with the request.
+        A transaction can no longer confirm if a block has a conflicting transaction. `shown` are
+        confirmed spends that came with the request.
         """
         block = self.log.conflict(proposal, shown)
         mark = next((m for o in proposal.outpoints if (m := self.log.settled(o))), None)
@@ -298,7 +302,7 @@ class Acceptor:
             raise _spent(f"block {block}")
 
     def record_spends(self, spends: Iterable[Spend]) -> None:
-        """Record spends in blocks, and delete the transactions that the spends settle."""
+        """Record spends in blocks, and delete the transactions whose outcome is now final."""
         concerned, known = self.concerned(), self.memory.known
         news = [self.log.note(spend, concerned, known) for spend in spends]
         if any(news):
@@ -315,8 +319,8 @@ class Acceptor:
             block = self.log.conflict(known)
             if block is not None:
                 self.log.mark_dead(name, self.log.dead_by(known) or block)
-        # Delete transactions that can never confirm because another of their inputs was spent.
-        # Otherwise they would fill the memory (threat S33).
+        # Also delete transactions that can never confirm because one of their unguarded inputs was
+        # spent. Otherwise they would fill the memory (threat S33).
         over = [name for name, known in self.memory.known.items() if self.log.over(known)]
         self.memory.close([o for o in self.memory.outpoints if self.log.settled(o)], over)
 
@@ -342,7 +346,8 @@ class Acceptor:
         """Begin an epoch with the decisions that earlier epochs locked.
 
         `decided` has the highest decision on each outpoint. `before` is the voting state of the
-        previous epoch. It has the signing requests, but some of them may be missing.
+        previous epoch. The signing requests of the decisions are taken from `before`, if it has
+        them.
         """
         for each in sorted(decided, key=lambda one: one.ballot):
             known = None if before is None else before.memory.known.get(each.family)
@@ -350,7 +355,10 @@ class Acceptor:
         self.recheck_chain()
 
     def disinherit(self, decided: Iterable[Decision]) -> None:
-        """Delete the locks of earlier epochs, except `decided`, after more members have closed."""
+        """Delete the locks of earlier epochs, except those in `decided`.
+
+        Call this method when further closing messages show that some inherited locks are false.
+        """
         kept = {each.family for each in decided}
         locks = self.memory.locks.values()
         earlier = {lock.family for lock in locks if lock.epoch < self.scope.epoch}
@@ -373,7 +381,7 @@ class Acceptor:
                 "EpochClosed",
                 "a new roster decides from now on",
                 got="a request to the previous roster",
-                hint="ask again: the change of roster takes a few seconds",
+                hint="try again: the change of roster takes a few seconds",
             )
 
     def _check_open(self, opened: Open, proposal: Proposal) -> None:
@@ -401,8 +409,8 @@ class Acceptor:
     ) -> Permit:
         """Check the promises, and the decisions in `shown` that the promises name.
 
-        The promises are checked first, because forged ones could name a thousand decisions (threat
-        S33).
+        The promises are checked first, because forged promises could name a thousand decisions, and
+        checking those would take long (threat S33).
         """
         out = self.expelled()
         promised_round(self.scope, promises, proposal, out)
@@ -420,7 +428,7 @@ class Acceptor:
         )
 
     def _stops(self, lock: Decision) -> bool:
-        """Whether a decision's transaction can still confirm, given the blocks of a quorum."""
+        """Whether a decision's transaction can still confirm, on the chain that a quorum has."""
         known = self.memory.known.get(lock.family)
         return self.log.dead_by(known or voted_for(lock.votes[0])) is None
 

@@ -6,7 +6,8 @@ A certificate consists of messages of one type and one ballot, from a quorum of 
 
 A family is all versions of a transaction that differ only in the amount of the change. The protocol
 writes D(F) for a decision for family F, and P(r, F) for the permission to vote for F in round r. A
-lock is a decision that an operator has stored.
+lock is a decision that an operator has stored. In a promise, an operator names its locks, and
+promises to vote in no lower ballot. In a commit, it offers nonces for the signature.
 """
 
 from __future__ import annotations
@@ -37,9 +38,10 @@ OP_RETURN = 0x6A
 def family(network: bytes, tx: Tx, n_outs: int) -> Family:
     """Return F(T), the name of a transaction's family.
 
-    F(T) is H("grail/family/1", NET || T without witnesses, and with 0 sats as its change). The
-    change is the only output after the spell's `n_outs` outputs that is not an OP_RETURN. A
-    transaction may have no change. Raises `InvalidInput` if two outputs could be the change.
+    F(T) is the tagged hash H("grail/family/1", network id || T), where T has no witnesses and its
+    change is set to 0 sats. The change is the only output after the spell's `n_outs` outputs that
+    is not an OP_RETURN. A transaction may have no change. Raises `InvalidInput` if two outputs
+    could be the change.
     """
     known: dict[tuple[bytes, int], Family] = tx.__dict__.setdefault("_families", {})
     if (network, n_outs) not in known:
@@ -55,7 +57,8 @@ def _family(network: bytes, tx: Tx, n_outs: int) -> Family:
     ]
     if len(change) > 1:
         raise InvalidInput(
-            f"family: got {len(change)} outputs past the spell's, expected one change"
+            f"family: got {len(change)} outputs after those of the spell, expected one change "
+            "output at most"
         )
     parts = [tx.version.to_bytes(4, "little"), len(tx.inputs).to_bytes(4, "little")]
     for txin in tx.inputs:
@@ -92,7 +95,7 @@ class Proposal:
         if not 0 < len(self.outpoints) <= MAX_OUTPOINTS:
             raise InvalidInput(f"got {len(self.outpoints)} guarded outpoints, expected 1 to 128")
         if list(self.outpoints) != sorted(set(self.outpoints)):
-            raise InvalidInput("guarded outpoints are not strictly rising")
+            raise InvalidInput("guarded outpoints are not sorted, or have duplicates")
 
     @cached_property
     def spends(self) -> frozenset[OutPoint]:
@@ -104,7 +107,7 @@ class Proposal:
 
 
 NO_TXID = Txid(bytes(32))
-"""Stands for the txid where only the family is known, because its versions have different txids."""
+"""A placeholder if only the family is known. A family has no single txid: each version has one."""
 
 
 def voted_for(vote: Vote) -> Proposal:
@@ -164,16 +167,18 @@ def check_decision(
 
 
 def proven(scopes: Sequence[Scope], votes: Sequence[Vote]) -> Decision:
-    """Return the decision that the votes prove, of any epoch. Raises `Refused` NotDecided.
+    """Return the decision that votes of any known epoch prove. Raises `Refused` NotDecided.
 
     Votes of members that were expelled later still count.
     """
     if not votes:
-        raise Refused("NotDecided", "no votes", got="0 votes")
+        raise Refused("NotDecided", "there are no votes", got="0 votes")
     first = votes[0]
     scope = next((each for each in scopes if each.roster == first.head.roster), None)
     if scope is None:
-        raise Refused("NotDecided", "votes of an unknown roster", got=str(first.head.roster))
+        raise Refused(
+            "NotDecided", "the votes are of an unknown roster", got=str(first.head.roster)
+        )
     return check_decision(scope, votes, voted_for(first))
 
 
@@ -217,7 +222,12 @@ def promised_round(
     """Return the round that a quorum promised for this proposal. Raises `Refused` NotPromised."""
     number = _same_ballot("NotPromised", promises, proposal)
     if number == 0:
-        raise Refused("NotPromised", "promises of round 0", got="round 0", expected="1 or more")
+        raise Refused(
+            "NotPromised",
+            "there can be no promises of round 0",
+            got="round 0",
+            expected="1 or more",
+        )
     _require_quorum("NotPromised", scope, promises, expelled)
     return number
 
@@ -237,7 +247,7 @@ def check_locks(scope: Scope, promise: Promise, decisions: Mapping[LockName, Dec
                 "NotPromised",
                 f"operator {promise.head.sender} names a lock that is not shown",
                 got=f"round {told.lock.round}, {told.lock.family.hex()}",
-                expected="the votes of that decision, of a lower ballot, over that outpoint",
+                expected="the votes of that decision, from a lower ballot and for that outpoint",
             )
 
 
@@ -292,9 +302,9 @@ def check_package(
     if len(dealings) != 1 or len(commits) != scope.quorum:
         raise Refused(
             "NotCommitted",
-            "no package",
+            "the commits are not exactly a quorum, or not all of one dealing",
             got=f"{len(commits)} commits of {len(dealings)} dealings",
-            expected=f"{scope.quorum} of one",
+            expected=f"{scope.quorum} commits of one dealing",
         )
     _require_quorum("NotCommitted", scope, commits, expelled)
     return number
@@ -368,5 +378,5 @@ def _require_quorum(
                 rule,
                 f"the {message.KIND} of operator {message.head.sender} does not verify: {exc}",
                 got="an invalid signature",
-                expected=f"{scope.quorum} valid ones",
+                expected=f"{scope.quorum} valid signatures",
             ) from exc

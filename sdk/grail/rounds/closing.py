@@ -6,8 +6,9 @@ messages of any quorum, at least one is from an honest member that names this de
 roster begins with the named decisions as its locks, the highest one on each outpoint. It lists them
 again in its own closing messages.
 
-A lock that only a few members name may be a lie. The more members have closed, the more of them
-must name a real lock. So a false lock is dropped when further members have closed.
+A member may name a decision that no quorum locked. A decision that a quorum did lock is named by
+all honest members of that quorum. So the more members have closed, the more of them must name a
+decision. A decision that too few members name is dropped when further members have closed.
 
 docs/glossary.md explains the terms.
 """
@@ -33,11 +34,11 @@ MAX_DECIDED = 4_096
 """Maximum number of decisions in a closing message. A member cannot lock more."""
 
 MAX_TOLD = 64_000_000
-"""Maximum number of bytes of these decisions after decompression. A few thousand decisions with
-similar votes fit."""
+"""Maximum number of bytes of a message's decisions after decompression. A few thousand decisions
+with similar votes fit."""
 
 MAX_ITEMS = 1 + MAX_DECIDED * (1 + MAX_OPERATORS)
-"""Maximum number of CBOR items in these decisions, which are lists of votes.
+"""Maximum number of CBOR items in a message's decisions, which are lists of votes.
 
 Without this limit, a message of 60 KB that contains only empty arrays would take 10 GB of memory.
 """
@@ -45,7 +46,7 @@ Without this limit, a message of 60 KB that contains only empty arrays would tak
 
 @dataclass(frozen=True, slots=True)
 class Close(Message):
-    """A member decides nothing more in this epoch. `told` is the SHA-256 of its locks."""
+    """Says that a member decides nothing more in this epoch. `told` is the SHA-256 of its locks."""
 
     KIND: ClassVar[str] = "close"
     told: Digest
@@ -82,8 +83,9 @@ class Closing(Wired):
             "Busy",
             f"{decisions} decisions are in no block yet, too many for one message",
             got=f"{len(told)} bytes",
-            expected=f"at most {MAX_BYTES}, {MAX_TOLD} unpacked, and {MAX_DECIDED} decisions",
-            hint="ask again when blocks have come",
+            expected=f"at most {MAX_BYTES} bytes ({MAX_TOLD} after decompression) and "
+            f"{MAX_DECIDED} decisions",
+            hint="try again when blocks have confirmed some of the decisions",
         )
 
     def check(self, scopes: Sequence[Scope], known: Proven | None = None) -> dict[Family, Decision]:
@@ -99,7 +101,7 @@ class Closing(Wired):
                 "ClosingInvalid",
                 str(exc),
                 got=f"a closing message of member {self.close.head.sender}",
-                expected="one that it signed, each decision with a quorum's votes",
+                expected="a message signed by that member, with a quorum's votes for each decision",
             ) from exc
 
     def _checked(self, scopes: Sequence[Scope], known: Proven) -> dict[Family, Decision]:
@@ -126,7 +128,10 @@ def _unpacked(raw: bytes) -> bytes:
     except zlib.error as exc:
         raise DecodeError(f"closing: {exc}") from exc
     if not unpacking.eof or unpacking.unused_data:
-        raise DecodeError(f"closing: more than {MAX_TOLD} bytes, cut short, or with extra bytes")
+        raise DecodeError(
+            f"closing: the compressed locks unpack to more than {MAX_TOLD} bytes, are cut short, "
+            "or have extra bytes"
+        )
     return found
 
 
@@ -157,9 +162,9 @@ class Closings:
         except SignatureInvalid as exc:
             raise Refused("ClosingInvalid", str(exc)) from exc
         if sender in self._invalid:
-            raise Refused("ClosingInvalid", f"member {sender} signed an invalid one before")
+            raise Refused("ClosingInvalid", f"member {sender} signed an invalid message before")
         if closing.close.told != hashlib.sha256(closing.told).digest():
-            raise Refused("ClosingInvalid", "its locks are not those that were signed")
+            raise Refused("ClosingInvalid", "the message's locks are not those that were signed")
         try:
             self._locks[sender] = closing.check(self.scopes, self._proven)
         except Refused:

@@ -2,14 +2,15 @@
 
 A transaction is known here by its `Family`, the name of all versions that differ only in the amount
 of the change. A transaction is locked if the operator has stored the decision for it. The memory
-keeps a locked transaction, its votes and its signing request until a block settles its outpoints.
+keeps a locked transaction, its votes and its signing request until the spend of its outpoints is
+final.
 
-If the memory is full, the oldest signing requests of other transactions are deleted first. Votes
-and promises stay, because they need only the family. If there are too many outpoints, the oldest
-outpoints without a lock are deleted, with their votes and promises. The memory then keeps one
-ballot, `forgotten`: the highest ballot among the deleted promises. Every unknown outpoint counts as
-promised in this ballot. So the operator never votes twice, and requests for other outpoints succeed
-in a later round.
+If the memory is full, the oldest signing requests of transactions without a lock are deleted first.
+Votes and promises stay, because they need only the family. If there are too many outpoints, the
+oldest outpoints without a lock are deleted, with their votes and promises. The memory then keeps
+one ballot, `forgotten`: the highest ballot among the deleted promises. Every unknown outpoint
+counts as promised in this ballot. So the operator never contradicts a vote or promise that it has
+deleted. The price is that requests for new outpoints then succeed only in a later round.
 """
 
 from __future__ import annotations
@@ -24,24 +25,24 @@ from grail.rounds.messages import Family
 from grail.types import OutPoint
 
 MAX_FAMILIES = 4_096
-"""Maximum number of transactions in memory. Locked transactions and all others each have this
-limit."""
+"""Maximum number of transactions in memory. The limit applies separately to locked and to unlocked
+transactions."""
 
 MAX_PLACES = 200_000
-"""Maximum number of guarded outpoints, which take some 60 MB. Locked outpoints are never deleted,
-and have the same limit."""
+"""Maximum number of guarded outpoints, which take some 60 MB. Locked outpoints are never deleted to
+make room, so new locks are refused at this number."""
 
 MAX_BODIES = 128_000_000
-"""Maximum number of bytes of signing requests in memory. Locked transactions and all others each
-have this limit."""
+"""Maximum number of bytes of signing requests in memory. The limit applies separately to locked and
+to unlocked transactions."""
 
 LARGE_BODY = 256_000
 """Requests of more than this many bytes can use only half of `MAX_BODIES`. So nobody can shut out
 ordinary requests with large ones."""
 
 NO_BALLOT = (0, Family(bytes(32)))
-"""The promise of a new outpoint. All votes of round 0 count as this one ballot, whatever their
-family."""
+"""The value of `promised` for an outpoint without a promise. It is also the ballot of round 0,
+which is a single ballot for all families."""
 
 AFTER_ROUND_0 = (0, Family(b"\xff" * 32))
 """A promise that excludes votes in round 0, but allows all later rounds."""
@@ -88,7 +89,7 @@ class Memory:
         """Raise `Refused` Busy if there is no room to lock this transaction."""
         known = self.known.get(proposal.family)
         if known is not None and known.outpoints != proposal.outpoints:
-            raise InvalidInput("one family with two sets of guarded outpoints")
+            raise InvalidInput("got two sets of guarded outpoints for one family")
         others = self.locks.keys() - {proposal.family}
         locked = sum(len(self.locks[name].outpoints) for name in others)
         if locked + len(proposal.outpoints) > MAX_PLACES:
@@ -134,9 +135,9 @@ class Memory:
     ) -> None:
         """Lock a decision on all its outpoints, and set their promise to the ballot `promised`.
 
-        If one of these outpoints has a lock for a lower decision, that lock is removed from all its
-        outpoints. This is safe: either no quorum locked the lower decision, or a block has a
-        transaction that conflicts with it.
+        If one of these outpoints has a lock for a lower decision, the lower decision is unlocked on
+        all of its own outpoints. This is safe: either no quorum locked the lower decision, or a
+        block has a transaction that conflicts with it.
         """
         self.locks[decision.family] = decision
         places = self._kept(proposal)

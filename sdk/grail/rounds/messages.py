@@ -2,17 +2,18 @@
 
     Vote      an operator votes for family F in a ballot, on all guarded outpoints at once
     Open      operator r mod n opens round r for one family
-    Promise   an operator promises ballot (r, F), and names its locks
+    Promise   an operator promises to vote in no ballot below (r, F), and names its locks
     Commit    an operator has locked a decision, and offers nonces for the signature
     Refusal   an operator refuses a request, and says why
 
-A family is all versions of a transaction that differ only in the amount of the change. Guarded
-outpoints are those that only the quorum can spend. docs/glossary.md explains the other terms.
+The roster has n operators, and its quorum is q. A family is all versions of a transaction that
+differ only in the amount of the change. Guarded outpoints are those that only the quorum can spend.
+docs/glossary.md explains the other terms.
 
 All messages are canonical CBOR arrays. A signature covers the type of message, the network, the
-roster's id, the configuration's digest, the sender, the best header and the fields. So a signature
-for one type, network or roster is never valid for another (threats R17, S32). `parse` returns a
-well-formed message. `verify` raises unless the signature is valid in a `Scope`.
+roster's id, the configuration's digest, the sender, the sender's chain tip and the fields. So a
+signature for one type, network or roster is never valid for another (threats R17, S32). `parse`
+returns a well-formed message. `verify` raises unless the signature is valid in a `Scope`.
 """
 
 from __future__ import annotations
@@ -38,8 +39,9 @@ class Family(Fixed):
 
 PASSED_BEFORE = frozenset({"HeightStale", "RecoveryNear", "RosterDoubted"})
 """Rules whose result changes with time. They may refuse a request that was accepted earlier,
-because the chain has grown or a new member has left. The promises of other operators, or a
-decision, prove that the request was accepted."""
+because the chain has grown, or because a new member of the proposed roster has left. An operator
+skips these rules if the promises of other operators, or a decision, prove that the request was
+accepted earlier."""
 
 MAX_OPERATORS = 64
 """Maximum number of operators in a roster, which limits the length of messages. 16 are usual."""
@@ -50,7 +52,8 @@ each contract (docs/glossary.md)."""
 
 Round = Annotated[int, Bits(31)]
 """A round number. Rounds rise by at most n at once, so honest operators never reach the limit of 31
-bits. The limit keeps a liar from naming a round above which there is no further one."""
+bits. Messages have 32 bits for a round, so there are always higher rounds than any that a liar can
+name here."""
 
 MAX_MESSAGE = 64 * 1024
 """Maximum number of bytes of a signed message. A commit for `MAX_OUTPOINTS` takes 14 KB, and the
@@ -88,11 +91,12 @@ class Scope:
     """The context in which messages are valid: network, configuration and one epoch's roster.
 
     - `roster`: the outpoint of the Grail NFT, which serves as the roster's id.
-    - `keys`: the operators' keys by rank.
+    - `keys`: the operators' keys, sorted. The index of a key is called the operator's rank.
     - `internal_key`: the operators' group key, or NUMS if there is none.
     - `epoch`: the number of the roster.
 
-    Raises `InvalidInput` unless 3q > 2n, so that any two quorums share an honest member.
+    Raises `InvalidInput` unless the quorum is more than two thirds (3q > 2n). This ensures that any
+    two quorums share an honest member.
     """
 
     network: bytes
@@ -105,11 +109,14 @@ class Scope:
 
     def __post_init__(self) -> None:
         if list(self.keys) != sorted(set(self.keys)) or not 0 < len(self.keys) <= MAX_OPERATORS:
-            raise InvalidInput("scope: keys are not sorted and distinct, or too many")
+            raise InvalidInput(f"scope: expected 1 to {MAX_OPERATORS} keys, sorted and distinct")
         if not 2 * len(self.keys) < 3 * self.quorum <= 3 * len(self.keys):
-            raise InvalidInput(f"scope: {self.quorum} of {len(self.keys)}, expected 3q > 2n")
+            raise InvalidInput(
+                f"scope: got a quorum of {self.quorum} of {len(self.keys)}, expected 3q > 2n (more "
+                "than two thirds)"
+            )
         if len(self.network) != 32 or len(self.configuration) != 32:
-            raise InvalidInput("scope: network id and configuration digest have 32 bytes")
+            raise InvalidInput("scope: network id and configuration digest must have 32 bytes")
 
     @property
     def n(self) -> int:
@@ -199,8 +206,8 @@ class Message:
         schnorr.verify(scope.keys[head.sender], self.digest(), self.signature)
 
 
-# The two functions below are cached, because every request on the way to a signature contains the
-# same votes.
+# The two functions below are cached, because the same votes arrive again in each of the requests
+# that lead to one signature.
 
 
 @lru_cache(maxsize=256)
@@ -261,7 +268,7 @@ class Told(Wired):
 
 @dataclass(frozen=True, slots=True)
 class Promise(Message):
-    """The promise of ballot (round, family), with the lock on each guarded outpoint, sorted."""
+    """A promise to vote in no ballot below (round, family). `told` has each outpoint's lock."""
 
     KIND: ClassVar[str] = "promise"
     round: U32
@@ -360,13 +367,13 @@ class Refusal:
     def verify(self, network: bytes, operator: XOnlyKey, subject: bytes) -> None:
         """Raise `SignatureInvalid` unless this operator refused this frame, on this network."""
         if self.network != network or self.operator != operator or self.subject != subject:
-            raise SignatureInvalid("refusal: of another network, operator or request")
+            raise SignatureInvalid("refusal: it is for another network, operator or request")
         schnorr.verify(operator, self.digest(), self.signature)
 
 
 @dataclass(frozen=True, slots=True)
 class Blocker(Wired):
-    """The transaction or ballot that blocks a request, with the data that is needed to complete it.
+    """The transaction or ballot that blocks a request, with data to complete that transaction.
 
     - `promised`: the highest round promised on the outpoints of the request.
     - `round`, `family`: the ballot of the blocking transaction. `family` is None if only a promise
@@ -376,7 +383,7 @@ class Blocker(Wired):
     - `body`: the signing request of the blocking transaction. It is empty if the operator deleted
       it to save memory.
 
-    The answer to a `body` frame has the same form, but is about the transaction in the question.
+    The answer to a `body` frame has the same form, but is about the requested transaction.
     """
 
     rule: Text

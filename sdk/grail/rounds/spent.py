@@ -5,9 +5,9 @@ an input of transaction T, or of an unconfirmed ancestor of T. Then T can confir
 reorganisation removes this block:
 
 - When the block is `void_depth` deep in this enclave's chain, the enclave refuses T.
-- When it is `void_depth` deep in the chains of a quorum of enclaves, T is dead. A lock for T then
-  blocks no other transaction.
-- When it is k deep, the spend is final, and the enclave deletes what it stored about T.
+- When the block is `void_depth` deep in the chains of a quorum of enclaves, T is dead. A lock for T
+  then blocks no other transaction.
+- When the block is k deep, the spend is final, and the enclave deletes what it stored about T.
 
 Each record names its block, and counts only while the block is on the heaviest chain. So T is valid
 again after a reorganisation.
@@ -36,8 +36,8 @@ V = TypeVar("V")
 
 MAX_MARKS = 100_000
 """Maximum number of outpoints with a stored spender, which take some 30 MB. The oldest one is
-deleted first. Hosts look for such spends on their nodes, and anybody can show them to the enclave
-again."""
+deleted first. A deleted spend is not lost: hosts look for such spends on their Bitcoin nodes, and
+anybody can send a spend to the enclave again."""
 
 MAX_LOST = 4_096
 """Maximum number of dead transactions, and of dead families. The oldest one is deleted first."""
@@ -137,7 +137,7 @@ class SpentLog:
         init=False, default_factory=OrderedDict, repr=False
     )
     """Families that this enclave voted for, and that can no longer confirm. They have a table of
-    their own, so that strangers cannot push them out with invented families."""
+    their own, so that strangers cannot evict them by reporting invented families."""
     _told: OrderedDict[Family, BlockHash] = field(
         init=False, default_factory=OrderedDict, repr=False
     )
@@ -158,9 +158,9 @@ class SpentLog:
     ) -> bool:
         """Record a spend: its inputs in `concerned`, and the transactions that it makes invalid.
 
-        Returns whether this is new, and matters to the `known` families. Anybody can invent
-        transactions that a spend makes invalid, so invented transactions alone do not count as new
-        (threat S33).
+        Returns True if the spend is new and affects one of the `known` families. Anybody can invent
+        transactions that a spend makes invalid. So a transaction that has nothing to do with the
+        known families does not make the result True (threat S33).
         """
         mark, new = Mark(spend.txid, spend.family, spend.block), False
         for outpoint in spend.inputs:
@@ -181,7 +181,7 @@ class SpentLog:
         self._mark(self._dead, name, block)
 
     def _mark(self, table: OrderedDict[K, BlockHash], name: K, block: BlockHash) -> bool:
-        """Record which block makes something invalid. Returns False if a deeper one is known."""
+        """Record the block that makes `name` invalid. Returns False if one as deep is known."""
         known = table.get(name)
         deeper = known is None or self.depth(known) < self.depth(block)
         if deeper:

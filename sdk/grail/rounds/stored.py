@@ -1,8 +1,8 @@
-"""Converts the voting state to values for storage, each with its own name.
+"""Converts an enclave's voting state to named values for a key-value store, and back.
 
     "o" || outpoint    [promised round, promised family, family voted for in round 0, locked family]
     "l" || family      [txid, [outpoint of an input..], [vote..], signing request]
-    "f"                as for an outpoint: the highest promise of all forgotten outpoints
+    "f"                the same four fields as "o": the highest promise on any deleted outpoint
 
 A value is written again whenever it changes. The caller encrypts the values. docs/protocol.md,
 section 10, explains the voting state.
@@ -25,7 +25,7 @@ from grail.wire import Most, Wired
 OUTPOINT, LOCK, FORGOTTEN = b"o", b"l", b"f"
 
 MAX_INPUTS = 10_000
-"""Maximum number of inputs of a transaction. A block has no room for so many."""
+"""Maximum number of inputs of a transaction. Real transactions have far fewer."""
 
 MAX_VALUE = MAX_BYTES + MAX_OPERATORS * MAX_MESSAGE
 """Maximum number of bytes of a value: a signing request, with the votes of a decision."""
@@ -78,7 +78,7 @@ def restored(values: Iterable[tuple[bytes, bytes]], scopes: Sequence[Scope]) -> 
         elif name[:1] == LOCK:
             _restore_lock(memory, Family(name[1:]), body, scopes)
         else:
-            raise DecodeError("voting state: a value of an unknown kind")
+            raise DecodeError("voting state: a stored value is of an unknown kind")
     if any(p.lock is not None and p.lock not in memory.locks for p in memory.outpoints.values()):
         raise DecodeError("voting state: a locked decision is missing")
     return memory
@@ -96,7 +96,7 @@ def _restore_lock(memory: Memory, name: Family, body: object, scopes: Sequence[S
     told = _Lock.from_fields(body)
     epochs = {scope.roster: scope.epoch for scope in scopes}
     if not told.votes or told.votes[0].head.roster not in epochs:
-        raise DecodeError("voting state: a decision of an unknown roster")
+        raise DecodeError("voting state: a stored decision is of an unknown roster")
     first = told.votes[0]
     epoch = epochs[first.head.roster]
     memory.locks[name] = Decision(epoch, first.round, name, first.outpoints, told.votes)

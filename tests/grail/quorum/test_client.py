@@ -606,7 +606,7 @@ def test_S16_a_request_with_a_spoiled_key_or_root_is_none(world, built, part):
     psbt = Psbt.parse(request.psbt)
     spoiled = psbt.with_input(0, **{part: type(getattr(psbt.inputs[0], part))(KEYS[0].public)})
     other = replace(request, psbt=spoiled.serialize())
-    with pytest.raises(Incorrect, match="key and Merkle root are not its output's"):
+    with pytest.raises(Incorrect, match="key and Merkle root do not match the spent output"):
         SigningJob.read(world.network, other.serialize())
     none = replace(request, psbt=psbt.with_input(0, **{part: None}).serialize())
     with pytest.raises(
