@@ -1,1 +1,1 @@
-"""Links between enclaves: authenticated by attestation, sealed from the hosts that carry them."""
+"""Encrypted links between enclaves that attest to each other. Hosts only carry the bytes."""

@@ -9,14 +9,17 @@
     sealed 0x00 || message          <->    sealed 0x00 || message
     sealed 0x01                     <->    sealed 0x01, and nothing after it
 
-The first three messages are Noise XX with empty payloads and this prologue:
+Sealed means encrypted and authenticated. An identity is an attestation document with a signature
+(identity.py). The first three messages are the Noise protocol's XX handshake, in Noise's notation.
+They have empty payloads and this prologue:
 
     H("grail/link/1", NET || configuration digest)
 
 So the handshake fails between different versions, networks or configurations (threat R11).
 
-The security module of the responder has to work for each identity. So the responder makes its
-identity only after it has verified the identity of the initiator (threat A18).
+Each identity needs a new attestation document, which takes time in the security module. So the
+responder makes its own identity only after it has verified the identity of the initiator (threat
+A18).
 
 An identity must arrive within a minute after the link began. The nonce in its attestation document
 depends on keys that were generated for this link. So the document is not older than the link, and
@@ -40,8 +43,8 @@ from grail.native import Ends, NoiseSession
 from grail.types import XOnlyKey
 
 MAX_MESSAGE: Final = 65_535 - 16 - 1
-"""Maximum number of bytes in a message. Noise allows 65,535. Its tag takes 16 of them, and the kind
-of message takes 1."""
+"""Maximum number of bytes in a message. Noise allows 65,535. Its authentication tag takes 16, and
+the kind of message takes 1."""
 LINK_SECONDS: Final = 3_600.0
 """Number of seconds for which an attestation is valid, unless a configuration has another number
 (`Attesting`)."""
@@ -109,13 +112,13 @@ class Link:
     def peer(self) -> Peer:
         """The identity of the other end. Raises `LinkInvalid` before it is verified."""
         if self._peer is None:
-            raise LinkInvalid("NotOpen", "the other end has not said yet who it is")
+            raise LinkInvalid("NotOpen", "the other end has not sent its identity yet")
         return self._peer
 
     def start(self) -> bytes:
         """Begin the handshake; returns the first message. Only the initiator may call this."""
         if not self._initiator or self.stage is not Stage.HANDSHAKE or self._read:
-            raise InvalidInput("link: only its initiator starts it, once")
+            raise InvalidInput("link: only its initiator may start it, and only once")
         return self._noise.write(b"")
 
     def shake(self, message: bytes) -> tuple[bytes, ...]:
@@ -125,7 +128,9 @@ class Link:
         does not answer, and the errors of `Terms.admit`. An error ends the link.
         """
         if self.stage not in {Stage.HANDSHAKE, Stage.IDENTITY}:
-            raise LinkInvalid("NotShaking", f"the link is {self.stage.value}")
+            raise LinkInvalid(
+                "NotShaking", f"the handshake is over: the link is {self.stage.value}"
+            )
         try:
             if self.stage is Stage.IDENTITY:
                 return self._meet(message)
@@ -151,13 +156,15 @@ class Link:
         assert self._ends is not None
         if len(message) > MAX_IDENTITY + 16:
             raise LinkInvalid(
-                "IdentityForm", f"{len(message)} bytes", expected=f"at most {MAX_IDENTITY + 16}"
+                "IdentityForm",
+                f"the identity has {len(message)} bytes",
+                expected=f"at most {MAX_IDENTITY + 16}",
             )
         raw, now = self._opened(message), self._terms.clock()
         if now - self._begun > NONCE_SECONDS:
             raise AttestationInvalid(
                 "NonceStale",
-                "the other end took too long to say who it is",
+                "the other end took too long to send its identity",
                 got=f"{now - self._begun:.0f} s",
                 expected=f"at most {NONCE_SECONDS:.0f} s",
                 hint="begin a new link",
@@ -177,11 +184,13 @@ class Link:
     def send(self, message: bytes) -> bytes:
         """Encrypt a message.
 
-        Raises `TooLarge` for more than `MAX_MESSAGE` bytes, which does not end the link. The errors
-        of `check` end it.
+        Raises `TooLarge` for more than `MAX_MESSAGE` bytes, which does not end the link. Also
+        raises the errors of `check`, which do end the link.
         """
         if len(message) > MAX_MESSAGE:
-            raise TooLarge(f"link: a message of {len(message)} bytes, at most {MAX_MESSAGE}")
+            raise TooLarge(
+                f"link: got a message of {len(message)} bytes, expected at most {MAX_MESSAGE}"
+            )
         self.check()
         return self._noise.write(DATA + message)
 
@@ -201,15 +210,15 @@ class Link:
         self.stage = Stage.ENDED
         if plain == END:
             return None
-        raise LinkInvalid("MessageForm", "neither a message nor the end of the link")
+        raise LinkInvalid("MessageForm", "the bytes are neither a message nor the end of the link")
 
     def end(self) -> bytes:
         """End the link; returns the bytes that tell the other end. Raises `LinkInvalid`.
 
-        If a link stops without these bytes, somebody has cut it (threat P14).
+        If a link stops without these bytes, the other end knows that the link was cut (threat P14).
         """
         if self.stage is not Stage.OPEN:
-            raise LinkInvalid("NotOpen", f"the link is {self.stage.value}")
+            raise LinkInvalid("NotOpen", f"the link is not open: its stage is {self.stage.value}")
         self.stage = Stage.ENDED
         return self._noise.write(END)
 
@@ -220,7 +229,7 @@ class Link:
         accepted, or an error of `Terms.admit`.
         """
         if self.stage is not Stage.OPEN:
-            raise LinkInvalid("NotOpen", f"the link is {self.stage.value}")
+            raise LinkInvalid("NotOpen", f"the link is not open: its stage is {self.stage.value}")
         try:
             self._still_good(self.peer)
         except BaseException:
@@ -246,6 +255,7 @@ class Link:
         except Incorrect as exc:
             raise LinkInvalid(
                 "MessageForged",
-                "not the next message of the other end",
-                hint="the bytes were changed, cut, repeated or put in another order on the way",
+                "the bytes are not the next message of the other end",
+                hint="begin a new link: messages were changed, cut, repeated or reordered on the "
+                "way",
             ) from exc

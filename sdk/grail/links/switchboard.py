@@ -1,14 +1,14 @@
 """All links of one enclave, by number. The enclave's host carries the bytes.
 
-Two enclaves may have two links with each other, one begun by each of them. If they could have only
-one, and both began a link at the same time, each of them could close the link that the other one
-keeps.
+Two enclaves may have two links with each other, one begun by each of them. With a limit of one
+link, two enclaves that begin a link at the same time could each close a different link, and have
+none left.
 
 An enclave that was restarted has lost its links, so its host begins new ones. The new link replaces
-the old link that the same enclave began. But a host must not be able to cut a good link by passing
-a peer's messages to the wrong enclave (threat R8). So the enclave that begins the new link deletes
-the old one only if an answer on it is overdue. The other enclave deletes the old link only when a
-message arrives on the new one.
+the old link that the same enclave began. But a host must not be able to cut a working link by
+causing a second one, for example by passing a peer's messages to the wrong enclave (threat R8). So
+the enclave that begins the new link deletes the old one only if an answer on it is overdue. The
+other enclave deletes the old link only when a message arrives on the new one.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ from grail.requests.attesting import Image
 from grail.types import XOnlyKey
 
 MAX_HALF_OPEN: Final = 1_024
-"""Maximum number of unfinished links of one kind. A new link replaces the oldest one, so strangers
-cannot use up the memory. An honest peer does not lose its link: it sends its second message before
-the enclave can answer 1,024 other peers."""
+"""Maximum number of unfinished links of one kind (`_Line.kind`). At the limit, a new link replaces
+the oldest one, so strangers cannot use up the memory. An honest peer's link is not replaced,
+because the peer sends its second message before this enclave can answer 1,024 other peers."""
 HANDSHAKE_SECONDS: Final = 10.0
 """Maximum number of seconds for a handshake."""
 ANSWER_SECONDS: Final = 10.0
 """Maximum number of seconds between a request on a link and its answer. After that, hosts begin a
 new link."""
 MAX_OUTBOX: Final = 1 << 20
-"""Maximum number of bytes that wait in a link's outbox. If the other end reads too slowly, it loses
-the link."""
+"""Maximum number of bytes that wait in a link's outbox. If the other end reads so slowly that more
+would wait, the link is deleted."""
 NUMBER_BITS: Final = 63
 """Link numbers are random numbers of this size, so that a host cannot guess the number of another
 host's link and disturb the link."""
@@ -92,11 +92,11 @@ class _Line:
 class Reach:
     """What this enclave knows about a peer from the links between them.
 
-    `age` is the number of seconds since the peer's newest attestation, which also has `image` and
-    `machine`. `answers` is False if an answer on one of the links is overdue.
+    `age` is the number of seconds since the peer's newest attestation. `image` and `machine` are
+    from that attestation. `answers` is False if an answer on one of the links is overdue.
 
-    Enclaves that expel a peer do not tell it that they end their links. So an expelled enclave may
-    show its links as open for up to an hour.
+    When enclaves expel a member, they delete their links to it without telling it. So an expelled
+    enclave may show its links as open for up to an hour.
     """
 
     age: float
@@ -192,7 +192,7 @@ class Switchboard:
     def doubted(self) -> frozenset[int]:
         """The numbers of links that may be dead, because the host has begun another link.
 
-        The next request uses these links first. If there is no answer, they are dead.
+        The enclave sends its next requests on these links. A link that does not answer is dead.
         """
         return frozenset(number for number, line in self._lines.items() if line.doubted)
 
@@ -208,8 +208,8 @@ class Switchboard:
             self.hang_up(number)
             raise LinkInvalid(
                 "SlowReader",
-                "the other end does not take what is sent",
-                expected=f"{MAX_OUTBOX} bytes",
+                "the other end reads too slowly, and the link's outbox is full",
+                expected=f"at most {MAX_OUTBOX} bytes",
             )
         if asks:
             line.doubted = False
@@ -278,11 +278,11 @@ class Switchboard:
         older = self._open.get(line.place)
         if older is not None:
             if line.initiator and self._lines[older].answers:
-                # The next request uses the older link. If this link is dead, the answer is overdue
-                # when the host begins another link.
+                # Keep the older link, and test it with the next request. If it is dead, that answer
+                # is overdue by the host's next attempt, and the new link then wins.
                 self._lines[older].doubted, self._lines[older].asked = True, self._terms.clock()
                 self.hang_up(number)
-                raise LinkInvalid("Doubled", f"the link to {line.link.peer.key} answers")
+                raise LinkInvalid("Doubled", f"an older link to {line.link.peer.key} still answers")
             if not line.initiator and not line.spare:
                 line.spare = True
                 return

@@ -1,8 +1,9 @@
 """Requests to operators' hosts for an app's bundle and for its description.
 
-The client checks both by their hashes. So a host can withhold them, but cannot forge them. A host
-stores an app only if its enclave signed a transaction of the app, or if its Bitcoin node knows such
-a transaction.
+A bundle has an app's verifying keys, and a description tells wallets how to use the app. The client
+checks both by their hashes. So a host can withhold them, but cannot forge them. A host stores an
+app only if its enclave signed a transaction of the app, or if its Bitcoin node knows such a
+transaction.
 """
 
 from __future__ import annotations
@@ -15,16 +16,16 @@ from grail.types import Txid
 from grail.wire import read
 
 ASK = "app"
-"""Path of requests on a host."""
+"""The URL path on a host for downloading an app."""
 
 KEEP = "app/keep"
-"""Path of uploads on a host."""
+"""The URL path on a host for uploading an app."""
 
 Part = Literal["bundle", "description"]
 
 
 def ask(vk: bytes, part: Part) -> bytes:
-    """Return the body of a request for one part of the app with this `vk`."""
+    """Return the body of a request for the bundle or the description of the app with this `vk`."""
     return codec.encode([vk, part])
 
 

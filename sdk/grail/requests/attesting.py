@@ -1,8 +1,9 @@
 """The settings for attestation: which other enclaves an enclave accepts.
 
-Networks within one process have no such settings (`None`). Their enclaves trust the keys of the
-first roster. With these settings, an enclave connects only to enclaves that have the same
-configuration, an accepted build, and a valid attestation document under `root`.
+These settings are a part of an operator's configuration. Networks within one process have none
+(`None`), and their enclaves trust the keys of the first roster. With these settings, an enclave
+connects only to enclaves that have the same configuration, an accepted build, and a valid
+attestation document whose certificate chain begins with `root`.
 """
 
 from __future__ import annotations
@@ -28,30 +29,33 @@ def check_images(images: Sequence[Image]) -> None:
     No PCR may be zero.
     """
     if not 1 <= len(images) <= MAX_IMAGES or list(images) != sorted(set(images)):
-        raise InvalidInput(f"attestation: 1 to {MAX_IMAGES} images, rising")
+        raise InvalidInput(
+            f"attestation: expected 1 to {MAX_IMAGES} images, sorted and without duplicates"
+        )
     for image in images:
         if [len(pcr) for pcr in image] != [PCR_BYTES] * 3 or not all(map(any, image)):
             raise InvalidInput(
-                f"attestation: an image is PCR0, 1 and 2, each {PCR_BYTES} bytes and not zero"
+                f"attestation: an image must have PCR0, 1 and 2, each {PCR_BYTES} bytes and not "
+                "zero"
             )
 
 
 @dataclass(frozen=True, slots=True)
 class Attesting:
-    """Which enclaves are accepted, for how long, and how many seats each owner may have.
+    """Which enclaves are accepted, for how long, and how many seats one party may control.
 
     - `root`: the SHA-256 of the only trusted root certificate.
-    - `images`: the builds that the first roster accepts. The text of each later roster names its
-      own builds.
-    - `fresh_seconds`: the maximum age of a recent heartbeat. An enclave signs only while it has
-      recent heartbeats of a quorum.
+    - `images`: the builds that the first roster accepts. Each later roster lists its own builds, in
+      its roster text.
+    - `fresh_seconds`: an enclave signs only while it has heartbeats of a quorum that are at most
+      this old.
     - `reattest_seconds`: how long an attestation is valid. After that time the link between the two
       enclaves ends, and a new link needs a new document.
     - `silent_seconds`: a member without a heartbeat for this time is shown as silent.
     - `churn`: the maximum number of members that one change of roster may add. The same limit
       applies to removed members.
-    - `per_owner`, `per_account`, `per_zone`: the maximum number of seats of one owner, one account
-      and one zone.
+    - `per_owner`, `per_account`, `per_zone`: the maximum number of seats of one owner (the person
+      or company that runs an operator), of one cloud account, and in one zone.
 
     In the last four fields, 0 means that there is no limit. Raises `InvalidInput`.
     """
@@ -68,14 +72,17 @@ class Attesting:
 
     def __post_init__(self) -> None:
         if len(self.root) != 32:
-            raise InvalidInput(f"attestation: a root of {len(self.root)} bytes, expected SHA-256")
+            raise InvalidInput(
+                f"attestation: got a root of {len(self.root)} bytes, expected a SHA-256 of 32 bytes"
+            )
         check_images(self.images)
         if min(self.fresh_seconds, self.reattest_seconds) < 1:
-            raise InvalidInput("attestation: fresh_seconds and reattest_seconds are at least 1")
+            raise InvalidInput("attestation: fresh_seconds and reattest_seconds must be at least 1")
         if self.silent_seconds < self.fresh_seconds:
             raise InvalidInput(
-                f"attestation: silent after {self.silent_seconds} s",
-                hint=f"not before the {self.fresh_seconds} s for which a sign of life is fresh",
+                f"attestation: silent_seconds is {self.silent_seconds}, which is less than "
+                "fresh_seconds",
+                hint=f"set silent_seconds to at least {self.fresh_seconds}",
             )
         if min(self.churn, self.per_owner, self.per_account, self.per_zone) < 0:
-            raise InvalidInput("attestation: caps of seats are 0 or more")
+            raise InvalidInput("attestation: churn and the limits on seats must be 0 or more")

@@ -33,7 +33,7 @@ UNKNOWN_GUARD = "UnknownGuard"
 _SPELL_RULES = [rule.name for rule in SPELL_RULES]
 
 UNKNOWN_GUARD_PLACE = _SPELL_RULES.index("RowUnknown")
-"""When operators sign, they check `UNKNOWN_GUARD` in this place among the rules of a spell
+"""The index at which operators insert the rule `UNKNOWN_GUARD` into the rules of a spell
 (docs/protocol.md, section 9, step 9)."""
 
 _SPELL_RULES.insert(UNKNOWN_GUARD_PLACE, UNKNOWN_GUARD)
@@ -58,7 +58,7 @@ SIGNING_RULES = (
     "NotDecided",
 )
 """The names of the enclave's rules, in the order of their checks (docs/protocol.md, section 9). The
-digest covers these names."""
+configuration's digest covers these names."""
 
 FORMAT = "grail/configuration/1"
 
@@ -73,7 +73,7 @@ def check_quorum(n: int, q: int) -> None:
     if 3 * q <= 2 * n:
         raise InvalidInput(
             f"configuration: quorum {q} of {n}, expected more than two thirds",
-            hint="the fast ballot is safe only when 3q > 2n",
+            hint=f"choose a quorum of at least {2 * n // 3 + 1}: voting is safe only when 3q > 2n",
         )
 
 
@@ -91,10 +91,11 @@ class Configuration:
       stop spending the escrow this many blocks earlier.
     - `max_ancestors`: the maximum number of ancestors in one request.
     - `max_unconfirmed`: the maximum number of unconfirmed ancestors.
-    - `header_lag`: an operator signs only if its chain is at most this many blocks of work behind
-      the chain that the voters report.
-    - `void_depth`: a conflicting transaction in a block counts once the block is this deep.
-    - `single_party`: accept proving keys that one party made alone. Only devnets do that.
+    - `header_lag`: an operator signs only if its chain is at most this many blocks behind the chain
+      that the voters report. The distance is measured in proof of work.
+    - `void_depth`: operators refuse a transaction once a conflicting one is this many blocks deep.
+    - `single_party`: accept proving keys that one party made alone, although that party could forge
+      proofs. Only devnets set this.
     - `successor`: has no effect. Only networks of the first release used it.
     - `attesting`: which enclaves are accepted. With None, the members of the first roster are
       accepted.
@@ -128,13 +129,19 @@ class Configuration:
                 f"configuration: successor of {len(self.successor)} bytes, expected 32"
             )
         if not 1 <= self.min_fee_rate <= self.max_fee_rate:
-            raise InvalidInput("configuration: fee rates, expected 1 <= least <= most")
+            raise InvalidInput(
+                "configuration: expected fee rates with 1 <= min_fee_rate <= max_fee_rate"
+            )
         if self.max_fee <= 0 or self.recovery_margin < 1 or self.void_depth < 1:
-            raise InvalidInput("configuration: fee cap, margin and depths are at least 1")
+            raise InvalidInput(
+                "configuration: max_fee, recovery_margin and void_depth must be at least 1"
+            )
         if not 1 <= self.max_unconfirmed <= self.max_ancestors:
             raise InvalidInput("configuration: expected 1 <= max_unconfirmed <= max_ancestors")
         if self.network.k < 1 or self.network.staleness < 1 or self.header_lag < 0:
-            raise InvalidInput("configuration: k and staleness are at least 1")
+            raise InvalidInput(
+                "configuration: k and staleness must be at least 1, and header_lag at least 0"
+            )
 
     @property
     def own_ancestors(self) -> int:
@@ -144,8 +151,9 @@ class Configuration:
     def places(self, own: int) -> int:
         """Return the maximum number of unconfirmed ancestors for a signing request.
 
-        `own` is the number of ancestors that the user's own coins add. The last third of all places
-        is reserved for requests in which `own` is 0.
+        `own` is the number of ancestors that the user's own coins add. Only a request in which
+        `own` is 0 may have `max_unconfirmed` ancestors. Other requests may have a third fewer. If
+        `own` is above `own_ancestors`, the result is 0.
         """
         if own > self.own_ancestors:
             return 0
@@ -212,7 +220,9 @@ class Configuration:
     def from_json(cls, text: str) -> Configuration:
         """Read the text of a file. Raises `DecodeError`, `NotCanonical` or `InvalidInput`."""
         if len(text) > MAX_FILE:
-            raise DecodeError(f"configuration: got {len(text)} characters, at most {MAX_FILE}")
+            raise DecodeError(
+                f"configuration: got {len(text)} characters, expected at most {MAX_FILE}"
+            )
         try:
             value = json.loads(text, parse_float=_no_float, parse_constant=_no_float)
         except (ValueError, RecursionError) as exc:
@@ -220,8 +230,8 @@ class Configuration:
         made = _from_map(value)
         if made.to_json() != text:
             raise NotCanonical(
-                "configuration: not in its one form",
-                hint="write it with Configuration.to_json",
+                "configuration: the file is not in canonical form",
+                hint="write the file with Configuration.to_json",
             )
         return made
 
@@ -257,7 +267,7 @@ def _attesting_from(value: object) -> Attesting | None:
 
 
 def _no_float(text: str) -> object:
-    raise ValueError(f"number {text[:20]} is no integer")
+    raise ValueError(f"number {text[:20]} is not an integer")
 
 
 def _from_map(value: object) -> Configuration:
@@ -302,7 +312,7 @@ def _from_map(value: object) -> Configuration:
 
 
 _EXPECTED: dict[type, str] = {
-    int: "an integer from 0",
+    int: "an integer of 0 or more",
     bool: "true or false",
     str: "text",
     list: "a list",
@@ -335,7 +345,7 @@ class _Fields:
 
     def end(self) -> None:
         if self._left:
-            raise DecodeError(f"{self._what}: {min(self._left)!r} is no known field")
+            raise DecodeError(f"{self._what}: {min(self._left)!r} is not a known field")
 
 
 def _hexadecimal(text: object, what: str) -> bytes:

@@ -11,20 +11,20 @@ headers, keys or limits from a request (threat S4). The format is canonical CBOR
 The evidence has the following transactions, each of them once and in any order:
 
 - The transactions that created the inputs of the PSBT. A confirmed transaction comes with its
-  inclusion.
+  inclusion: the Merkle proof that a block contains it.
 - The history of each transaction with a spell. A transaction is an anchor if a quorum signed it,
-  that is, if the group key signed an input at a guarded or escrow address. An anchor needs no
-  history, but only its `prevouts`. For any other transaction with a spell, the evidence also has
+  that is, if the group key signed an input at a guarded or escrow address. An anchor comes with its
+  `prevouts`, and needs no history. For any other transaction with a spell, the evidence also has
   the transactions that created its inputs. This continues back to anchors, and to transactions
   without a spell.
-- The parents of each unconfirmed transaction, which must be an anchor. Each parent is either
-  confirmed, and comes with its inclusion, or is an unconfirmed anchor, too.
+- The parents of each unconfirmed transaction. An unconfirmed transaction must be an anchor. Each
+  parent is either confirmed, and comes with its inclusion, or is an unconfirmed anchor, too.
 
 Each input of the PSBT needs its full previous transaction. If this transaction needs neither
 inclusion nor prevouts, it can be in the PSBT's `non_witness_utxo` instead of the evidence.
 
-A record frame has a confirmed spend of the Grail NFT, the charm that holds the roster. The first
-spend is the deploy. Each later spend names a new roster.
+The frame `record` tells an enclave about a confirmed spend of the Grail NFT, the charm that holds
+the roster. The first spend is the deploy. Each later spend names a new roster.
 
     DeployRecord   = {"tx": raw, "inclusion": inclusion, "bundles": [bytes..], "evidence": [..]}
 
@@ -67,8 +67,8 @@ MAX_BUNDLES = MAX_CONTRACTS
 """Maximum number of bundles in one frame, each of at most 64 KiB. The bundles of one transaction
 always fit."""
 MAX_REQUEST = 3_900_000
-"""Maximum number of bytes of a request. It leaves room for a certificate in a frame of 4,000,000
-bytes."""
+"""Maximum number of bytes of a request. A frame of 4,000,000 bytes then still has room for a
+certificate."""
 
 Bundles = Annotated[tuple[bytes, ...], Most(MAX_BUNDLES)]
 
@@ -132,7 +132,7 @@ class SigningRequest(Named):
         if size > MAX_TRANSACTION:
             raise TooLarge(
                 f"request: a transaction of {size} bytes, expected at most {MAX_TRANSACTION}",
-                hint="nodes relay no larger one: split it",
+                hint="split it into several transactions, because nodes do not relay a larger one",
             )
         return Psbt.parse(self.psbt)
 
@@ -173,7 +173,7 @@ class DeployRecord(Named):
 
 @dataclass(frozen=True)
 class HistoryPart(Named):
-    """A part of a history. The enclave checks its transactions that have an inclusion.
+    """A batch of ancestors. The enclave checks those transactions that have an inclusion.
 
     Transactions without an inclusion only show the outputs that the checked transactions spend. If
     such a transaction has a spell, the enclave knows its charms from an earlier part.
@@ -259,7 +259,8 @@ def assemble(
     if absent:
         raise InvalidInput(
             f"transaction {min(absent, key=str)} is missing from the evidence",
-            hint="fetch what grail.requests.evidence.missing names, then assemble again",
+            hint="fetch the transactions that grail.requests.evidence.missing() returns, then "
+            "assemble again",
         )
     evidence = tuple(
         TxEvidence.of(known.transactions[txid], known.inclusions.get(txid), prevouts)

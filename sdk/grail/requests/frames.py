@@ -15,54 +15,56 @@
     open                 [round, request, Evidence]             Open
     promise              [Open, request, Evidence]              Promised
     ballot               [[Promise..], [[Vote..]..], request]   Vote, ballot (r, F)
-    commit, share        see key_frames.py, as for key/* and epoch/close
+    commit, share        see key_frames.py, which also has key/* and epoch/close
     epoch/closed         Closing                                null
-    epoch/told           [operator, roster id]                  its Closing, or null
+    epoch/told           [operator, roster id]                  the operator's Closing, or null
     body                 family                                 Blocker, or null when unknown
     spent                [raw tx, inclusion, [raw tx..]]        null
-    history              HistoryPart (evidence.py)              [verdicts made, txid or null]
-    ancestors            HistoryPart                            verdicts made
+    history              HistoryPart (evidence.py)              [number checked, txid or null]
+    ancestors            HistoryPart                            number of transactions checked
     link/dial            null                                   [number, [bytes..]]
     link/answer          bytes                                  [number, [bytes..]]
     link/carry           [number, bytes]                        [bytes..]
-    tick                 exchanges to begin                     Tick
+    tick                 number of gossip exchanges to begin    Tick
     roster/say           the text of a roster                   null
     roster/expect        [key..]                                null
     roster/leave         true to leave, false to stay           null
     roster/view          null                                   RosterShown
     keystore/put         Entry (keystore/entry.py)              null
-    keystore/get         its owner's key                        Entry, or null
-    keystore/list        an owner's key                         [[owner, version]..] that follow
+    keystore/get         the key of the entry's owner           Entry, or null
+    keystore/list        an owner's key                         [[owner, version]..] after that key
     keystore/ask         null                                   OneTimeKey
     keystore/open        sealed Question                        sealed parts
     sign, grant, newest  any                                    refused: frames of earlier versions
 
-`next_roster/sign` asks an enclave to sign a next roster in which it has a seat. `next_roster/agree`
-tells an enclave which next roster its operator wants. Only the enclave's own host may send these
-two frames. If enclaves attest to each other, the host first sends the text of the roster with
-`roster/say`, and `text` in the table is the digest of this text. Otherwise `text` is all zeros.
+`next_roster/sign` asks an enclave to sign a proposed roster in which the enclave has a seat.
+`next_roster/agree` tells an enclave which next roster its operator wants. Only the enclave's own
+host may send these two frames. If enclaves attest to each other, the host first sends the text of
+the roster with `roster/say`, and `text` in the table is the digest of this text. Otherwise `text`
+is all zeros.
 
-`record` shows a confirmed spend of the Grail NFT: first the deploy, and then each later spend, in
-order. The id of a roster is the outpoint of the Grail NFT at the time when the roster's epoch
-began. An enclave has a separate voting state for each roster.
+`record` gives the enclave a confirmed spend of the Grail NFT: first the deploy, and then each later
+spend, in order. The id of a roster is the outpoint of the Grail NFT at the time when the roster's
+epoch began. An enclave has a separate voting state for each roster.
 
-`epoch/told` asks for the closing message of an operator. A member that was offline when its epoch
-began gets these messages from the other members. They also have the messages of operators that have
-left since then.
+`epoch/told` asks for an operator's closing message, which lists the operator's locks at the end of
+an epoch. A member that was offline when its epoch began gets these messages from the other members.
+Those members also have the messages of operators that have left since then.
 
 The frames from `link/dial` to `roster/view` are for enclaves that attest to each other
 (link_frames.py). The replies contain messages, which the host carries to the other end of the link.
 Other operators may send `link/answer`, `link/carry` and `roster/view`. Only the enclave's own host
 may send the other frames of this group.
 
-`spent` shows a transaction in a block (docs/protocol.md, section 10, rule 6). The list has the
-unconfirmed transactions that this transaction makes invalid: first a conflicting transaction, then
-its descendants. The list is empty if the enclave knows the conflicting transaction.
+`spent` gives the enclave a transaction in a block (docs/protocol.md, section 10, rule 6). The list
+has the unconfirmed transactions that this transaction makes invalid: first a conflicting
+transaction, then its descendants. The list is empty if the enclave knows the conflicting
+transaction.
 
-`history` makes the enclave check transactions in full, back to the mints. If a quorum signed an
-incorrect transaction, the reply has its txid, and the enclave signs nothing from then on.
-`ancestors` makes the enclave check ancestors that do not fit into a request. As in a request, the
-enclave trusts transactions that a quorum signed.
+`history` makes the enclave check transactions in full, back to those that minted the tokens. If a
+quorum signed an incorrect transaction, the reply has its txid, and the enclave signs nothing from
+then on. `ancestors` makes the enclave check ancestors that do not fit into a request. As in a
+request, the enclave trusts transactions that a quorum signed.
 
 `request` is a serialized signing request (evidence.py). Signed messages are serialized, too. A
 family is a transaction in all its versions that differ only in their change. docs/glossary.md
@@ -157,7 +159,7 @@ certificate."""
 
 MAX_SHORT = 1_000_000
 """Maximum number of bytes of a frame without a signing request or a history. The longest of these
-frames have the parts of a key for a whole roster, with attestation documents."""
+frames carry key shares for a whole roster, with attestation documents."""
 
 SHORT: Final = frozenset(KINDS) - {
     *(HEADERS, RECORD, VOTE, OPEN, PROMISE, BALLOT, COMMIT, SHARE),
@@ -321,7 +323,7 @@ class EpochSeat(Wired):
 
     def __post_init__(self) -> None:
         if self.index is not None and self.index >= len(self.keys):
-            raise DecodeError("seat: index is neither a member's nor null")
+            raise DecodeError("seat: index must be null or the position of a member")
 
 
 @dataclass(frozen=True, slots=True)
@@ -394,7 +396,7 @@ def open_frame(number: int, request: bytes, shown: Evidence = NOTHING_SHOWN) -> 
 def promise_frame(opened: Open, request: bytes, shown: Evidence = NOTHING_SHOWN) -> Frame:
     """Ask for a promise in an opened ballot.
 
-    `shown` proves the state of the other operators, in case the receiver has missed something.
+    `shown` has promises or votes of other operators, for a receiver that missed earlier rounds.
     """
     return Frame(PROMISE, written([opened, request, shown]))
 
@@ -402,7 +404,7 @@ def promise_frame(opened: Open, request: bytes, shown: Evidence = NOTHING_SHOWN)
 def ballot_frame(
     promises: Sequence[Promise], decisions: Sequence[Sequence[Vote]], request: bytes
 ) -> Frame:
-    """Ask for a vote in a ballot. The promises allow this vote.
+    """Ask for a vote in a later round, with the promises of a quorum that allow the vote.
 
     `decisions` has the votes for each decision that the promises name.
     """
@@ -415,7 +417,7 @@ def body_frame(family: Family) -> Frame:
 
 
 def spent_frame(raw: bytes, inclusion: Inclusion, path: Sequence[bytes] = ()) -> Frame:
-    """Show a transaction in a block, and the unconfirmed transactions that it makes invalid."""
+    """Report a transaction in a block, and the unconfirmed transactions that it makes invalid."""
     return Frame(SPENT, written([raw, inclusion, path]))
 
 

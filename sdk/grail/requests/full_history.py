@@ -1,7 +1,8 @@
 """Divides a long history into parts, which an enclave checks one after the other.
 
-Each part has transactions with a spell, parents first. The enclave stores its results. So a part
-contains an earlier transaction again only to show the outputs that the part spends.
+A history is the ancestors through which a transaction's charms came. Each part has transactions
+with a spell, parents first. The enclave stores its results. So if a later part repeats a
+transaction, that is only to provide outputs which the later part spends.
 
 Full checks of a history use this module, and so do requests with too many ancestors.
 """
@@ -40,7 +41,7 @@ for Merkle proofs and for one large transaction."""
 def fitted(
     request: SigningRequest, known: KnownChain, most: int = PART
 ) -> tuple[SigningRequest, list[HistoryPart]]:
-    """Return the request within its size limits, and the parts that operators have to check before.
+    """Shrink a request to its size limits. Also returns the removed history, to be sent first.
 
     If the request is within all limits, it is returned unchanged, without any parts. One of these
     limits is `most`, the maximum number of transactions with a spell. Raises `InvalidInput` if a
@@ -63,10 +64,10 @@ def fitted(
 
 
 def ancestors(wanted: Iterable[Txid], known: KnownChain, *, anchored: bool = False) -> list[Txid]:
-    """Return the transactions that may have a spell, back to the mints. Parents come first.
+    """Return the ancestors that may have a spell, back to where the charms were minted.
 
-    The search begins with `wanted`. With `anchored`, it ends at transactions that a quorum signed.
-    Raises `InvalidInput` if a transaction is unknown.
+    Parents come first. The search begins with `wanted`, which are included. With `anchored`, it
+    ends at transactions that a quorum signed. Raises `InvalidInput` if a transaction is unknown.
     """
 
     def above(txid: Txid) -> list[Txid] | None:
@@ -146,7 +147,7 @@ def parts(
 
 
 def _judgeable(txid: Txid, known: KnownChain, *, anchored: bool) -> TxEvidence:
-    """Return a transaction with its block. An anchor also has the outputs that it spent."""
+    """Return a transaction with its Merkle proof, and its prevouts if a quorum signed it."""
     tx, inclusion = known.transactions.get(txid), known.inclusions.get(txid)
     if tx is None or inclusion is None:
         raise InvalidInput(f"transaction {txid} is in no block that is known")

@@ -18,21 +18,22 @@
     commit        [[Vote..], request]                             [[GroupKey, Commit]..]
     share         [[Commit..], request]                           [share..]
 
-The first three frames create the key. Only an enclave's own host sends them. The frames after them
-pass the key on to the next roster, and the host of any member may send them.
+The first three frames create the key. Only an enclave's own host sends them. The frames after them,
+up to epoch/close, pass the key on to the next roster, and the host of any member may send them.
 
 A host sends the frames from key/join to key/take to other members' enclaves, too. The member whose
-host does that is called the carrier. Each of these frames is inside a key/carried frame, with a
-signature that permits it. The carrier's enclave makes this signature for the receiver
-(key/carrier).
+host does that is called the carrier. The carrier's host wraps each of these frames in a key/carried
+frame, with a signature that permits it to send frames to this receiver. The host gets that
+signature from its own enclave (key/carrier).
 
-- SignedFirst is [first, signature, document]. It is empty if a new member did not answer. A message
-  without a valid signature of its member counts as empty, too.
-- A packet has the sender's part of one member's share, encrypted for that member, and the sender's
-  signature. The packet in the sender's own place is empty.
-- `key/check` returns the dealers whose part for this member is valid. `key/take` then names the
-  same dealers to all members.
-- In `epoch/close`, the signatures of a quorum are enough. All other places are empty.
+- SignedFirst is [first, signature, document], where `first` is a member's first message of the key
+  generation. It is empty if a new member did not answer. A message without a valid signature of its
+  member counts as empty, too.
+- A member's share is made from one part of each sender. A packet has one such part, encrypted for
+  the receiving member, and the sender's signature. A sender's packet for itself is empty.
+- A dealer is a member of the old roster that passes on its share. `key/check` returns the dealers
+  whose part for the checking member is valid. In `key/take`, all members get the same dealers.
+- In `epoch/close`, the signatures of a quorum are enough. The other members' signatures are empty.
 - Commitments and shares are in the order of the inputs that the quorum signs, one for each input.
 
 A dealing is one distribution of shares of the key. Only shares of the same dealing can be combined.
@@ -109,9 +110,13 @@ class KeyTerms(Wired):
 
     def __post_init__(self) -> None:
         if list(self.keys) != sorted(set(self.keys)) or not 0 < len(self.keys) <= MAX_OPERATORS:
-            raise InvalidInput("key generation: keys are not sorted and distinct, or too many")
+            raise InvalidInput(
+                f"key generation: expected 1 to {MAX_OPERATORS} keys, sorted and distinct"
+            )
         if not 0 < self.quorum <= len(self.keys):
-            raise InvalidInput(f"key generation: a quorum of {self.quorum} of {len(self.keys)}")
+            raise InvalidInput(
+                f"key generation: got a quorum of {self.quorum}, expected 1 to {len(self.keys)}"
+            )
 
     def seat(self, key: XOnlyKey) -> int:
         """Return a member's number in the threshold scheme, beginning with 1 (threat F12)."""
@@ -129,8 +134,8 @@ class KeyTerms(Wired):
     def carrier_digest(self, network: bytes, receiver: XOnlyKey) -> bytes:
         """Return H("grail/key/carrier/1", NET || [keys, quorum, receiver]).
 
-        A member signs this digest to permit its host to send the frames for this key to the
-        receiver.
+        A member signs this digest to permit its host to send the frames of this handover to the
+        receiver's enclave.
         """
         covered = encode([*self.fields(), bytes(receiver)])
         return tagged_hash("grail/key/carrier/1", network + covered)
@@ -227,17 +232,17 @@ def read_offers(value: Any, members: int = MAX_OPERATORS) -> tuple[Offer, ...]:
     """
     raw = read(_Sizes, value, "offers")
     if len(raw) > 1 + DEALINGS_EACH * members:
-        raise TooLarge(f"offers: {len(raw)} dealings of the key among {members} members")
+        raise TooLarge(f"offers: {len(raw)} dealings of the key are too many for {members} members")
     # A group key has the seat and the public share of each member.
     if any(len(group) > 35 * (members + 1) for group, _ in raw):
-        raise TooLarge(f"offers: a group key of more than {members} members")
+        raise TooLarge(f"offers: a group key is too large for a roster of {members} members")
     return read(Offers, value, "offers")
 
 
 def dealing_digest(group: GroupKey) -> bytes:
     """Return the SHA-256 of a group key with all public shares.
 
-    A commit names its dealing by it.
+    A commit identifies its dealing by this digest.
     """
     return hashlib.sha256(group.serialize()).digest()
 

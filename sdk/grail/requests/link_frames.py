@@ -34,7 +34,7 @@ class Sealed(Wired):
 
 @dataclass(frozen=True, slots=True)
 class Tick(Wired):
-    """The reply to a tick.
+    """The reply to a tick, the frame by which a host regularly lets its enclave send heartbeats.
 
     - `alive`: the number of members with a recent heartbeat.
     - `members`: the number of all members.

@@ -4,8 +4,8 @@ All members sign the first roster (docs/protocol.md, section 11). The signatures
 the configuration, the sorted keys, the quorum and the group key. An enclave accepts a first roster
 only once, and only if its own key is in the roster.
 
-The new members of a next roster sign it in the same way. These signatures do not put the roster in
-charge. The chain alone decides when the next roster takes over.
+The new members of a next roster sign it in the same way. These signatures do not activate the
+roster. The chain alone decides when the next roster takes over.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from grail.types import OutPoint, XOnlyKey
 from grail.wire import U16, U32, Most, read, written
 
 Signatures = Annotated[tuple[Annotated[bytes, Most(64)], ...], Most(MAX_OPERATORS)]
-"""One signature for each member, in the order of the keys. It is empty if the member has not
-signed."""
+"""One signature for each member, in the order of the keys. A signature is empty if its member has
+not signed."""
 
 
 def first_roster_digest(
@@ -85,7 +85,7 @@ class SignedRoster:
     def __post_init__(self) -> None:
         if len(self.signatures) != len(self.roster.keys):
             raise DecodeError(
-                f"roster: {len(self.signatures)} signatures for {len(self.roster.keys)} keys"
+                f"roster: got {len(self.signatures)} signatures for {len(self.roster.keys)} keys"
             )
 
     @classmethod
@@ -141,7 +141,7 @@ def scope(network: bytes, roster: Roster, nft: OutPoint, configuration: bytes) -
     """Return the scope of this roster: the context in which its messages are valid.
 
     `nft` is the outpoint of the Grail NFT at the time when the roster's epoch began. Raises
-    `InvalidInput` if round 0 is not safe with this quorum.
+    `InvalidInput` unless the quorum is more than two thirds of the members.
     """
     members = roster.keys, roster.quorum, roster.internal_key
     return Scope(network, nft, configuration, *members, roster.epoch)

@@ -1,7 +1,8 @@
 """Reads a signing request for the client: what the operators vote on, and what they sign.
 
 Everything is computed from the bytes of the request. The quorum signs the inputs that have no
-witness. For each of these inputs, the PSBT has the group key as internal key, and the Merkle root.
+witness. For each of these inputs, the PSBT has the taproot internal key, which is the group key,
+and the Merkle root of the script tree.
 """
 
 from __future__ import annotations
@@ -79,15 +80,15 @@ class SigningJob:
 def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
     """Return the Merkle root for each input without a witness.
 
-    The root belongs to the output that the input spends. If the root were missing or wrong, the
-    operators' shares would make no valid signature. Raises `InvalidInput` if a root is missing, and
-    `Incorrect` if key and root do not match the output.
+    It is the root of the taproot script tree of the output that the input spends. If the root were
+    missing or wrong, the operators' shares would make no valid signature. Raises `InvalidInput` if
+    a root is missing, and `Incorrect` if key and root do not match the output.
     """
     lacking = [i for i, known in enumerate(psbt.inputs) if known.final_script_witness is None]
     if len(lacking) > MAX_OUTPOINTS:
         raise TooLarge(
-            f"request: {len(lacking)} inputs without a witness, operators sign {MAX_OUTPOINTS} at "
-            "most"
+            f"request: got {len(lacking)} inputs without a witness, but operators sign "
+            f"{MAX_OUTPOINTS} at most"
         )
     found = {}
     for index in lacking:
@@ -99,7 +100,9 @@ def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
                 "input",
             )
         if prevouts[index].script != p2tr(schnorr.tweaked_key(key, tweak(key, root))):
-            raise Incorrect(f"request: input {index}: key and Merkle root are not its output's")
+            raise Incorrect(
+                f"request: input {index}: key and Merkle root do not match the spent output"
+            )
         found[index] = root
     return found
 
@@ -135,7 +138,7 @@ def spent_outputs(psbt: Psbt, request: SigningRequest) -> tuple[TxOut, ...]:
         if previous is None or previous.txid != outpoint.txid:
             raise InvalidInput(
                 f"request: the transaction that made {outpoint} is missing",
-                hint="give it whole as PSBT_IN_NON_WITNESS_UTXO, or in the evidence",
+                hint="give the whole transaction as PSBT_IN_NON_WITNESS_UTXO, or in the evidence",
             )
         if outpoint.vout >= len(previous.outputs):
             raise InvalidInput(f"request: {outpoint} does not exist")

@@ -1,7 +1,8 @@
-"""The rules for the next roster: how many seats may change, and how many one owner may have.
+"""The rules for the next roster: how many seats may change, and how many one party may control.
 
-Each enclave checks the next roster by these rules before it votes for the transaction that installs
-it. So neither a host nor the owner of a few seats can make a change that the rules forbid.
+Each seat names its owner (the person or company that runs the operator), a cloud account and a
+zone. Each enclave checks these rules before it votes for the transaction that installs the roster.
+So neither a host nor the owner of a few seats can make a change that the rules forbid.
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
 """Gossip: two enclaves exchange heartbeats, proofs of equivocation, and the texts of rosters.
 
-    A -> B   what A has, and which text A lacks
-    B -> A   what A lacks, what B has, and which text B lacks
-    A -> B   what B lacks
+    A -> B   A's question: a summary of the data that A has, and which roster text A lacks
+    B -> A   the data that A lacks, and B's question
+    A -> B   the data that B lacks
 
-The receiver verifies everything: heartbeats and proofs by their signatures, and a text by its
-digest on the chain. A message has at most one heartbeat and one proof for each member, so no member
-can use up the space of the other members (threat R10). Items that do not fit into a message follow
-in the next exchange.
+A proof of equivocation is two contradictory heartbeats of one member. The receiver verifies
+everything: heartbeats and proofs by their signatures, and a roster text by its digest on the chain.
+A message has at most one heartbeat and one proof for each member, so no member can use up the space
+of the other members (threat R10). Items that do not fit into a message follow in the next exchange.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Question(Wired):
     """Tells the other enclave what the sender has, so that the answer contains only new data.
 
     - `roster`: digest of the text of the sender's newest roster.
-    - `ages`: the age of each member's newest heartbeat, as `Pulse.ages` returns it.
+    - `ages`: for each member, the bytes that identify its newest heartbeat (`Pulse.ages`).
     - `guilty`: the members whose equivocation the sender can prove.
     - `lacking`: digest of the text that the sender needs, or empty.
     """
@@ -120,7 +120,7 @@ class Gossip:
             else:
                 room -= size
         proofs = self._pulse.lacking(asked.guilty, room)
-        # Ages are ordered by rank, so they can be compared only within the same roster.
+        # `ages` is in the order of the roster, so it is usable only if both have the same roster.
         ages = asked.ages if asked.roster == self._pulse.roster else b""
         heartbeats = self._pulse.newer(ages, room - sum(map(_size, proofs)))
         if question is None and not (heartbeats or proofs or text):

@@ -11,9 +11,9 @@ the first 16 bytes of that heartbeat's signature. Nobody can guess these bytes b
 exists, because signatures are randomised. If an enclave receives an echo of its own heartbeat, the
 sender was alive after this heartbeat was made (threat R8).
 
-Each process of an enclave draws a random `start`, and counts its heartbeats. If two different
-heartbeats have the same start and the same count, their sender told members different things. This
-is called equivocation, and the two heartbeats prove it (threats R5 and R6).
+Each process of an enclave generates a random id, `start`, and counts its heartbeats. If two
+different heartbeats have the same start and the same count, their sender told members different
+things. This is called equivocation, and the two heartbeats prove it (threats R5 and R6).
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Ground:
 
     def __post_init__(self) -> None:
         if len(self.network) != 32 or len(self.configuration) != 32:
-            raise InvalidInput("ground: network id and configuration digest have 32 bytes")
+            raise InvalidInput("ground: network id and configuration digest must have 32 bytes")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,9 +56,10 @@ class Heartbeat(Wired):
     - `count`: how many heartbeats the enclave has sent since its last start.
     - `roster`: digest of the text of the newest roster that the sender knows.
     - `best`: the tip of the heaviest chain that the sender knows.
-    - `echoes`: the echoes by rank, with zeros for a member without a heartbeat.
-    - `leaving`: the operator asks for a next roster without this member. Until then, the enclave
-      continues to sign.
+    - `echoes`: the echoes in the order of the roster. An echo is all zeros if the sender has no
+      heartbeat of that member.
+    - `leaving`: the sender's operator wants to leave the roster. The enclave continues to sign
+      until the next roster takes over.
     """
 
     TAG: ClassVar[str] = "grail/roster/heartbeat/1"
@@ -75,11 +76,11 @@ class Heartbeat(Wired):
 
     @property
     def age(self) -> tuple[int, int]:
-        """A value that rises with each heartbeat of a member."""
+        """The position among the member's heartbeats. A newer heartbeat has a higher value."""
         return self.instance, self.count
 
     def echo(self, rank: int) -> bytes:
-        """Return the echo for the member with this rank, or zeros."""
+        """Return the echo for the member with this index in the roster, or zeros."""
         return self.echoes[rank * ECHO : (rank + 1) * ECHO]
 
     def digest(self, ground: Ground) -> bytes:
@@ -88,9 +89,9 @@ class Heartbeat(Wired):
         return tagged_hash(self.TAG, ground.network + covered)
 
     def signed(self, keys: KeyPair, ground: Ground) -> Self:
-        """Return the heartbeat with a signature. Raises `InvalidInput` for other keys."""
+        """Return the heartbeat with a signature. Raises `InvalidInput` for another member's key."""
         if keys.public != self.key:
-            raise InvalidInput(f"{self.TAG}: of {self.key}, not of {keys.public}")
+            raise InvalidInput(f"{self.TAG}: the heartbeat is of {self.key}, not of {keys.public}")
         return replace(self, signature=keys.sign(self.digest(ground)))
 
     def verify(self, ground: Ground) -> None:
@@ -114,8 +115,10 @@ class Equivocation(Wired):
         """Raise `SignatureInvalid` unless the heartbeats prove that the member lies."""
         one, two = self.first, self.second
         if (one.key, one.start, one.count) != (two.key, two.start, two.count):
-            raise SignatureInvalid("equivocation: not one member's, or not of one start and count")
+            raise SignatureInvalid(
+                "equivocation: the heartbeats differ in their member, start or count"
+            )
         if one == two:
-            raise SignatureInvalid("equivocation: both say the same")
+            raise SignatureInvalid("equivocation: the two heartbeats are equal")
         one.verify(ground)
         two.verify(ground)

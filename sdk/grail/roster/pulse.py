@@ -1,9 +1,10 @@
 """Stores the members' newest heartbeats, and when each member was last known to be alive.
 
-If a member echoes a heartbeat of this enclave, the member was alive after that heartbeat was made.
-This enclave's own monotonic clock tells when that was. So a host that delays, repeats or reorders
-messages cannot make a member look alive for longer than it was (threats R8 and R16). An enclave
-signs only while a quorum of members is alive.
+Each heartbeat echoes (repeats a part of) the newest heartbeat of every other member. If a member
+echoes a heartbeat of this enclave, the member was alive after that heartbeat was made. This enclave
+knows from its own monotonic clock when it made that heartbeat. So a host that delays, repeats or
+reorders messages cannot make a member look alive for longer than it was (threats R8 and R16). An
+enclave signs only while a quorum of members is alive.
 
 If two heartbeats prove that a member lies, the proof is stored and sent to all other members.
 """
@@ -25,10 +26,10 @@ FRESH_SECONDS: Final = 60.0
 """By default, a member counts as alive for this many seconds after the heartbeat that it echoed."""
 REMEMBERED: Final = 256
 """Number of this enclave's newest heartbeats whose echoes are recognised. With one heartbeat every
-two seconds, these are the heartbeats of eight minutes."""
+two seconds, they cover eight minutes."""
 AGE: Final = 12
-"""Number of bytes that identify a heartbeat: its instance, its count, and the start of its
-signature."""
+"""Number of bytes that identify a heartbeat: its `instance`, its `count`, and the first four bytes
+of its signature."""
 
 Item = TypeVar("Item")
 
@@ -39,9 +40,9 @@ class Pulse:
 
     - `own`: this enclave's key.
     - `clock`: a monotonic clock in seconds.
-    - `members`: the members' keys by rank.
+    - `members`: the members' keys in the order of the roster. A member's index is its rank.
     - `roster`: the digest of the roster's text.
-    - `leaving`: the value of `leaving` in this enclave's own heartbeats.
+    - `leaving`: whether this enclave's heartbeats say that its operator wants to leave.
     """
 
     ground: Ground
@@ -139,10 +140,11 @@ class Pulse:
         return None if alive is None else self.clock() - alive
 
     def silence(self, key: XOnlyKey) -> float:
-        """Return the seconds since a member was last known to be alive, or since it got its seat.
+        """Return the seconds since a member was last known to be alive.
 
-        Only this enclave's clock counts. So false dates and late messages do not change the result
-        (threat R16).
+        If the member was never known to be alive, the time counts from when it got its seat.
+        Only this enclave's clock is used, so false dates and late messages change nothing (threat
+        R16).
         """
         age = self.age(key)
         return self.clock() - self._seated.get(key, self.clock()) if age is None else age
@@ -168,14 +170,14 @@ class Pulse:
     def newer(self, ages: bytes, most: int) -> tuple[Heartbeat, ...]:
         """Return the heartbeats that another enclave lacks, in at most `most` bytes.
 
-        `ages` tells what the other enclave has. If it has a heartbeat of the same age but with
-        another signature, this enclave's heartbeat is returned too: together they may prove that
-        the member lies.
+        `ages` is the other enclave's result of `ages()`. If the other enclave has a heartbeat with
+        the same instance and count but another signature, the heartbeat stored here is returned
+        too. Together, the two may prove that the member lies.
 
-        This enclave's own heartbeat comes first, because nobody else may have it. The others are
-        sorted by length, so that members with long heartbeats do not use up the space (threat R10).
-        Heartbeats of equal length are ordered by rank, starting after this enclave's rank, so that
-        no member is always the last.
+        This enclave's own heartbeat comes first, because it is possible that no other member has it
+        yet. The others are sorted by length, so that members with long heartbeats do not use up the
+        space (threat R10). Heartbeats of equal length are ordered by rank, starting after this
+        enclave's rank, so that no member is always the last.
         """
         found: list[Heartbeat] = []
         count = len(self.members)
@@ -190,7 +192,10 @@ class Pulse:
         return _fitting(found, lambda each: len(each.echoes) + 300, most)
 
     def lacking(self, guilty: Collection[XOnlyKey], most: int) -> tuple[Equivocation, ...]:
-        """Return the proofs against members that are not in `guilty`, in at most `most` bytes."""
+        """Return the proofs that another enclave lacks, in at most `most` bytes.
+
+        `guilty` are the members against which that enclave already has a proof.
+        """
         found = [proof for proof in self.proofs if proof.culprit not in guilty]
         return _fitting(found, lambda e: len(e.first.echoes) + len(e.second.echoes) + 600, most)
 

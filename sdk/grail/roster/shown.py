@@ -1,6 +1,7 @@
 """What an enclave reports about the roster, for display.
 
-Readers can verify only the proofs of equivocation.
+A reader has to trust the report, except for the proofs of equivocation. Each of these proofs is two
+contradictory heartbeats that one member signed.
 """
 
 from __future__ import annotations
@@ -23,11 +24,12 @@ class Sight(Wired):
 
     - `alive`: time since the member was last known to be alive.
     - `attested`: time since this enclave last verified the member's attestation document.
-    - `silent`: this enclave has not heard from the member for so long that it should be replaced.
+    - `silent`: this enclave has not heard from the member for so long that the member should be
+      replaced.
     - `height`: height of the member's best block, from its newest heartbeat.
     - `leaving`: whether the member wants to leave, from its newest heartbeat.
     - `image`, `machine`: PCR0 and the machine, from the attestation document of the member's open
-      link. For this enclave itself, they come from its own security module.
+      link. For the reporting enclave itself, both come from its own security module.
     - `linked`: the member has an open link, and no answer on it is overdue.
     """
 

@@ -1,4 +1,4 @@
-"""The text of a roster: who has a seat, how many members must sign, and which images may run.
+"""The roster text: a document that lists the seats, the quorum and the accepted builds.
 
 The Grail NFT on the chain contains the keys of the roster, and the digest of this text
 (docs/protocol.md, section 8). So everybody who has the chain can verify a text, no matter who sent
@@ -34,11 +34,12 @@ Name = Annotated[str, Most(MAX_NAME)]
 
 @dataclass(frozen=True, slots=True, order=True)
 class Seat(Wired):
-    """One operator's seat: its key, its owner, the owner's account, and the zone.
+    """One operator's seat: its key, and the names of its owner, its cloud account and its zone.
 
-    An operator with enclaves in several zones lists all of them (`zone_text`). The names are for
-    people, and for the limits on seats in `grail.roster.allowed_changes`. Nothing proves the names,
-    except that a quorum of the previous roster voted for them.
+    The owner is the person or company that runs the operator. An operator with enclaves in several
+    zones lists all these zones (`zone_text`). The names are for people, and for the limits on seats
+    in `grail.roster.allowed_changes`. The names are not verified; a quorum of the previous roster
+    only voted for them.
     """
 
     key: XOnlyKey
@@ -50,8 +51,8 @@ class Seat(Wired):
         for what, name in (("owner", self.owner), ("account", self.account), ("zone", self.zone)):
             if not 0 < len(name) <= MAX_NAME or not name.isprintable() or name != name.strip():
                 raise InvalidInput(
-                    f"seat {self.key}: {what} {name[:MAX_NAME]!r}",
-                    hint=f"1 to {MAX_NAME} printable characters",
+                    f"seat {self.key}: {what} {name[:MAX_NAME]!r} is not a valid name",
+                    hint=f"use 1 to {MAX_NAME} printable characters, with no space at either end",
                 )
 
     @property
@@ -85,11 +86,13 @@ class RosterState(Wired):
         _ = self.roster
         if 3 * self.quorum <= 2 * len(self.seats):
             raise InvalidInput(
-                f"roster: quorum {self.quorum} of {len(self.seats)}",
-                hint="more than two thirds, so that two quorums share an honest member",
+                f"roster: quorum {self.quorum} of {len(self.seats)} is too small",
+                hint="choose more than two thirds, so that two quorums share an honest member",
             )
         if len(self.serialize()) > MAX_STATE:
-            raise InvalidInput(f"roster: over {MAX_STATE} bytes of text", hint="shorter names")
+            raise InvalidInput(
+                f"roster: the roster text has more than {MAX_STATE} bytes", hint="use shorter names"
+            )
 
     @property
     def number(self) -> int:
@@ -114,8 +117,8 @@ class RosterState(Wired):
     def shares(self, what: str) -> Counter[str]:
         """Return the number of seats by owner, account or zone. `what` is the name of the field.
 
-        A seat with enclaves in several zones does not count for any zone, because it is not lost if
-        one zone fails.
+        A seat with enclaves in several zones does not count for any zone, because the seat still
+        works if one zone fails.
         """
         counted = (seat for seat in self.seats if what != "zone" or len(seat.zones) == 1)
         return Counter(getattr(seat, what) for seat in counted)

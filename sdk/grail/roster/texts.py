@@ -1,7 +1,7 @@
-"""Stores the texts of rosters. The chain decides which roster is valid.
+"""Stores roster texts in an enclave: the documents that list a roster's seats and builds.
 
-The chain contains the digest of each roster's text. So an enclave can accept a text from anybody,
-and verify it by its digest.
+The chain decides which roster is valid, and contains the digest of each roster's text. So an
+enclave can accept a text from anybody, and verify it by its digest.
 """
 
 from __future__ import annotations
@@ -59,8 +59,9 @@ class RosterTexts:
                 "RosterInvalid",
                 "this enclave does not have the text of this roster",
                 got=roster.text.hex(),
-                expected="a text that the operator sent before",
-                hint="roster/say: seats and accepted builds",
+                expected="a roster text that the operator has sent to this enclave",
+                hint="first send the roster text, with its seats and accepted builds, by "
+                "roster/say",
             )
         return found
 
@@ -79,14 +80,14 @@ class RosterTexts:
         if not known and state.epoch != count:
             raise Refused(
                 "ViewStale",
-                "the chain names another roster there, or none yet",
+                "the chain has another roster for this epoch, or has not reached the epoch",
                 got=f"a roster of epoch {state.epoch}",
-                expected=f"the one on chain, or one of epoch {count}",
+                expected=f"a roster that is on the chain, or a roster of epoch {count}",
             )
         self._keep(state)
 
     def take(self, state: RosterState) -> bool:
-        """Store a text from another enclave if it is the missing one. Returns whether it is."""
+        """Store a text from another enclave if it is the missing one. Returns True if stored."""
         if state.digest != self.lacking:
             return False
         self._keep(state)
