@@ -5,9 +5,9 @@ passed in arguments or environment variables, and are never written unencrypted.
 is `/dev/nsm`, or the socket of a devnet's module. Its attestation documents prove to other enclaves
 which code runs here.
 
-With `--host`, the operator's host stores the enclave's key and its other lasting records,
-encrypted. The host also tells the enclave when to start work. Without `--host`, the key is lost
-when the process ends.
+With `--host`, the operator's host stores the enclave's key and the other records that must survive
+a restart, encrypted. The host also tells the enclave when to start work. Without `--host`, the key
+is lost when the process ends.
 """
 
 from __future__ import annotations
@@ -28,10 +28,12 @@ def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="grail_enclave", description="a Grail operator's enclave")
     parser.add_argument("--socket", type=Path, required=True, help="unix socket in a 0700 folder")
     parser.add_argument("--config", type=Path, required=True, help="the operator's configuration")
-    parser.add_argument("--module", type=Path, help="/dev/nsm, or a devnet's socket in its place")
+    parser.add_argument("--module", type=Path, help="/dev/nsm, or the socket of an emulated module")
     parser.add_argument("--host", type=Path, help="address of the host, which stores the records")
     parser.add_argument(
-        "--while-open", action="store_true", help="end when the parent or standard input ends"
+        "--while-open",
+        action="store_true",
+        help="exit when the parent exits or standard input closes",
     )
     options = parser.parse_args(arguments)
     turn = None

@@ -1,8 +1,8 @@
 """One enclave's links to other enclaves, its view of the roster, and its heartbeats.
 
-Hosts carry all messages, and could change or delay them. So the `Switchboard` identifies each
-sender by its link. The chain says which keys have a seat. The `Pulse` measures how long ago each
-member was alive, by this enclave's own clock.
+Hosts carry all messages, and could change or delay them. So the `Switchboard`, which manages the
+links, identifies each sender by the link on which its message arrives. The chain says which keys
+have a seat. The `Pulse` measures how long ago each member was alive, by this enclave's own clock.
 
 Before the enclave votes for a spell that names a new roster, this module checks whether the new
 roster may replace the newest one.
@@ -45,10 +45,10 @@ from grail_enclave.dates import Dates
 from grail_enclave.records import Records
 
 TEXT: Final = b"text"
-"""Name of the record that has the text of the newest roster."""
+"""Name of the stored record with the newest roster text."""
 
 MAX_TALKS: Final = 16
-"""Maximum number of peers with which one `tick` begins an exchange."""
+"""Maximum number of peers with which one `tick` begins to exchange heartbeats."""
 
 
 class AttestedPeers:
@@ -74,7 +74,7 @@ class AttestedPeers:
         attesting = configuration.attesting
         if attesting is None or module is None:
             raise InvalidInput(
-                "configuration: it asks for attestation, and there is no security module",
+                "the configuration asks for attestation, but there is no security module",
                 hint="start the enclave with --module",
             )
         self._attesting = attesting
@@ -104,9 +104,11 @@ class AttestedPeers:
         state = self._texts.state
         images = set(self._attesting.images if state is None else state.images)
         if self._texts.lacking:
-            # The text of the current roster is missing, and only a member can send it. That member
-            # may run a newer build, which is most likely the build of this enclave. So accept this
-            # build, too. When the text arrives, it is checked against the chain.
+            # The current roster text, which lists the accepted builds, is missing. Only a member
+            # can send it, over a link. The members may have moved to a build that this enclave does
+            # not know as accepted. An operator normally starts the build that the members run, so
+            # accept this enclave's own build, too. When the roster text arrives, it is checked
+            # against the chain.
             images.add(self._own_image)
         return images
 
@@ -123,17 +125,17 @@ class AttestedPeers:
 
         Members may have links, and so may keys that the operator announced with `expect()`. A link
         alone gives no vote. Before the first roster, at most `MAX_MEMBERS` keys that nobody
-        announced may have links. Otherwise somebody could use ever new keys to take the places of
-        announced keys (threat R10).
+        announced may have links. Announced keys do not count towards this limit, so an attacker who
+        connects with many new keys cannot lock them out (threat R10).
         """
         newest, key = self._texts.newest, peer.key
         if peer.restored and (newest is None or key not in newest.keys):
             # Somebody who stole a stored key must not get a new seat with it.
             raise Refused(
                 "NotMember",
-                "an earlier process drew this key, and it has no seat",
+                "this key was restored from a store, and has no seat in the roster",
                 got=str(key),
-                expected="a newcomer's key, drawn by the process that shows it",
+                expected="a new member's key that the running process has generated",
                 hint="start the enclave with an empty store",
             )
         if newest is None:
@@ -144,18 +146,18 @@ class AttestedPeers:
                     "before the first roster, too many keys that nobody announced are linked",
                     got=str(len(peers) + 1),
                     expected=f"at most {MAX_MEMBERS}",
-                    hint="the operator can announce keys: these have places of their own",
+                    hint="announce the expected keys, which then do not count towards the limit",
                 )
             return
         if key in self._pulse.guilty:
-            raise Refused("NotMember", "expelled: it signed two rosters", got=str(key))
+            raise Refused("NotMember", "this peer is expelled: it signed two rosters", got=str(key))
         if key not in newest.keys and key not in self._expected:
-            raise Refused("NotMember", "no seat in the roster", got=str(key))
+            raise Refused("NotMember", "this peer has no seat in the roster", got=str(key))
 
     def expect(self, keys: Keys) -> None:
         """Let these keys have links before they have a seat.
 
-        They replace the keys of the last call.
+        Each call replaces the keys of the previous call.
         """
         self._expected = frozenset(keys)
 
@@ -189,8 +191,8 @@ class AttestedPeers:
                 "RosterInvalid",
                 f"no attested link to {len(missing)} members, among them {missing[0]}",
                 got=f"{len(linked) - 1} links",
-                expected="one to each other member",
-                hint="their hosts have to dial each other first; another image never gets a link",
+                expected="a link to each other member",
+                hint="let their hosts connect first, and check that they run an accepted build",
             )
 
     def _check_machines(self, keys: Iterable[XOnlyKey]) -> None:
@@ -205,10 +207,10 @@ class AttestedPeers:
         if seats > 1:
             raise Refused(
                 "RosterInvalid",
-                "seats on one machine",
+                "the roster has several seats on one machine",
                 got=f"{seats} on {machine}",
                 expected="at most 1",
-                hint="each operator runs its enclave on a machine of its own",
+                hint="run each operator's enclave on a separate machine",
             )
 
     # Links are identified by their numbers. Hosts carry the returned messages to the other end.
@@ -236,7 +238,7 @@ class AttestedPeers:
         return self._board.fetch(number) if self._board.has(number) else []
 
     def tick(self, talks: int, instance: int, best: BestHeader) -> Tick:
-        """Make a heartbeat, and begin exchanges with some of the peers."""
+        """Make a heartbeat, and begin to exchange heartbeats with some of the peers."""
         self._board.sweep()
         self.dates.renew()
         if self._key.public in self._pulse.members:
@@ -270,7 +272,10 @@ class AttestedPeers:
     # The roster.
 
     def settle(self, rosters: Sequence[Roster]) -> None:
-        """Follow the rosters on the chain. Before the deploy, follow the accepted first roster."""
+        """Update the known members from the rosters on the chain.
+
+        Until the network's deploy is in a block, `rosters` is the first roster, or empty.
+        """
         self._texts.follow(rosters)
         self._remember_text()
         newest = self._texts.newest
@@ -309,7 +314,9 @@ class AttestedPeers:
         self.require(roster.keys)
         state = self._texts.of(roster)
         if state.images != self._attesting.images:
-            raise Refused("RosterInvalid", "the first roster has other images than configured")
+            raise Refused(
+                "RosterInvalid", "the first roster's builds differ from the configured builds"
+            )
         check_shares(state, self._attesting)
         self._check_machines(roster.keys)
 
@@ -317,12 +324,12 @@ class AttestedPeers:
         """Raise `Refused` unless this roster may replace the newest one.
 
         This is checked before the enclave votes for the roster's spell, because nobody can undo a
-        spell on the chain (threats R2, R15). If the build of a member is known, the new roster must
-        accept it (threat A16). A quorum of the new roster must be reachable.
+        spell on the chain (threats R2, R15). The new roster must accept the build of each member
+        whose build this enclave knows (threat A16). A quorum of the new roster must be reachable.
         """
         state, newest = self._texts.of(roster), self._texts.newest
         if newest is None or self._texts.lacking:
-            raise Refused("ViewStale", "the text of the newest roster is not here yet")
+            raise Refused("ViewStale", "this enclave has not received the newest roster text yet")
         check_follows(self._texts.of(newest), state, self._attesting)
         self._check_machines(roster.keys)
         if guilty := sorted(self._pulse.guilty & set(roster.keys)):
@@ -340,7 +347,7 @@ class AttestedPeers:
                     "RosterInvalid",
                     f"member {key} runs a build that the roster does not accept",
                     got=f"PCR0 {runs[key][0].hex()[:24]}..",
-                    expected="a roster without it, or with its build",
+                    expected="a roster without this member, or one that accepts its build",
                     hint="replace this operator by one that runs an accepted build",
                 )
         reached = (runs.keys() | self.alive) & set(roster.keys)
@@ -350,11 +357,11 @@ class AttestedPeers:
                 "too few members of the next roster can be reached",
                 got=str(len(reached)),
                 expected=f"at least {roster.quorum}",
-                hint="wait until they are back, or replace those that are down",
+                hint="wait until the unreachable members are back, or replace them",
             )
 
     def check_newcomers(self, roster: Roster) -> None:
-        """Do the same as `check_next()`.
+        """Raise `Refused` unless this roster passes `check_next()`.
 
         New members must also have an attested link to this enclave.
         """

@@ -1,9 +1,9 @@
 """Checks whole histories, and raises an alarm if a quorum signed an incorrect transaction.
 
-A request does not need the ancestors of a transaction that a quorum signed. But a host can show the
-whole history to its enclave, which then checks every transaction in it (docs/protocol.md, section
-11). If a quorum signed an incorrect transaction, enclaves of its roster are broken, or their keys
-are stolen. This enclave then stops signing.
+When an enclave checks a signing request, it trusts earlier transactions that a quorum signed, and
+skips their ancestors. Later, its host sends it these ancestors, and the enclave checks each of them
+(docs/protocol.md, section 11). If a quorum signed an incorrect transaction, enclaves of its roster
+are broken, or their keys are stolen. This enclave then stops signing.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from grail_enclave.records import Records
 from grail_enclave.trusted_chain import TrustedState
 
 ALARM: Final = b"alarm"
-"""Name of the record that has the txid of the alarm."""
+"""Name of the stored record with the txid of the transaction that caused the alarm."""
 
 
 class Audit:
@@ -56,7 +56,7 @@ class Audit:
         if self.alarm is not None:
             raise Refused(
                 "AnchorContradicted",
-                "a transaction that a quorum signed is incorrect by a full check",
+                "a full check found that a quorum signed an incorrect transaction",
                 got=str(self.alarm),
                 expected="a correct history",
             )

@@ -1,4 +1,4 @@
-"""Verifies the proofs of ancestors in one batch, at less than half the cost of single checks.
+"""Verifies the proofs of a transaction's ancestors in one batch, which is over twice as fast.
 
 While an enclave checks a history, `verify()` only collects the proofs. `settle()` then checks all
 proofs in one equation with new random weights of 128 bits (threat Z23). The results for the history
@@ -16,7 +16,7 @@ from grail.zk.groth16 import Statement
 
 
 class ProofBatch:
-    """The proofs of one history. `Judge` gets `verify()` as its verifier."""
+    """The proofs of one history. The checker of spells (`Judge`) calls `verify()` for each."""
 
     def __init__(self) -> None:
         self._open: list[Statement] = []
@@ -51,5 +51,5 @@ class ProofBatch:
         if faults:
             found = {each: faults.get(index) for index, each in enumerate(self._open)}
             self._verdicts = found
-            raise Incorrect(f"{len(faults)} of {len(self._open)} proofs do not hold")
+            raise Incorrect(f"{len(faults)} of {len(self._open)} proofs are invalid")
         self._open.clear()

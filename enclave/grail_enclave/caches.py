@@ -1,7 +1,7 @@
 """Caches of an enclave: parsed bundles, and results of checked transactions.
 
-Every entry comes from a check in this process (threat G13). The caches have a limited size. If an
-entry is lost, this costs only time.
+Every entry comes from a check in this process (threat G13). The caches have a limited size. An
+evicted entry is computed again when it is needed.
 """
 
 from __future__ import annotations
@@ -104,7 +104,8 @@ class RequestBundles(Mapping[bytes, Bundle]):
 class Verdict:
     """The charms of a transaction's outputs.
 
-    `whole` says that they were checked back to the mints, without trusting any quorum's signature.
+    `whole` says that all ancestors were checked, back to the transactions that minted the charms,
+    without trusting any quorum's signature.
     """
 
     charms: Charms

@@ -1,4 +1,4 @@
-"""A signing request while an enclave checks it."""
+"""A signing request with the results of its checks. The signing rules pass it to each other."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class RequestCase:
     def renew(self, trusted: TrustedState) -> None:
         """Prepare another check of the same request.
 
-        The chain's tip and the rosters must be the same as before, because earlier results stay.
+        The chain's tip and the rosters must be unchanged, because earlier results are reused.
         """
         self.trusted = trusted
         self.scope, self.proposal, self.votes, self.blocker = None, None, (), None
@@ -46,8 +46,8 @@ class RequestCase:
         self._established[type(proof)] = proof
 
     def got(self, kind: type[T]) -> T:
-        """Return the result that has this type. Raises `Refused` if no rule has established it."""
+        """Return the result that has this type. Raises `Refused` if no rule has produced it."""
         proof = self._established.get(kind)
         if not isinstance(proof, kind):
-            raise Refused("Unchecked", f"no rule has established {kind.__name__}")
+            raise Refused("Unchecked", f"no earlier rule has produced the result {kind.__name__}")
         return proof

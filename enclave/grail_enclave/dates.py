@@ -1,4 +1,4 @@
-"""The date in an enclave, from its clock and its security module (docs/time.md)."""
+"""Estimates the time in an enclave, from its own and its peers' security modules (docs/time.md)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ OWN_SECONDS: Final = 3_600.0
 def seconds() -> float:
     """Return monotonic seconds. On Linux, the time in which the machine sleeps is included.
 
-    Otherwise old messages would look fresh after the machine has slept.
+    If that time were left out, old messages would look fresh after the machine wakes up.
     """
     if sys.platform == "linux":
         return time.clock_gettime(time.CLOCK_BOOTTIME)
@@ -61,11 +61,11 @@ class Dates:
         self._clock.note(self._own.keys.public, Reading(found.timestamp / 1_000, asked, answer))
 
     def take(self, key: XOnlyKey, reading: Reading) -> None:
-        """Use the time that an admitted peer's security module stated.
+        """Record a reading: the time that an admitted peer's security module stated.
 
         Raises `AttestationInvalid` TimeBehind or TimeAhead if the time cannot be the present. The
-        reading is used even then. So the readings of a quorum can correct this enclave's clock,
-        while fewer readings cannot.
+        reading is recorded even then, so that a quorum of such readings can correct this enclave's
+        clock. Fewer readings cannot change the clock.
         """
         self.renew()
         self._clock.note(key, reading)
@@ -83,14 +83,14 @@ class Dates:
     def check_made(self, time: float, within: float) -> None:
         """Raise `AttestationInvalid` if a document's `time` is too old, or in the future.
 
-        The time may be at most `within` seconds ago.
+        Too old means more than `within` seconds ago.
         """
         self.renew()
         now = self._monotonic()
         self._clock.check(Reading(time, now - within, now))
 
     def follow(self, members: Sequence[XOnlyKey], quorum: int) -> None:
-        """Use the readings of these members. Up to n - quorum of the readings may be false."""
+        """Use the readings of these n members. Up to n - quorum of the readings may be false."""
         self._clock.follow(members, len(members) - quorum)
 
     def follow_chain(self, headers: HeaderChain) -> None:
@@ -109,8 +109,8 @@ class Dates:
         """Return `latest`, to check headers that have times up to `time`.
 
         If `time` is later than allowed, this enclave's clock may have stopped for a while. So the
-        security module is asked first. Only this enclave's own host sends headers, so nobody else
-        has to wait for the answer.
+        security module is asked first. Only this enclave's own host sends headers, so strangers
+        cannot cause this extra work.
         """
         if time > self.latest:
             self._ask()

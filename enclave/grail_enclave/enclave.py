@@ -84,13 +84,13 @@ from grail_enclave.spends import evident_spends, shown_spend
 from grail_enclave.trusted_chain import TrustedState
 
 MAX_CASE_BYTES = 32_000_000
-"""Maximum number of bytes of checked requests in memory. They are kept so that the checks are not
-repeated before signing."""
+"""Maximum number of bytes of checked requests in memory. The requests are cached so that their
+checks are not repeated before signing."""
 
 RETIRED = {
-    frames.SIGN: f"{frames.COMMIT}, then {frames.SHARE}: the group signs as one",
-    frames.GRANT: "nothing: an enclave that starts again goes on from its own sealed state",
-    frames.NEWEST: "nothing: an operator votes with one key, however often it starts",
+    frames.SIGN: f"{frames.COMMIT}, then {frames.SHARE}: the operators make one signature together",
+    frames.GRANT: "no frame: a restarted enclave continues from its own stored records",
+    frames.NEWEST: "no frame: an operator keeps its key across restarts",
 }
 """Frames of earlier versions, and what has replaced them."""
 
@@ -179,7 +179,7 @@ class Enclave:
             key.public, self._members, self._keys, self._acceptor, records=self._records
         )
         self._handlers = self._all_handlers()
-        self._show_rosters()  # those that an earlier process recorded
+        self._show_rosters()  # an earlier process may have stored the first roster
 
     def _all_handlers(self) -> dict[str, Callable[..., Any]]:
         """Return the handler of each kind of frame.
@@ -227,7 +227,12 @@ class Enclave:
     def _handler(self, kind: str) -> Callable[..., Any]:
         """Return the handler of one kind of frame. Raises `Refused` if there is none."""
         if kind in RETIRED:
-            raise Refused("Retired", f"{kind} is served no more", got=kind, expected=RETIRED[kind])
+            raise Refused(
+                "Retired",
+                f"the frame {kind} is no longer supported",
+                got=kind,
+                expected=RETIRED[kind],
+            )
         if kind not in self._handlers:
             raise Refused("FrameInvalid", "this network's enclaves do not attest to each other")
         return self._handlers[kind]
@@ -245,8 +250,8 @@ class Enclave:
         No request can call this.
 
         Both enclaves use the same caches, the same attested peers, and the objects in `shared`. The
-        peers are shared because the keys of a link must not be copied. The copy has no nonces,
-        because a nonce must never exist twice (threat F2).
+        peers are shared because the encryption keys of a link must not be copied. The copy has no
+        nonces, because a nonce must never exist twice (threat F2).
         """
         records = self._records.copy()
         dates = None if self._peers is None else self._peers.dates
@@ -294,7 +299,7 @@ class Enclave:
     def state_hash(self) -> bytes:
         """Return a digest of all state on which votes and signatures depend.
 
-        No refusal changes this digest.
+        A refused request leaves this digest unchanged.
         """
         tip, deployed = self._headers.tip, self._members.deployed
         agreed = self._members.agreed
@@ -361,9 +366,9 @@ class Enclave:
         return self._best()
 
     def _compare_chains(self) -> bool:
-        """Find the newest block of this chain that a quorum has, too.
+        """Find the newest block of this enclave's chain that a quorum of members also has.
 
-        Returns whether it is another block than before.
+        Returns whether that block has changed since the last call.
         """
         epoch = self._members.record.deciding(self._headers.tip.height + 1)
         if epoch is None or self._peers is None:
@@ -409,7 +414,7 @@ class Enclave:
         if self._peers is not None:
             self._peers.check_next(following.roster)
         self._members.agree(following)
-        self._cases.clear()  # requests admitted for another roster are checked again
+        self._cases.clear()  # cached results may depend on the previous choice of roster
 
     def _record(self, record: DeployRecord) -> list[Any]:
         deployed = self._members.deploy(record, self.trusted_state())
@@ -417,7 +422,7 @@ class Enclave:
         return [deployed.record.epochs[-1].number, deployed.nft]
 
     def _note_record(self) -> None:
-        """React if new blocks, a reorganisation or a frame have changed the known rosters."""
+        """Update the peers and the epochs if the known rosters have changed."""
         deployed = self._members.deployed
         if deployed is self._last_deployed:
             return
@@ -503,7 +508,10 @@ class Enclave:
         shares = self._shares_for(admitted)  # raises before anything changes (threat S34)
         locked = acceptor.lock(votes, proposal)
         if isinstance(locked, Blocker):
-            raise _Blocked(Refused(locked.rule, "another ballot or transaction blocks it"), locked)
+            raise _Blocked(
+                Refused(locked.rule, "another ballot or transaction blocks this transaction"),
+                locked,
+            )
         require_decided(admitted.checked, proposal, locked)
         self._hear(acceptor.scope, votes)
         self._confirmed(admitted.shown, acceptor)
@@ -545,7 +553,7 @@ class Enclave:
                 "NotMember",
                 "this enclave has no share of the group key",
                 got=str(self._key.public),
-                expected="a member that made it",
+                expected="a member that holds a share",
             )
         return shares
 
@@ -616,9 +624,9 @@ class Enclave:
     def _shared_depth(self, block: BlockHash) -> int:
         """Return how deep a block is on the chain that a quorum has (threat G10).
 
-        An enclave that has left the roster gets no reports of other chains. For this enclave, a
-        block counts once it is k blocks deep on its own chain (docs/protocol.md, section 10, rule
-        6).
+        An enclave that has left the roster no longer learns the members' best blocks. Such an
+        enclave counts a block once it is k blocks deep on its own chain (docs/protocol.md, section
+        10, rule 6).
         """
         if self._seated:
             return self._shared.depth(block)
@@ -628,7 +636,8 @@ class Enclave:
     def _admitted(self, raw: bytes, stage: Stage) -> _AdmittedRequest:
         self._audit.require_none()
         if stage is not Stage.ADMIT:
-            # Step 5 does not run at this stage, so check here that there is a roster.
+            # The rule ViewStale (step 5) does not run at this stage, so check here that there is a
+            # roster.
             self._require_record()
         case = self._case(raw)
         checked = admit(case, stage, self._rules, self._trace)
@@ -650,12 +659,14 @@ class Enclave:
     def _check_first_vote(self, roster: Roster) -> None:
         """Raise `Refused` RosterDoubted unless this enclave may vote for this next roster.
 
-        These conditions are only for first votes. If a spell already has votes, it is finished even
-        if a new member is gone. Otherwise nobody could spend the Grail NFT, and no other roster
-        could follow (threat R14).
+        These conditions apply only to first votes. If a spell already has votes, the operators
+        finish it even if a new member is unreachable. An unfinished spell would block the Grail
+        NFT, the charm that holds the roster, so no other roster could follow (threat R14).
         """
         if roster in self._members.agreed[:-1]:
-            raise Refused("RosterDoubted", "its operator wants another roster to follow by now")
+            raise Refused(
+                "RosterDoubted", "this enclave's operator has since chosen a different next roster"
+            )
         if self._peers is None:
             return
         try:
@@ -666,7 +677,7 @@ class Enclave:
             ) from exc
 
     def _admitted_or_begun(self, raw: bytes, shown: Evidence = NOTHING_SHOWN) -> _AdmittedRequest:
-        """Do the same as `_admitted()`, but also accept a request that has votes already.
+        """Check a request like `_admitted()`, but more leniently if it has votes already.
 
         Such a request may now fail the rules that depend on the time. It must still be finished,
         because its votes may block other requests.
@@ -697,9 +708,9 @@ class Enclave:
         return case
 
     def _reply_unless_blocked(self, admitted: _AdmittedRequest, answer: A | Blocker) -> A:
-        """Return the signed message, unless something blocks the request (step 17).
+        """Return the signed message, unless something blocks the request (signing rule 17).
 
-        Otherwise raise a refusal that names the transaction or ballot that blocks the request.
+        For a blocked request, raise a refusal that names the blocking transaction or ballot.
         """
         blocker = answer if isinstance(answer, Blocker) else None
         admitted.case.blocker = blocker
@@ -711,7 +722,7 @@ class Enclave:
             raise
         if isinstance(answer, Blocker):
             raise Refused("OutpointTaken", "another transaction blocks this one")
-        # Record them only now, since a refused request must change no state (threat S34).
+        # Record the spends only now, since a refused request must change no state (threat S34).
         self._confirmed(admitted.shown, admitted.acceptor)
         return answer
 

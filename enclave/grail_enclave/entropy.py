@@ -2,9 +2,9 @@
 
     key = HKDF-SHA512(cs(module) || cs(kernel) || cs(processor), info "grail/enclave/key/1")
 
-The security module and the kernel give random bytes, and the processor gives the jitter of its
-timing. The key is as strong as the best of the three sources. An attacker who controls two sources
-learns nothing about the key (threat A12).
+`cs` puts a length in front of its bytes. The security module and the kernel give random bytes, and
+the processor gives the jitter of its timing. The key is as strong as the best of the three sources.
+An attacker who controls two sources learns nothing about the key (threat A12).
 
 The bytes of the module and the kernel must first pass the health tests of NIST SP 800-90B, section
 4.4. The tests cover 1,024 samples, as section 4.3 requires at a start. The jitter is an additional
@@ -37,18 +37,18 @@ INFO: Final = b"grail/enclave/key/1"
 SAMPLES: Final = 1_024
 """Number of bytes that are tested (section 4.3, start-up tests)."""
 MAX_QUESTIONS: Final = 64
-"""Maximum number of requests to the security module for these bytes. AWS's module returns 256 bytes
-at once."""
+"""Maximum number of requests to the security module for `SAMPLES` bytes. AWS's module returns 256
+bytes at once."""
 ALARM: Final = 30
-"""The significance level alpha of the tests is 2^-30. With sound sources, they refuse one start in
-two million."""
+"""The significance level alpha of the tests is 2^-30. With healthy sources, the tests fail by
+chance at one start in two million."""
 ENTROPY: Final = 8
-"""Number of bits of entropy in a byte. Both sources claim the full 8 bits, because a DRBG makes
-their output."""
+"""Number of bits of entropy in a byte. Both sources claim the full 8 bits, because their output
+comes from a cryptographic generator (DRBG)."""
 REPEATS: Final = 1 + -(-ALARM // ENTROPY)
 """This many equal bytes in a row fail the test (section 4.4.1): C = 1 + ceil(-log2(alpha) / H)."""
 WINDOW: Final = 512
-"""Number of bytes in one window of the second test."""
+"""Number of bytes in one window of the adaptive proportion test (section 4.4.2)."""
 PROPORTION: Final = 16
 """A window fails if its first byte occurs in it this many times (section 4.4.2).
 
@@ -88,7 +88,7 @@ def check(source: str, blocks: Sequence[bytes]) -> None:
     if len(samples) < SAMPLES:
         raise _unfit(source, f"{len(samples)} bytes in {len(blocks)} answers", f"{SAMPLES}")
     if len(set(blocks)) != len(blocks):
-        raise _unfit(source, "the same answer twice", "another each time")
+        raise _unfit(source, "the same answer twice", "a different answer each time")
     longest = max(len(list(run)) for _, run in groupby(samples))
     if longest >= REPEATS:
         raise _unfit(source, f"one byte {longest} times in a row", f"fewer than {REPEATS}")
@@ -102,7 +102,7 @@ def check(source: str, blocks: Sequence[bytes]) -> None:
 def _unfit(source: str, got: str, expected: str) -> SourceUnfit:
     return SourceUnfit(
         f"{source}: got {got}, expected {expected}",
-        hint="no key is drawn from it: start on another machine, and report this one",
+        hint="no key was generated: start the enclave on another machine, and report this machine",
     )
 
 

@@ -1,4 +1,4 @@
-"""Decrypts the answers of AWS's key service to calls with a `Recipient`.
+"""Decrypts the answers that AWS's key service encrypts for an enclave (the `Recipient`).
 
 An answer is a CMS EnvelopedData (RFC 5652). AWS writes BER with indefinite lengths, which libraries
 for DER cannot read. The envelope has one recipient, and is encrypted by RSAES-OAEP (with SHA-256
@@ -38,7 +38,7 @@ def parsed(raw: bytes) -> Node:
         raise DecodeError(f"envelope: {len(raw)} bytes, expected at most {MAX_ENVELOPE}")
     node, end = _node(raw, 0, len(raw), 0)
     if end != len(raw):
-        raise DecodeError("envelope: bytes are left after its end")
+        raise DecodeError("envelope: extra bytes follow the encoded value")
     return node
 
 
@@ -47,12 +47,14 @@ def _node(raw: bytes, at: int, limit: int, depth: int) -> tuple[Node, int]:
     if depth > MAX_DEPTH:
         raise DecodeError(f"envelope: nested deeper than {MAX_DEPTH}")
     if at + 2 > limit:
-        raise DecodeError("envelope: it ends too early")
+        raise DecodeError("envelope: the data ends too early")
     tag, first = raw[at], raw[at + 1]
     constructed = bool(tag & _CONSTRUCTED)
     start, end = at + 2, limit
     if tag & 0x1F == 0x1F or (first == 0x80 and not constructed):
-        raise DecodeError("envelope: a tag or a length that is not used there")
+        raise DecodeError(
+            "envelope: got a multi-byte tag, or a primitive value of indefinite length"
+        )
     if first != 0x80:
         size = first
         if first > 0x80:
@@ -60,7 +62,7 @@ def _node(raw: bytes, at: int, limit: int, depth: int) -> tuple[Node, int]:
             size = int.from_bytes(raw[at + 2 : start], "big")
         end = start + size
         if end > limit:
-            raise DecodeError("envelope: it ends too early")
+            raise DecodeError("envelope: the data ends too early")
     if not constructed:
         return (tag, raw[start:end]), end
     parts: list[Node] = []
@@ -101,7 +103,9 @@ def read(raw: bytes) -> tuple[bytes, bytes, bytes]:
         names = [_bytes(each, _OID) for each in (kind, _parts(wrapping, _SEQUENCE)[0], cipher)]
         found = _bytes(key, _OCTETS), _bytes(iv, _OCTETS), _bytes(content, _CONTEXT)
     except (ValueError, IndexError) as exc:
-        raise DecodeError(f"envelope: not the parts of an EnvelopedData: {exc}") from exc
+        raise DecodeError(
+            f"envelope: the structure is not that of an EnvelopedData: {exc}"
+        ) from exc
     if names != [ENVELOPED_DATA, RSAES_OAEP, AES_256_CBC]:
         raise DecodeError(
             f"envelope: got algorithms {', '.join(name.hex() for name in names)}, "
@@ -126,4 +130,4 @@ def opened(raw: bytes, key: RSAPrivateKey) -> bytes:
         unpadder = PKCS7(128).unpadder()
         return unpadder.update(padded) + unpadder.finalize()
     except ValueError as exc:
-        raise DecodeError("envelope: not for this key, or changed") from exc
+        raise DecodeError("envelope: it is not for this key, or was changed") from exc

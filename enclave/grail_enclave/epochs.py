@@ -1,8 +1,8 @@
 """One enclave's voting state for each roster, and the change from one roster to the next.
 
 An epoch is the time in which one roster decides. The enclave stores the votes, promises and locks
-of each epoch in its records. So a new process of the same operator continues from them. A `Scope`
-is the context in which the messages of one epoch are valid.
+of each epoch in its records. So after a restart, the enclave continues from the stored state. A
+`Scope` is the context in which the messages of one epoch are valid.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ YES = b"\x01"
 
 
 class Epochs:
-    """The voting states of all rosters that contain this enclave. Iteration is in order of time.
+    """The voting states of all rosters that contain this enclave. Iteration is oldest first.
 
     A voting state is kept even if a reorganisation removes its roster. If the roster comes back,
     the enclave must still know how it voted.
@@ -101,13 +101,14 @@ class Epochs:
     ) -> Closing:
         """End an epoch, and return the closing message.
 
-        `held` must have signatures of a quorum of the next roster. They confirm that these members
-        have the key. Raises `Refused`. The rule is EpochBegins if the epoch never began in this
-        enclave. The closing message would then lack the locks of earlier epochs.
+        The closing message lists this enclave's locks, which the next roster inherits. In `held`, a
+        quorum of the next roster must have signed that they have shares of the group key. Raises
+        `Refused`. The rule is EpochBegins if the epoch never began in this enclave, because the
+        closing message would then lack the locks of earlier epochs.
         """
         epoch, newest = self._number(ended), self._members.newest()
         if epoch == newest.epoch:
-            raise Refused("RosterInvalid", "no other roster is on record", got=f"epoch {epoch}")
+            raise Refused("RosterInvalid", "no later roster is on record", got=f"epoch {epoch}")
         self._keys.require_held(terms_of(newest), newest.epoch, group, held, newest.quorum)
         state = self._states.get(self._members.scope(epoch))
         if state is None:
@@ -126,7 +127,9 @@ class Epochs:
         ended = closing.close.head.roster
         began = self._members.began
         if ended not in began[:-1]:
-            raise Refused("RosterInvalid", "no epoch follows that one", got=str(ended))
+            raise Refused(
+                "RosterInvalid", "no epoch follows the one that the message closes", got=str(ended)
+            )
         epoch = began.index(ended) + 1
         *before, scope = map(self._members.scope, range(epoch + 1))
         if self._key not in scope.keys or self.told(closing.close.head.sender, ended):
@@ -138,7 +141,7 @@ class Epochs:
             locks = gathered.locks(state.expelled())
             if begun is None:
                 self._inherit(state, locks, before)
-                self._begin(scope, state)  # only now, with all earlier locks
+                self._begin(scope, state)  # only after the earlier locks were inherited
             else:
                 begun.disinherit(locks)
         if scope in self._states:
@@ -168,7 +171,7 @@ class Epochs:
     def told(self, operator: U16, roster: OutPoint) -> Closing | None:
         """Return a stored closing message, for a member that was offline.
 
-        Returns None if it is unknown.
+        Returns None if no message of this operator is stored.
         """
         kept = self._records.get(_end(roster, operator))
         if kept is not None and (roster, operator) not in self._ends:
@@ -237,6 +240,6 @@ def _not_begun(epoch: int) -> Refused:
     return Refused(
         "EpochBegins",
         f"epoch {epoch} begins once the previous one is closed",
-        expected="closing messages of a quorum of its members",
-        hint="ask again: the change of roster takes a few seconds",
+        expected="closing messages from a quorum of the previous roster",
+        hint="try again: the change of roster takes a few seconds",
     )

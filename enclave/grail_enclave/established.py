@@ -1,4 +1,7 @@
-"""The results of the signing rules. A result is created only after its check has passed."""
+"""The results of the signing rules. A result is created only after its check has passed.
+
+The step numbers are those of docs/protocol.md, section 9.
+"""
 
 from __future__ import annotations
 
@@ -57,4 +60,4 @@ class EscrowHeights:
 
 @dataclass(frozen=True, slots=True)
 class Passed:
-    """The result of a rule that establishes nothing for later rules."""
+    """The result of a rule that passed, and has no data for later rules."""

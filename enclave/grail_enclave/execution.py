@@ -1,9 +1,9 @@
 """Installs a seccomp filter that forbids execve, so that this process can start no program.
 
 An attacker who can call functions of the C library is then limited to the code that this process
-has loaded. This code was measured. The filter has only a few BPF instructions (Linux,
-Documentation/userspace-api/seccomp_filter.rst). They are written here, so that the image needs no
-library for them.
+has loaded. Attestation covers that code. The filter has only a few BPF instructions (Linux,
+Documentation/userspace-api/seccomp_filter.rst). The instructions are written out here, so that the
+image needs no library for them.
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ def program(machine: str) -> bytes:
 def forbid_programs() -> None:
     """Forbid execve in this thread and in all threads that it starts.
 
-    Call this function in the first thread. It does nothing on machines that `CALLS` does not list.
-    Raises `Unavailable` if the kernel has no seccomp filters.
+    Call this function before any other thread starts. It does nothing on machines that `CALLS` does
+    not list. Raises `Unavailable` if the kernel has no seccomp filters.
     """
     machine = os.uname().machine
     if sys.platform != "linux" or machine not in CALLS:
@@ -78,5 +78,5 @@ def forbid_programs() -> None:
         if libc.prctl(*given) != 0:
             raise Unavailable(
                 f"seccomp: {os.strerror(ctypes.get_errno())}",
-                hint="the kernel needs CONFIG_SECCOMP_FILTER",
+                hint="use a kernel that was built with CONFIG_SECCOMP_FILTER",
             )

@@ -1,6 +1,7 @@
 """Steps 13 to 18 of the signing rules: outputs, fee, heights and votes.
 
-The last part of step 4 is here, too, because it needs the result of step 9.
+`signing_rules` lists all steps. The last part of step 4 is here, too, because it needs the result
+of step 9.
 """
 
 from __future__ import annotations
@@ -54,9 +55,10 @@ def deposit_depth(case: RequestCase) -> EscrowHeights:
 
 
 def _check_mint(case: RequestCase, checked: CheckedTx) -> None:
-    """Check the inputs if more units of a backed token are minted than the escrows deposit.
+    """Require depth if a backed token, such as zkBTC, is minted beyond the sats in the escrows.
 
-    In this case, every input that the quorum does not sign needs k confirmations, too.
+    The remaining sats then come from inputs that the quorum does not sign. So each of these inputs
+    needs k confirmations, too.
     """
     heights, k = case.got(ParentHeights).heights, case.trusted.configuration.network.k
     signed = {spend.index for spend in checked.quorum_inputs}
@@ -83,7 +85,7 @@ def _shallow(case: RequestCase, index: int, what: str, least: int) -> Refused:
     depth = 0 if height is None else case.trusted.next_height - height
     return Refused(
         "NotConfirmed",
-        f"input {index} is {what}, and not deep enough",
+        f"input {index} is {what}, and is not deep enough",
         got=f"{depth} confirmations",
         expected=f"{least}",
     )
@@ -109,7 +111,7 @@ def output_forbidden(case: RequestCase) -> Passed:
 
 @rule("FeeOutOfRange", 14, "S22", "S26")
 def fee_out_of_range(case: RequestCase) -> Passed:
-    """Step 14: the fee and the fee rate are within policy. The rate is for the signed size."""
+    """Step 14: the fee and the fee rate are within policy. The rate uses the final size."""
     checked, policy = case.got(CheckedTx), case.trusted.configuration
     weight = signed_weight(checked.tx, checked.quorum_inputs)
     if weight > MAX_STANDARD_WEIGHT:
@@ -129,7 +131,12 @@ def fee_out_of_range(case: RequestCase) -> Passed:
 
 
 def _fee_refused(got: str, expected: str) -> Refused:
-    return Refused("FeeOutOfRange", "the fee is outside policy", got=got, expected=expected)
+    return Refused(
+        "FeeOutOfRange",
+        "the fee or the weight is outside the configured limits",
+        got=got,
+        expected=expected,
+    )
 
 
 @rule("HeightStale", 15, "S26", "G12", stages=FIRST)
@@ -146,14 +153,17 @@ def height_stale(case: RequestCase) -> Passed:
     least = tip - HEIGHT_WINDOW if shown else 0
     if locktime >= LOCKTIME_THRESHOLD or not least <= locktime <= tip:
         raise Refused(
-            "HeightStale", "nLockTime", got=str(locktime), expected=f"{max(least, 0)} to {tip}"
+            "HeightStale",
+            "nLockTime is out of range",
+            got=str(locktime),
+            expected=f"{max(least, 0)} to {tip}",
         )
     return Passed()
 
 
 @rule("RecoveryNear", 16, "S19", "S20", stages=FIRST)
 def recovery_near(case: RequestCase) -> Passed:
-    """Step 16: no owner of an escrow can withdraw it soon. The policy sets the margin."""
+    """Step 16: no owner can take an escrow back within the next `recovery_margin` blocks."""
     spell, margin = case.got(Spell), case.trusted.configuration.recovery_margin
     heights = dict(case.got(EscrowHeights).rows)
     rows = {row.input: row for inputs in spell.x.values() for row in inputs.rows}
@@ -190,7 +200,7 @@ def not_decided(case: RequestCase) -> Decision:
     decision = check_decision(case.scope, case.votes, case.proposal)
     headers, lag = case.trusted.headers, case.trusted.configuration.header_lag
     reported = sorted((vote.head.best for vote in decision.votes), key=lambda best: best.work)
-    # As in ViewStale, ignore the n - q highest reports, because up to n - q members may lie.
+    # Of n members, up to n - quorum may lie. So ignore that many of the highest reports.
     honest = reported[-1 - min(case.scope.n - case.scope.quorum, len(reported) - 1)]
     if honest.work > headers.tip.work + lag * headers.block_work:
         raise Refused(

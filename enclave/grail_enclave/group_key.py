@@ -1,8 +1,9 @@
 """Creates the group key together with other enclaves, and stores this enclave's shares of it.
 
-Every member gives a part of its own secret to each other member, so that nobody ever has the whole
-key (FROST). Hosts carry the messages between the enclaves. They can lose a message, but they can
-neither read nor change the parts in it. A dealing is one distribution of shares of the key.
+This is FROST's distributed key generation, in which nobody ever has the whole key. Each member
+publishes a *first message*, with its commitments and an encryption key. Then it splits its own
+secret into *parts*, one for each member. A member computes its share from the parts that it
+receives. Hosts carry the messages. They can lose a message, but can neither read nor change a part.
 """
 
 from __future__ import annotations
@@ -39,8 +40,8 @@ SETTLED = b"key"
 """Name of the record with the network's group key."""
 
 NOBODY = hashlib.sha256(b"grail/key/nobody").digest()
-"""A public key whose secret nobody knows. Parts for members that sent no key are encrypted for
-it."""
+"""A public key whose secret nobody knows. If a member sent no valid encryption key, its part is
+encrypted for this key, so nobody can read the part."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,9 +63,9 @@ class _Ceremony:
 
 @dataclass(slots=True)
 class _Joining:
-    """A transfer of the key to this enclave. The host of one member carries its messages.
+    """A handover of the key to this enclave. The host of one member carries the messages.
 
-    `taken` is the number of shares that this host has brought.
+    `taken` is the number of shares that this enclave has received through that host.
     """
 
     terms: KeyTerms
@@ -76,9 +77,9 @@ class _Joining:
 class GroupKeys:
     """The shares that one enclave has, by roster, and the key generation in progress.
 
-    Once `settle()` has stored the network's key, this enclave takes part in the creation and
-    transfer of no other key. Otherwise a host could give all members shares of a key of its own,
-    and have the real shares deleted.
+    Once `settle()` has stored the network's key, this enclave refuses to generate or to hand over
+    any other key. Without this rule, a host could give all members shares of a key of its own, and
+    have the real shares deleted.
 
     Shares of different dealings cannot be combined. So a new share is stored beside the older
     shares for the same roster. If a new share replaced the older ones, and only some members got
@@ -126,15 +127,15 @@ class GroupKeys:
             raise _invalid(f"group key {group.key}", f"the network's, {self._settled}")
 
     def shares(self, terms: KeyTerms) -> tuple[Share, ...]:
-        """Return this enclave's shares among these members, one for each dealing."""
+        """Return this enclave's shares in the roster with these `terms`, one for each dealing."""
         return self._shares.get(terms, ())
 
     def share(self, terms: KeyTerms) -> Share | None:
-        """Return the newest of these shares, or None if there is none."""
+        """Return this enclave's newest share in the roster with these `terms`, or None."""
         return next(reversed(self.shares(terms)), None)
 
     def held(self, terms: KeyTerms, epoch: int) -> list[tuple[GroupKey, bytes]]:
-        """Sign that this enclave has its shares among these members, once for each dealing.
+        """Sign a confirmation for each share that this enclave has in the roster with `terms`.
 
         `epoch` is the epoch of the newest known roster.
         """
@@ -161,7 +162,11 @@ class GroupKeys:
         """
         self._require_unsettled()
         if self._key.public not in terms.keys:
-            raise Refused("NotMember", "own key is not among them", got=str(self._key.public))
+            raise Refused(
+                "NotMember",
+                "this enclave's key is not among the members' keys",
+                got=str(self._key.public),
+            )
         seat = terms.seat(self._key.public)
         alone = len(terms.keys) == 1
         dealing = None if alone else Dealing(seat, len(terms.keys), terms.quorum)
@@ -170,7 +175,7 @@ class GroupKeys:
         return SignedFirst(made.first, self._key.sign(digest))
 
     def deal(self, firsts: Firsts) -> list[bytes]:
-        """Return the part for each other member, encrypted for this member and signed.
+        """Return a signed part for each other member, encrypted so that only its receiver reads it.
 
         The part at this enclave's own seat is empty. Each first message must be signed by its
         member for this key generation (threats F7, F9). Raises `Refused` KeyInvalid, which names a
@@ -180,15 +185,20 @@ class GroupKeys:
         ceremony = self._under_way(dealt=False)
         terms = ceremony.terms
         if len(firsts) != len(terms.keys):
-            raise _invalid(f"{len(firsts)} messages", f"one of each of {len(terms.keys)} members")
+            raise _invalid(f"{len(firsts)} messages", f"one from each of {len(terms.keys)} members")
         for key, said in zip(terms.keys, firsts, strict=True):
             digest = terms.first_digest(self._network, self._configuration, said.first)
             try:
                 schnorr.verify(key, digest, said.signature)
             except Incorrect as exc:
-                raise _invalid(f"the message of {key}: {exc}", "its own signature") from exc
+                raise _invalid(
+                    f"the message of {key}: {exc}", "a valid signature of that member"
+                ) from exc
         if firsts[ceremony.seat - 1].first != ceremony.first:
-            raise _invalid("another first message of its own", "the one of this key generation")
+            raise _invalid(
+                "a different first message in this enclave's seat",
+                "the message that this enclave made for this key generation",
+            )
         session = schnorr.tagged_hash(
             "grail/key/session/1", self._network + encode([said.first for said in firsts])
         )
@@ -201,7 +211,9 @@ class GroupKeys:
         try:
             packets = ceremony.dealing.deal(others, session)
         except Incorrect as exc:
-            raise _invalid(str(exc), "commitments of the quorum's degree, and a proof") from exc
+            raise _invalid(
+                str(exc), "as many commitments as the quorum, and a proof of knowledge"
+            ) from exc
         signed = {
             seat: self._key.sign(_packet_digest(session, ceremony.seat, seat, packet)) + packet
             for seat, packet in packets.items()
@@ -211,14 +223,16 @@ class GroupKeys:
     def finish(self, packets: Packets) -> GroupKey:
         """Take the parts of the other members, and store this enclave's share.
 
-        Raises `Refused` KeyInvalid. The error names a member only if it signed a bad part and saw
-        the same first messages as this enclave. If members saw different first messages, this
-        enclave cannot tell who caused that (threat F13).
+        Raises `Refused` KeyInvalid. The error blames a member only if that member signed a bad
+        part, and saw the same first messages as this enclave. If members saw different first
+        messages, this enclave cannot tell who caused that (threat F13).
         """
         self._require_unsettled()
         ceremony = self._under_way(dealt=True)
         if len(packets) != len(ceremony.terms.keys):
-            raise _invalid(f"{len(packets)} packets", f"one of each of {len(ceremony.terms.keys)}")
+            raise _invalid(
+                f"{len(packets)} packets", f"one from each of {len(ceremony.terms.keys)} members"
+            )
         dealt = {
             seat: _signed_packet(ceremony, seat, packet)
             for seat, packet in enumerate(packets, start=1)
@@ -227,7 +241,7 @@ class GroupKeys:
         try:
             share = Share.alone() if ceremony.dealing is None else ceremony.dealing.finish(dealt)
         except Incorrect as exc:
-            raise _invalid(str(exc), "what its sender committed to") from exc
+            raise _invalid(str(exc), "a part that matches its sender's commitments") from exc
         self._ceremony = None
         self._hold(ceremony.terms, (share,))
         return share.group
@@ -245,7 +259,11 @@ class GroupKeys:
         """
         self.require_settled(before)
         if self._key.public not in terms.keys:
-            raise Refused("NotMember", "own key is not among them", got=str(self._key.public))
+            raise Refused(
+                "NotMember",
+                "this enclave's key is not among the members' keys",
+                got=str(self._key.public),
+            )
         self._joining = {by: each for by, each in self._joining.items() if each.terms == terms}
         by = carrier or self._key.public
         joining = self._joining.get(by)
@@ -267,14 +285,17 @@ class GroupKeys:
     ) -> Dealt:
         """Divide this enclave's share among the members of the next roster.
 
-        Only `attested` members that sent a key get a part, which is encrypted for this key. The
-        caller must check that this roster may have the group key. Raises `Refused`.
+        A member gets a part only if it is in `attested`, and sent an encryption key in its first
+        message. The part is encrypted for that key. The caller must check that the next roster may
+        have the group key. Raises `Refused`.
         """
         self.require_settled(before)
         shares = itertools.chain(*self._shares.values())
         share = next((each for each in shares if each.group == before), None)
         if share is None:
-            raise Refused("NotMember", "no share of the key is here", got=str(self._key.public))
+            raise Refused(
+                "NotMember", "this enclave has no share of that dealing", got=str(self._key.public)
+            )
         sent = self._joined(terms, firsts)
         joined = {
             s: first if terms.keys[s - 1] in attested else NOBODY for s, first in sent.items()
@@ -319,8 +340,9 @@ class GroupKeys:
         Returns the group key, and a signature which says that this enclave has its share. `epoch`
         is the epoch of the newest known roster.
 
-        Each dealer's signature also covers the dealing from which the dealer's own share came. So
-        liars cannot pass on a wrong key if they are fewer than a quorum.
+        Each dealer also signs which earlier dealing it is dividing. The dealers are a quorum, so at
+        least one of them is honest, and signs only for a real dealing. So liars cannot pass on a
+        wrong key.
 
         Raises `Refused`: KeyInvalid, which names a dealer with a bad message, or Busy.
         """
@@ -335,16 +357,16 @@ class GroupKeys:
         except Incorrect as exc:
             raise _invalid(str(exc), "shares of the present key") from exc
         if share.group.key != before.key:
-            raise _invalid(f"key {share.group.key}", f"the key as before, {before.key}")
+            raise _invalid(f"key {share.group.key}", f"the unchanged group key {before.key}")
         known = self.shares(terms)
         if share.group not in {each.group for each in known}:
             if joining.taken >= DEALINGS_EACH:
                 raise Refused(
                     "Busy",
-                    "this operator had the key dealt too often among the same members",
+                    "this host has had the key dealt too often to the same roster",
                     got=f"{joining.taken} times",
                     expected=f"at most {DEALINGS_EACH}",
-                    hint="another member's host can, and the next change of roster makes room",
+                    hint="let another member's host start the handover, or wait for a new roster",
                 )
             joining.taken += 1
             self._hold(terms, (*known, share))
@@ -355,10 +377,10 @@ class GroupKeys:
     ) -> None:
         """Delete the shares for earlier rosters, once every member has confirmed a new share.
 
-        The members confirm it by `signatures`. Those of a quorum are not enough, because members
-        that are offline may be needed again. `rosters` has all rosters on the chain, the oldest
-        first. Shares for a roster that this enclave has not seen on the chain are kept. Raises
-        `Refused`.
+        `signatures` are the confirmations. A quorum of them is not enough, because a member that is
+        offline now may later be needed for a quorum. `rosters` has all rosters on the chain, the
+        oldest first. Shares for a roster that this enclave has not seen on the chain are kept.
+        Raises `Refused`.
         """
         now = rosters[-1]
         self.require_held(now, len(rosters) - 1, group, signatures, len(now.keys))
@@ -366,8 +388,8 @@ class GroupKeys:
         self._shares = {of: held for of, held in self._shares.items() if of not in earlier}
         for terms in earlier:
             self._records.delete(_record_of(terms))
-        # Also delete the keys that decrypt the parts of these shares, because a host may have kept
-        # the messages.
+        # A host may have kept the encrypted parts from which the deleted shares were computed. So
+        # also delete the keys that decrypt those parts.
         self._joining = {by: j for by, j in self._joining.items() if j.terms not in earlier}
 
     def require_held(
@@ -393,24 +415,24 @@ class GroupKeys:
         said = len(terms.keys) - len(silent)
         if said < least:
             raise _invalid(
-                f"signatures of {said} members for their shares, and none of {min(silent)}",
-                f"signatures of {least}",
+                f"signatures of {said} members for their shares, and none from {min(silent)}",
+                f"signatures of {least} members",
             )
 
     def vouch(self, terms: KeyTerms, receivers: Sequence[XOnlyKey]) -> list[bytes]:
-        """Sign that this enclave's host may carry the key's messages to these members."""
+        """Sign a permission for this enclave's host to send handover frames to each receiver."""
         digests = (terms.carrier_digest(self._network, key) for key in receivers)
         return [self._key.sign(digest) for digest in digests]
 
     def carrier_digest(self, terms: KeyTerms) -> bytes:
-        """Return the digest by which another member lets its host send frames to this enclave."""
+        """Return the digest that a member signs to let its host send handover frames here."""
         return terms.carrier_digest(self._network, self._key.public)
 
     def _joined(self, terms: KeyTerms, firsts: Sequence[SignedFirst]) -> dict[int, bytes]:
         """Return the key for which each member's part is encrypted, by seat.
 
-        The key is `NOBODY` for a member that did not sign its own key. So a member that lies gets
-        no share, and all others get theirs. Raises `Refused` KeyInvalid.
+        The result is `NOBODY` for a member whose first message has no valid signature. So a member
+        that lies gets no share, and all others get theirs. Raises `Refused` KeyInvalid.
         """
         if len(firsts) != len(terms.keys):
             raise _invalid(f"{len(firsts)} messages", f"one for each of {len(terms.keys)} members")
@@ -436,7 +458,7 @@ class GroupKeys:
         if self._settled is not None:
             raise Refused(
                 "RosterFixed",
-                "the network has its group key, which never changes",
+                "the network already has its group key, which never changes",
                 got="a key generation",
                 expected="key/join: the next roster gets shares of the same key",
             )
@@ -460,7 +482,9 @@ def _restored(raw: bytes) -> tuple[KeyTerms, tuple[Share, ...]]:
 
 
 def _invalid(got: str, expected: str) -> Refused:
-    return Refused("KeyInvalid", "key generation", got=got, expected=expected)
+    return Refused(
+        "KeyInvalid", "the key generation or handover failed", got=got, expected=expected
+    )
 
 
 def _deal(share: Share, joined: Mapping[int, bytes], quorum: int, session: bytes) -> bytes:
@@ -493,8 +517,8 @@ def _packet_digest(session: bytes, sender: int, receiver: int, packet: bytes) ->
 def _check_dealers(now: KeyTerms, before: GroupKey) -> None:
     """Raise `Refused` KeyInvalid unless `before` was dealt to exactly this roster.
 
-    Otherwise one liar could pass on a key alone, with a dealing that has a quorum of 1 (threat
-    F17).
+    Without this check, a single liar could invent a dealing with a quorum of 1, and be its only
+    dealer (threat F17).
     """
     if before.quorum != now.quorum or list(before.shares) != list(range(1, len(now.keys) + 1)):
         raise _invalid(
@@ -512,7 +536,9 @@ def _check_dealer(now: KeyTerms, session: bytes, dealt: Dealt) -> None:
         digest = _dealt_digest(session, dealt.dealer, dealt.dealt)
         schnorr.verify(dealer, digest, dealt.signature)
     except Incorrect as exc:
-        raise _invalid(f"what {dealer} dealt: {exc}", "its own signature") from exc
+        raise _invalid(
+            f"the parts that {dealer} dealt: {exc}", "a valid signature of that dealer"
+        ) from exc
 
 
 def _dealt_digest(session: bytes, dealer: int, dealt: bytes) -> bytes:

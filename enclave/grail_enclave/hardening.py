@@ -1,4 +1,4 @@
-"""Turns off core dumps and tracing, before the process has a secret."""
+"""Turns off core dumps and debugger access, before the enclave's process has a secret."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _PR_SET_PDEATHSIG, _PR_SET_DUMPABLE = 1, 4
 
 
 def harden() -> None:
-    """Forbid core dumps, tracing by the same user, and files that others can read (invariant I8).
+    """Forbid core dumps and ptrace by the same user, and make new files private (invariant I8).
 
     Raises `Unavailable` if the kernel refuses. The process then does not start, because its key
     could end up in a core dump.

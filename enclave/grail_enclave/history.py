@@ -30,11 +30,11 @@ from grail_enclave.trusted_chain import TrustedState
 
 
 class History:
-    """The transactions of one request, checked against this enclave's chain and rosters.
+    """The transactions that come with one request (its evidence), checked by this enclave.
 
-    With `anchored=False`, every spell is checked back to the mints, even if a quorum signed the
-    transaction. `contradicted` has the transactions that a quorum signed although they are
-    incorrect.
+    With `anchored=False`, every spell is checked, back to the transactions that minted the charms,
+    even if a quorum signed the transaction. `contradicted` has the transactions that a quorum
+    signed although they are incorrect.
     """
 
     def __init__(
@@ -59,13 +59,15 @@ class History:
     def of_part(cls, part: HistoryPart, trusted: TrustedState, *, anchored: bool) -> History:
         """Return the history in a `HistoryPart`.
 
-        Raises `Refused` PrevoutMismatch for a duplicate.
+        Raises `Refused` PrevoutMismatch if the part lists a transaction twice.
         """
         items: dict[Txid, TxEvidence] = {}
         for item in part.evidence:
             txid = item.tx.txid
             if txid in items:
-                raise Refused("PrevoutMismatch", f"history: transaction {txid} twice", got="twice")
+                raise Refused(
+                    "PrevoutMismatch", f"history: transaction {txid} is listed twice", got="twice"
+                )
             items[txid] = item
         bundles = RequestBundles(part.bundles, trusted.bundles)
         return cls(items, bundles, trusted, anchored=anchored)
@@ -106,7 +108,7 @@ class History:
             return
         prevouts = self._items[txid].prevouts
         if prevouts is None:
-            raise Incorrect(f"transaction {txid}: what its inputs spend is not given")
+            raise Incorrect(f"transaction {txid}: the request lacks the outputs that it spends")
         record, network = self._trusted.record, self._trusted.configuration.network
         check_anchor(self.tx(txid), prevouts, record, network)
         self._signed.add(txid)
@@ -217,7 +219,7 @@ class History:
             self._spells.clear()  # another call continues from the results so far
             raise Refused(
                 "HistoryInvalid",
-                "too many ancestors since the last anchors",
+                "too many ancestors have to be checked before anchors are reached",
                 got=f"more than {most}",
                 expected=f"at most {most}",
             )
@@ -252,8 +254,8 @@ class History:
     def _contradicts(self, txid: Txid, verdict: Verdict) -> bool:
         """Return whether a quorum signed the transaction although a full check found it incorrect.
 
-        A cached result is compared, too. Otherwise a host could leave out the witness that shows
-        who signed the transaction.
+        A host could hide the quorum's signature by leaving out the witness. So the result is also
+        compared with a cached result, which may have been taken on trust from that signature.
         """
         item = self._items.get(txid)
         if self._anchored or item is None or not verdict.whole:

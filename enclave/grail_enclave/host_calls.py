@@ -4,9 +4,9 @@
     answer  = u32 length || ["ok", body], ["failed", why] or ["taken", why]
 
     kind           body                                   ok body
-    turn           null                                   null, once the enclave is to work
+    turn           null                                   null, once the enclave may start work
     configuration  null                                   text of the configuration, on Nitro
-    stay           opening                                never ok; `taken` when another one works
+    stay           opening                                never ok; `taken` after a takeover
     open           null                                   number of this opening of the store
     read           name                                   the next [[name, value]..]; [] at the end
     write          [opening, [[name, value or null]..]]   null
@@ -14,8 +14,10 @@
     tunnel         ARN                                    null; then bytes of its key service
     ended          why this enclave ends, on Nitro        null
 
-A working enclave keeps one connection open: first that of `turn`, and then that of `stay`. If there
-is no such connection, the host considers the enclave dead.
+An `opening` is the number that `open` returned. Only the latest opening may write. An ARN is the
+name of a key at AWS. A working enclave keeps one connection open: first that of its `turn` call,
+and then that of its `stay` call. If there is no such connection, the host considers the enclave
+dead.
 
 The enclave need not trust the answers. Attestation documents name its configuration, its records
 are encrypted, and it uses TLS with the key service.
@@ -47,8 +49,8 @@ TUNNEL: Final = "tunnel"
 ENDED: Final = "ended"
 
 MAX_CALL: Final = 1 << 28
-"""Maximum number of bytes of one call or answer. The changes of one frame can include signing
-requests."""
+"""Maximum number of bytes of one call or answer. It is large because the records that one frame
+changes can include whole signing requests."""
 
 AGAIN_SECONDS: Final = 0.5
 """Number of seconds between attempts to reach a host that has ended."""
@@ -171,7 +173,7 @@ class HostLine:
                 stream.close()
                 raise
         except OSError as exc:
-            raise Unavailable(f"the host leads to no key service: {exc}") from exc
+            raise Unavailable(f"the host cannot connect to the key service: {exc}") from exc
         return stream
 
 
@@ -180,6 +182,6 @@ def _exactly(stream: socket.socket, size: int) -> bytes:
     while len(found) < size:
         part = stream.recv(size - len(found))
         if not part:
-            raise ConnectionResetError("it hung up")
+            raise ConnectionResetError("the host closed the connection")
         found += part
     return found

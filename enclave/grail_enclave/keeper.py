@@ -1,6 +1,6 @@
-"""Has the host store an enclave's changed records, encrypted, before an answer is sent.
+"""Encrypts an enclave's changed records, and waits for the host to store them before each reply.
 
-So the operator's next process knows everything that this process promised. If several answers are
+So the operator's next process knows everything that this process promised. If several replies are
 waiting, their changes are stored together.
 """
 
@@ -22,12 +22,12 @@ seconds."""
 
 
 class Keeper:
-    """Has the host store the changes of `records`.
+    """Sends the changes of `records` to the host for storage.
 
     - `opening`: the number that the host gave to this process when it opened the store.
     - `unsealed`: records that are stored unencrypted, together with the first changes.
-    - `lost`: raises `StoreTaken` if another enclave of the operator has opened the store. This
-      enclave can then promise nothing more, and must end.
+    - `lost`: a future that raises `StoreTaken` if another enclave of the operator has opened the
+      store. This enclave can then promise nothing more, and must end.
     """
 
     def __init__(
@@ -59,7 +59,7 @@ class Keeper:
                     await self._store()
 
     async def _store(self) -> None:
-        """Have the host store all waiting changes at once. Retries until this succeeds."""
+        """Send all waiting changes to the host in one call, and retry until they are stored."""
         batch, changes = self._waiting, self._changes
         self._waiting = {}
         try:

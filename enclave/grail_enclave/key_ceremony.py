@@ -1,7 +1,7 @@
 """Handles the frames that create the group key, and those that pass it on to the next roster.
 
 The host of any member may bring the frames that pass the key on. So a member that was offline can
-get its share by itself. The `carrier` is the member whose host brings the frames.
+get its share through its own host. The `carrier` is the member whose host brings the frames.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class KeyCeremony:
         if carrier not in newest.keys or carrier in expelled:
             raise Refused(
                 "NotMember",
-                "the key goes on by members' hosts alone",
+                "only the hosts of members may carry a handover of the key",
                 got=str(carrier),
                 expected="a member of the newest roster on chain",
             )
@@ -95,7 +95,7 @@ class KeyCeremony:
         if terms != terms_of(newest):
             raise Refused(
                 "RosterInvalid",
-                "the key goes to the newest roster on chain alone",
+                "the key is handed over only to the newest roster on chain",
                 got=f"{terms.quorum} of {len(terms.keys)} keys",
                 expected=f"the roster of epoch {newest.epoch}",
             )
@@ -123,9 +123,9 @@ class KeyCeremony:
     def _reshare(self, terms: KeyTerms, before: GroupKey, firsts: Firsts) -> Dealt:
         """Divide this enclave's share among the members of the newest roster.
 
-        Members that are not attested get nothing, and delay nobody else. A member is attested by a
-        link, or by a document in its message. So a host that cuts a member's links cannot keep the
-        key from this member (threat F17).
+        A member that is not attested gets nothing, and the handover continues without it. A member
+        is attested by a link, or by an attestation document in its first message. So a host cannot
+        deny a member its share by cutting the member's links (threat F17).
         """
         self._require_newest(terms)
         return self._keys.pass_on(before, terms, firsts, self._attested(terms, firsts))
@@ -156,7 +156,7 @@ class KeyCeremony:
         if dealers not in self._rosters():
             raise Refused(
                 "RosterInvalid",
-                "the dealers are no roster on record",
+                "the dealers do not match any roster on record",
                 got=f"{dealers.quorum} of {len(dealers.keys)} keys",
             )
 

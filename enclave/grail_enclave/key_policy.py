@@ -1,8 +1,8 @@
 """Decides whether a key of the key service may encrypt an operator's records.
 
 Only accepted builds of the enclave may be able to use the key, and nobody may be able to change
-that later. This applies to the key's owner, and to a thief of the owner's credentials. Apart from
-that, the key's policy may allow only the actions in `HARMLESS`.
+that later. That includes the key's owner, because the owner's credentials can be stolen.
+Besides the use by enclaves, the key's policy may allow only the actions in `HARMLESS`.
 """
 
 from __future__ import annotations
@@ -31,17 +31,17 @@ IMAGE: Final = frozenset({"kms:recipientattestation:imagesha384", "kms:recipient
 enclave that runs this build."""
 
 EQUAL: Final = frozenset({"StringEquals", "StringEqualsIgnoreCase"})
-"""Condition operators that fail if a call has no attestation document. Operators that end in
-IfExists would pass."""
+"""The comparisons in a policy that fail if a call has no attestation document. Comparisons whose
+names end in IfExists would let such a call pass."""
 
 MADE: Final = {
-    "Origin": "AWS_KMS",  # otherwise its owner imported the key, or runs the machine that has it
-    "MultiRegion": False,  # otherwise a copy in another region may have another policy
+    "Origin": "AWS_KMS",  # with another origin, the key's owner may know the key
+    "MultiRegion": False,  # a replica in another region could have a different policy
     "KeySpec": "SYMMETRIC_DEFAULT",
     "KeyUsage": "ENCRYPT_DECRYPT",
 }
 
-HINT: Final = "docs/storage.md has a policy that fits: make a new key with it"
+HINT: Final = "make a new key with the policy in docs/storage.md"
 
 
 def check(
@@ -68,7 +68,7 @@ def check(
         raise _unfit(f"a policy that cannot be read ({type(exc).__name__})", "JSON") from exc
     for statement in _listed(statements):
         if not isinstance(statement, dict):
-            raise _unfit("a statement that is no object", "objects")
+            raise _unfit("a statement that is not a JSON object", "only objects")
         if statement.get("Effect") != "Deny":  # a denial allows nothing
             _check_allowed(statement, {image.lower() for image in images})
 
@@ -86,7 +86,9 @@ def _check_allowed(statement: Mapping[str, Any], images: Collection[str]) -> Non
         return
     named = _images(statement.get("Condition"))
     if not named:
-        raise _unfit("a policy that lets others than enclaves use the key", "a condition on PCR0")
+        raise _unfit(
+            "a policy that lets callers outside enclaves use the key", "a condition on PCR0"
+        )
     if strange := sorted(named - set(images)):
         raise _unfit(f"a policy for the build with PCR0 {strange[0][:24]}..", "accepted builds")
 
@@ -94,7 +96,7 @@ def _check_allowed(statement: Mapping[str, Any], images: Collection[str]) -> Non
 def _images(condition: Any) -> set[str]:
     """Return the builds that a condition names.
 
-    The result is empty if other callers can pass, too.
+    The result is empty if the condition does not limit the callers to certain builds.
     """
     found = set()
     for operator, pairs in condition.items() if isinstance(condition, dict) else ():
@@ -113,11 +115,12 @@ def _listed(value: Any) -> list[Any]:
 def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Make a JSON object. Raises `ValueError` for a duplicate name.
 
-    Parsers treat duplicate names differently, so AWS could read another policy than this module.
+    Parsers treat duplicate names differently, so AWS and this module could disagree on what the
+    policy says.
     """
     made = dict(pairs)
     if len(made) != len(pairs):
-        raise ValueError("a name comes twice")
+        raise ValueError("a name occurs twice")
     return made
 
 

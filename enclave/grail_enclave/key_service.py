@@ -67,8 +67,8 @@ class KeyService:
         found = ARN.fullmatch(access.arn)
         if found is None:
             raise InvalidInput(
-                f"key {access.arn[:100]!r} is no ARN of a KMS key",
-                hint="arn:aws:kms:REGION:ACCOUNT:key/ID, from `aws kms describe-key`",
+                f"key {access.arn[:100]!r} is not the ARN of a KMS key",
+                hint="copy arn:aws:kms:REGION:ACCOUNT:key/ID from `aws kms describe-key`",
             )
         self._access, self._region = access, found[1]
         name, context = _trust(access, root, self._region)
@@ -103,9 +103,9 @@ class KeyService:
             raise DecodeError(f"key service: an answer lacks {exc}") from exc
 
     def new(self, module: Attestor, context: Mapping[str, str]) -> tuple[bytes, bytes]:
-        """Return a new data key, unencrypted and wrapped.
+        """Return a new key for the records twice: in plain, and wrapped (encrypted) by the service.
 
-        `opened()` unwraps the data key, if it gets the same context.
+        `opened()` unwraps this data key, if it is called with the same `context`.
         """
         fields = {"KeySpec": "AES_256", "EncryptionContext": dict(context)}
         return self._data_key(module, "GenerateDataKey", fields)
@@ -162,7 +162,9 @@ class KeyService:
         except (ValueError, RecursionError):
             found = None
         if not isinstance(found, dict):
-            raise DecodeError(f"key service: {action}: {len(raw)} bytes that are no JSON object")
+            raise DecodeError(
+                f"key service: {action}: the answer of {len(raw)} bytes is not a JSON object"
+            )
         if answer.status != http.client.OK:
             kind, said = (
                 str(found.get("__type"))[:100],
@@ -170,7 +172,7 @@ class KeyService:
             )
             raise Unavailable(
                 f"key service: {action}: {kind}: {str(said)[:300]}",
-                hint="the account's credentials and the key's policy decide that",
+                hint="check the account's credentials and the key's policy",
             )
         return found
 
@@ -186,6 +188,8 @@ def _trust(access: KeyAccess, root: Root, region: str) -> tuple[str, ssl.SSLCont
         context.load_verify_locations(cadata=amazon_roots.PEM)
         return f"kms.{region}.amazonaws.com", context
     if Root.from_pem(access.root.encode()) != root:
-        raise InvalidInput("the key service's root is not the one that the configuration names")
+        raise InvalidInput(
+            "the key service's root certificate is not the one that the configuration names"
+        )
     context.load_verify_locations(cadata=access.root)
     return "localhost", context

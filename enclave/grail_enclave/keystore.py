@@ -1,6 +1,8 @@
 """Stores secrets that users encrypted for the operators, and helps permitted readers to open them.
 
-Only a quorum of operators together can open an entry. Each enclave checks the reader by itself.
+Only a quorum of operators together can open an entry. Each enclave checks the reader by itself. A
+reader first gets a one-time key from each enclave. Then it sends a `Question`: its request to open
+an entry, encrypted for that key. An entry's `owner` is the public key that identifies the entry.
 """
 
 from __future__ import annotations
@@ -50,14 +52,14 @@ KEY_SECONDS: Final = 600.0
 first."""
 
 MAX_KEYS: Final = 70_000
-"""Maximum number of one-time keys, which take 25 MB. The oldest key is deleted first. Hosts limit
-the keys of one requester in ten minutes to a smaller number (`grail_host.settings`). So one
-requester cannot push out the keys of all other users."""
+"""Maximum number of one-time keys, which take 25 MB. The oldest key is deleted first. Under the
+hosts' rate limit (`grail_host.settings`), one requester gets fewer keys than this in ten minutes.
+So one requester cannot evict the keys of all other users."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Kept:
-    """An entry, and the highest counter that its passkey has shown to this enclave."""
+    """An entry, and the highest signature counter that its passkey has reported to this enclave."""
 
     entry: Entry
     size: int
@@ -97,13 +99,13 @@ class Entries:
         if entry.readers != known.readers:
             raise Refused(
                 "ReadersFixed",
-                "who may read an entry never changes",
-                hint="keep the value anew, under another name",
+                "the list of an entry's readers never changes",
+                hint="store the value as a new entry, under another name",
             )
         if entry.rank < known.rank:
             raise Refused(
                 "EntryOld",
-                "a newer value is kept here",
+                "this operator stores a newer version of the entry",
                 got=f"version {entry.version}",
                 expected=f"version {known.version}",
             )
@@ -111,7 +113,7 @@ class Entries:
     def hold(self, entry: Entry, counter: int | None = None) -> None:
         """Store a checked entry, and the counter of its passkey.
 
-        Raises `Refused` Busy if there is no room. A new counter for a stored entry always has room.
+        Raises `Refused` Busy if there is no room. Updating only the counter always succeeds.
         """
         known = self._kept.get(entry.owner)
         if counter is None:
@@ -122,7 +124,7 @@ class Entries:
         size = self._size + len(raw) - (0 if known is None else known.size)
         if size > MAX_BYTES and (known is None or known.entry != entry):
             raise Refused(
-                "Busy", "this operator keeps as much as it can", expected=f"{MAX_BYTES:,} bytes"
+                "Busy", "this operator's keystore is full", expected=f"{MAX_BYTES:,} bytes"
             )
         if known is None:
             insort(self._owners, entry.owner)
@@ -133,16 +135,15 @@ class Entries:
     def counted(self, owner: XOnlyKey, counter: int) -> int:
         """Return the new counter of a passkey.
 
-        Raises `PasskeyInvalid` unless it is higher than before.
-
-        Otherwise somebody may have copied the passkey (threat W8). A passkey without a counter
+        Raises `PasskeyInvalid` unless the counter is higher than before. A counter that has not
+        risen suggests that somebody has copied the passkey (threat W8). A passkey without a counter
         always reports 0, which is accepted.
         """
         known = 0 if owner not in self._kept else self._kept[owner].counter
         if (counter or known) and counter <= known:
             raise PasskeyInvalid(
                 "CounterBack",
-                "the passkey's counter went back: there may be a copy of it",
+                "the passkey's counter did not rise: there may be a copy of the passkey",
                 got=str(counter),
                 expected=f"above {known}",
             )
@@ -166,9 +167,9 @@ class Entries:
         if until <= self._clock():
             raise Refused(
                 "QuestionOld",
-                "the one-time key of this question was used already, or has expired",
+                "the one-time key of this request was used already, or has expired",
                 expected=f"a key of the last {KEY_SECONDS / 60:.0f} minutes, used once",
-                hint="ask again: the passkey has to answer anew",
+                hint="start again, and confirm with the passkey once more",
             )
         return ReceivingKey(secret)
 
@@ -218,10 +219,10 @@ class Keystore:
         return OneTimeKey(key, self._key.sign(one_time_digest(self._network, key)))
 
     def _open(self, sealed: Sealed) -> Sealed:
-        """Return this enclave's part for opening an entry, if the sender may read the entry.
+        """Return this enclave's partial decryption for an entry, if the sender may read the entry.
 
-        The question contains the entry. So an enclave that was offline when the entry was stored
-        can help, too.
+        The reader sends the encrypted entry along with the request. So an enclave that was offline
+        when the entry was stored can help, too.
         """
         own = self._entries.key(sealed.receiver)
         question = read_question(own.open(sealed, Purpose("question", self._network)))
@@ -229,7 +230,8 @@ class Keystore:
         entry.check(self._network)
         self._entries.check(entry)
         counter = self._admitted(question, sealed.sender, own.public)
-        self._entries.used(own.public)  # only after the checks: others know this key, too
+        # The one-time key is public. Delete it only now, so that a stranger cannot use it up.
+        self._entries.used(own.public)
         shares = self._shares()
         if not shares:
             raise Refused("NotMember", "this enclave has no share of the group key")
@@ -245,22 +247,29 @@ class Keystore:
         Raises `PasskeyInvalid`, `AttestationInvalid` or `Refused`.
         """
         if own not in question.asked:
-            raise Refused("QuestionOld", "what the passkey answered was not asked of this enclave")
+            raise Refused(
+                "QuestionOld", "the reader's challenge does not include this enclave's one-time key"
+            )
         asked = challenge(self._network, reader, question.reply, question.asked)
         readers, counter = question.entry.readers, 0
         if readers.builds is not None:
             if question.document is None:
-                raise AttestationInvalid("DocumentMissing", "an attested enclave alone may read it")
+                raise AttestationInvalid(
+                    "DocumentMissing", "only an attested enclave may read this entry"
+                )
             found = answered(question.document, asked, readers.builds.policy)
             if found.public_key != question.reply:
                 raise AttestationInvalid(
-                    "KeyUnattested", "the document is not for the key that answers would go to"
+                    "KeyUnattested",
+                    "the attestation document is not for the key that would receive the replies",
                 )
             if self._dates is not None:
                 self._dates.check_made(found.timestamp / 1_000, KEY_SECONDS)
         if readers.passkey is not None:
             if question.answer is None:
-                raise PasskeyInvalid("PasskeyMissing", "a passkey has to answer for this entry")
+                raise PasskeyInvalid(
+                    "PasskeyMissing", "this entry needs the signature of a passkey"
+                )
             signed = check_answer(readers.passkey, question.answer, asked)
             counter = self._entries.counted(question.entry.owner, signed)
         return counter

@@ -16,9 +16,9 @@ from grail_enclave.nsm import Module
 
 
 def bind(module: Module, configuration: bytes) -> None:
-    """Extend PCR16 with this configuration and lock it.
+    """Extend PCR16 with this configuration, and lock the PCR.
 
-    If a launcher did so already, check the value.
+    If a launcher has locked it already, only check its value.
 
     Raises `InvalidInput` if PCR16 has the hash of another configuration, and `Unavailable` if the
     module does not answer.
@@ -31,8 +31,8 @@ def bind(module: Module, configuration: bytes) -> None:
         found = module.extend(CONFIGURATION, digest(configuration))
     if not hmac.compare_digest(found, expected):
         raise InvalidInput(
-            f"configuration: PCR{CONFIGURATION} of the security module is of another file",
-            hint="the file was changed after it was measured: start with the measured one",
+            f"configuration: PCR{CONFIGURATION} of the security module measures another file",
+            hint="the file was changed after it was measured: start with the measured file",
         )
     if not locked:
         module.lock(CONFIGURATION)

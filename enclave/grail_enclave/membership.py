@@ -7,9 +7,9 @@ from which height the roster decides. The enclave checks the transaction in full
 The roster is held by a charm, the Grail NFT. Each later spend of the Grail NFT names a new roster.
 The enclave checks the spend in the same way, once it is k blocks deep.
 
-An enclave that is not in the first roster learns all rosters from the chain. It recognises the
-deploy by the outpoint that it spends, which is in the configuration. If a reorganisation removes
-one of these transactions, its roster and all later rosters are removed, too.
+An enclave that is not in the first roster learns all rosters from the chain. The configuration
+names the outpoint that the deploy spends, so the enclave can recognise the deploy. If a
+reorganisation removes one of these transactions, its roster and all later rosters are removed, too.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ VOUCHED, FIRST, NEXT = (ROSTERS + name for name in (b"vouched", b"first", b"next
 - `NEXT`: the newest later roster that this enclave has signed."""
 
 MAX_WISHES = 16
-"""Maximum number of the operator's earlier choices for the next roster that are remembered."""
+"""The enclave remembers at most this many of its operator's earlier choices for the next roster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +123,7 @@ class Membership:
 
     @property
     def agreed(self) -> tuple[Roster, ...]:
-        """The rosters that the operator chose to follow the newest one.
+        """The rosters that the operator has chosen as successors of the newest roster.
 
         The present choice is last.
         """
@@ -218,8 +218,8 @@ class Membership:
         if self._vouched is not None and self._vouched[0] != roster:
             raise Refused(
                 "RosterFixed",
-                "this enclave vouched for another first roster",
-                hint="start the enclaves again to agree on another roster",
+                "this enclave has signed another first roster",
+                hint="to agree on another roster, start the enclaves again with empty stores",
             )
         if self._vouched is None:
             policy, made = self._configuration, self._keys.digest(terms_of(roster))
@@ -261,8 +261,8 @@ class Membership:
         """Note the next roster that the operator wants. Every new member must have signed it.
 
         From now on, this enclave votes for a spell that names this roster, until the operator
-        chooses another one. If an earlier choice already has votes, the enclave still finishes it.
-        Raises `Refused`.
+        chooses another one. If the spell for an earlier choice already has votes, the enclave still
+        helps to finish that spell. Raises `Refused`.
         """
         before, policy = self._check_next(following.roster), self._configuration
         try:
@@ -276,7 +276,7 @@ class Membership:
     def _check_next(self, roster: Roster) -> OutPoint:
         """Return the id of the newest roster, if this roster may follow it.
 
-        Raises `Refused` otherwise (threats R3, S8).
+        Raises `Refused` if it may not (threats R3, S8).
         """
         deployed, least = self.deployed, self._configuration.quorum
         if deployed is None:
@@ -284,7 +284,7 @@ class Membership:
         if roster.epoch != len(deployed.began):
             raise Refused(
                 "RosterInvalid",
-                "the epoch of the next roster",
+                "the epoch of the next roster is wrong",
                 got=str(roster.epoch),
                 expected=str(len(deployed.began)),
             )
@@ -292,7 +292,7 @@ class Membership:
         if quorum < least or 3 * quorum <= 2 * size or size > MAX_OPERATORS:
             raise Refused(
                 "RosterInvalid",
-                "the size of the next roster",
+                "the size of the next roster, or its quorum, is not allowed",
                 got=f"{quorum} of {size}",
                 expected=f"a quorum of {least} or more, above two thirds of at most "
                 f"{MAX_OPERATORS}",
@@ -304,8 +304,8 @@ class Membership:
     def _check_new(self, roster: Roster, record: Record) -> None:
         """Raise `Refused` for a key that has left an earlier roster (threat R7).
 
-        Otherwise an expelled member could return with its old key. The enclaves have forgotten by
-        now what this member promised.
+        Without this check, an expelled member could return with its old key, after the enclaves
+        have forgotten what it promised.
         """
         newest = record.rosters[-1].keys
         former = {key for each in record.rosters[:-1] for key in each.keys} - set(newest)
@@ -313,14 +313,14 @@ class Membership:
             if key in former:
                 raise Refused(
                     "RosterInvalid",
-                    "a key that left an earlier roster",
+                    "the next roster has a key that left an earlier roster",
                     got=str(key),
                     expected="a new key",
-                    hint="an operator that comes back begins anew, with a key of its own",
+                    hint="give the returning operator a new key",
                 )
 
     def _check_internal_key(self, roster: Roster) -> None:
-        """Raise `Refused` unless the internal key is the group key (threat S8).
+        """Raise `Refused` unless the roster's taproot internal key is the group key (threat S8).
 
         Somebody could know the whole secret of any other key. For a first roster, this enclave must
         have a share of the group key. Later rosters keep the group key.
@@ -330,9 +330,9 @@ class Membership:
         if roster.internal_key != made:
             raise Refused(
                 "RosterInvalid",
-                "the group key",
+                "the roster's internal key is not the group key",
                 got=str(roster.internal_key),
-                expected="one that these members made" if made is None else str(made),
+                expected="a key that these members made" if made is None else str(made),
             )
 
     def _check_policy(self, roster: Roster) -> None:
@@ -341,7 +341,7 @@ class Membership:
         if (roster.quorum, len(roster.keys)) != wanted or roster.epoch != 0:
             raise Refused(
                 "RosterInvalid",
-                "the size of the first roster",
+                "the size of the first roster, its quorum or its epoch is wrong",
                 got=f"{roster.quorum} of {len(roster.keys)}",
                 expected=f"{policy.quorum} of {policy.operators}",
             )
@@ -350,7 +350,9 @@ class Membership:
 
     def _check_own_seat(self, roster: Roster) -> None:
         if self._key.public not in roster.keys:
-            raise Refused("NotMember", "own key is not in the roster", got=str(self._key.public))
+            raise Refused(
+                "NotMember", "this enclave's key is not in the roster", got=str(self._key.public)
+            )
 
     def deploy(self, deploy: DeployRecord, trusted: TrustedState) -> Deployed:
         """Add a confirmed transaction of the Grail NFT to the record.
@@ -370,7 +372,10 @@ class Membership:
         if not steps:
             made = self._first(tx, deploy, height, trusted)
         elif steps[-1].port not in [txin.outpoint for txin in tx.inputs]:
-            raise Refused("RosterFixed", "another deploy is on record, or a spend is missing")
+            raise Refused(
+                "RosterFixed",
+                "another deploy is on record, or an earlier spend of the Grail NFT is missing",
+            )
         else:
             made = self._follow(steps[-1], tx, deploy, height, trusted)
         self._steps = [*steps, made]
@@ -382,14 +387,14 @@ class Membership:
         """Return the record after the deploy.
 
         A member must have accepted the first roster before. Other enclaves take this roster from
-        the chain. They can trust it, because only the owner of the pinned outpoint could put it
-        there.
+        the chain. They can trust the roster, because the deploy spends an outpoint that the
+        configuration names, and only that outpoint's owner could spend it.
         """
         outpoint = self._configuration.network.grail_outpoint
         if tx.inputs[0].outpoint != outpoint:
             raise Refused(
                 "RosterInvalid",
-                "deploy: input 0",
+                "deploy: input 0 does not spend the configured outpoint",
                 got=str(tx.inputs[0].outpoint),
                 expected=str(outpoint),
             )
@@ -399,9 +404,12 @@ class Membership:
         checked = self._checked(tx, deploy, self._no_record(), trusted)
         port, named = self._port(checked), checked.named
         if named is None or self._accepted not in {None, named}:
-            raise Refused("RosterInvalid", "deploy: it does not name the accepted roster alone")
+            raise Refused("RosterInvalid", "the deploy does not name the accepted first roster")
         if self._accepted is None and self._key.public in named.keys:
-            raise Refused("RosterInvalid", "own key is in it, and no first roster was accepted yet")
+            raise Refused(
+                "RosterInvalid",
+                "this enclave is in the deploy's roster, but no first roster was accepted yet",
+            )
         record = self._no_record().extended(named, height, self._configuration.network)
         return Deployed(block, (port,), record, port)
 
@@ -433,7 +441,11 @@ class Membership:
         nft = Contract.parse(self._configuration.zkbtc).nft
         ports = [index for index, held in enumerate(checked.charms) if nft in held]
         if len(ports) != 1:
-            raise Refused("RosterInvalid", "record: not one Grail NFT", got=str(len(ports)))
+            raise Refused(
+                "RosterInvalid",
+                "record: exactly one output must hold the Grail NFT",
+                got=str(len(ports)),
+            )
         return OutPoint(checked.tx.txid, ports[0])
 
     def _checked(

@@ -28,13 +28,13 @@ from grail_enclave.sockets import Address, Vsock, connected
 from grail_enclave.standby import wait_for_turn
 
 PARENT: Final = 3
-"""The CID of every enclave's parent machine (AWS)."""
+"""The vsock address (CID) of the parent: the AWS machine that starts the enclave."""
 FRAMES, CALLS = 5_000, 5_001
 """Port numbers. The enclave listens for frames at `FRAMES`, and its host listens for calls at
 `CALLS`."""
 SIGN_OF_LIFE: Final = b"\xb7"
-"""A started enclave sends this byte to port 9000 of its parent. `nitro-cli` waits for it there, and
-sends it back."""
+"""A started enclave sends this byte to port 9000 of its parent. `nitro-cli` waits there for the
+byte, and sends it back."""
 LIFE_PORT: Final = 9_000
 LIFE_SECONDS: Final = 20.0
 TOLD_SECONDS: Final = 5.0
@@ -50,7 +50,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 
 def main(parent: int = PARENT, module: Path = DEVICE) -> None:
-    """Run the enclave. If it fails, tell the host the reason, and end the machine."""
+    """Run the enclave. If it fails, tell the host the reason, and shut the enclave down."""
     host = Vsock(parent, CALLS)
     try:
         prepare()
@@ -58,7 +58,7 @@ def main(parent: int = PARENT, module: Path = DEVICE) -> None:
         forbid_programs()
         show_life(Vsock(parent, LIFE_PORT))
         serve(Vsock(parent, FRAMES), host, module)
-    except BaseException as exc:  # noqa: BLE001 -- whatever it is, the machine ends by it
+    except BaseException as exc:  # noqa: BLE001 -- every error shuts the enclave down
         why = explained(exc)
         print(f"grail_enclave: {why}", file=sys.stderr, flush=True)  # noqa: T201
         with suppress(GrailError, TimeoutError):
@@ -85,13 +85,13 @@ def show_life(parent: Address) -> None:
             line.sendall(SIGN_OF_LIFE)
             answer = line.recv(1)
     except OSError as exc:
-        raise Unavailable(f"nobody waits for this enclave at {parent.name}: {exc}") from exc
+        raise Unavailable(f"the parent does not answer at {parent.name}: {exc}") from exc
     if answer != SIGN_OF_LIFE:
-        raise DecodeError(f"{parent.name}: got {answer.hex() or 'nothing'}, expected b7 again")
+        raise DecodeError(f"{parent.name}: got {answer.hex() or 'nothing'}, expected the echo b7")
 
 
 def serve(frames: Address, host: Address, module: Path = DEVICE) -> None:
-    """Wait for this enclave's turn, get and measure the configuration, and answer frames."""
+    """Wait on standby, then get and measure the configuration, and answer frames."""
     turn = wait_for_turn(host)
     text = read(File, asyncio.run(_asked(host, CONFIGURATION)), CONFIGURATION)
     configuration = Configuration.from_json(text)

@@ -2,8 +2,8 @@
 
 `/dev/nsm` takes an ioctl with two buffers (Linux, include/uapi/linux/nsm.h). A devnet's module
 listens on a unix socket instead, and takes the same messages, with their length in front. Callers
-need not know which of the two is used. Other enclaves can tell them apart by the root of the
-certificate chain.
+need not know which of the two is used. Other enclaves can tell a real module from an emulated one
+by the root of the certificate chain.
 """
 
 from __future__ import annotations
@@ -56,7 +56,8 @@ class Device:
             return cls(os.open(path, os.O_RDWR | os.O_CLOEXEC))
         except OSError as exc:
             raise Unavailable(
-                f"{path}: {exc.strerror}", hint="the device is there inside a Nitro enclave only"
+                f"{path}: {exc.strerror}",
+                hint="run inside a Nitro enclave, or use a devnet's module",
             ) from exc
 
     def __call__(self, request: bytes) -> bytes:
@@ -75,7 +76,9 @@ class Device:
             raise Unavailable(f"security module: {why}") from exc
         *_, size = RAW.unpack(message)
         if size > nsm.MAX_ANSWER:
-            raise DecodeError(f"security module: an answer of {size} bytes in {nsm.MAX_ANSWER}")
+            raise DecodeError(
+                f"security module: an answer of {size} bytes, expected at most {nsm.MAX_ANSWER}"
+            )
         return room.raw[:size]
 
 
@@ -99,7 +102,7 @@ class Socket:
         except OSError as exc:
             raise Unavailable(f"security module at {self._path.name}: {exc}") from exc
         if len(raw) != size:
-            raise Unavailable(f"security module at {self._path.name}: it hung up")
+            raise Unavailable(f"security module at {self._path.name}: it closed the connection")
         return raw
 
 

@@ -1,4 +1,4 @@
-"""The process of a working enclave, with its key, its records and its socket."""
+"""Runs an enclave after its standby: loads its key and records, and answers on its socket."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def _serve(
     socket: Address, configuration: Configuration, module: Module | None, host: Address | None
 ) -> None:
     def draw() -> bytes:
-        # A few values of 32 bytes are not valid keys, but they are too rare to be drawn. `KeyPair`
+        # A few values of 32 bytes are not valid keys, but they practically never occur. `KeyPair`
         # would refuse such a value, and the process would not start.
         return entropy.seed(None if module is None else module.random)
 

@@ -1,6 +1,6 @@
 """The data that an enclave needs again after a restart.
 
-The data are in memory, unencrypted. An enclave writes here without waiting. After each frame, the
+The data are in memory, unencrypted. Writing them does not wait for the disk. After each frame, the
 server takes the changes and encrypts them. The host stores them before the answer is sent
 (`keeper`).
 """
@@ -73,7 +73,7 @@ class Records:
     def take_changes(self) -> dict[bytes, bytes | None]:
         """Return the values that have changed since the last call, by name.
 
-        None is a deleted value.
+        None means that the name was deleted.
         """
         changes, self._changes = self._changes, {}
         return changes

@@ -1,4 +1,7 @@
-"""Steps 1 to 7 of the signing rules: the transaction, the outputs that it spends, and its spell."""
+"""Steps 1 to 7 of the signing rules: the transaction, the outputs that it spends, and its spell.
+
+`signing_rules` lists all steps. The *evidence* of a request is the earlier transactions in it.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +75,9 @@ def prevout_mismatch(case: RequestCase) -> Spent:
         except DecodeError as exc:
             raise Refused("PrevoutMismatch", f"evidence: {exc}") from exc
         if txid in items:
-            raise Refused("PrevoutMismatch", f"evidence: transaction {txid} twice", got=str(txid))
+            raise Refused(
+                "PrevoutMismatch", f"evidence: transaction {txid} is listed twice", got=str(txid)
+            )
         items[txid] = item
     prevouts = []
     for index, (txin, known) in enumerate(zip(psbt.tx.inputs, psbt.inputs, strict=True)):
@@ -109,12 +114,13 @@ def _mismatched(index: int, got: str, expected: str) -> Refused:
 
 @rule("WitnessInvalid", 3, "S6", "S7", "S9", "S16")
 def witness_invalid(case: RequestCase) -> Witnessed:
-    """Step 3: every witness is a valid signature of its user.
+    """Step 3: every witness is a valid signature by the owner of its input.
 
     So all users have signed this transaction before the quorum signs it. The quorum votes for a
     family: all versions of a transaction that differ only in witnesses and in the amount of change.
-    If it first signed a version with less change, it could not sign the user's version any more
-    (threat S9). Step 9 finds inputs without a witness (UnknownGuard and TxShape).
+    Without this check, an attacker could get a version with less change signed first. The quorum
+    could then no longer sign the user's version (threat S9). Step 9 finds inputs without a witness
+    (UnknownGuard and TxShape).
     """
     tx, prevouts = case.got(Extracted).tx, case.got(Spent).prevouts
     signed = [index for index, txin in enumerate(tx.inputs) if txin.witness]
@@ -161,7 +167,7 @@ def parent_unsafe(case: RequestCase) -> Passed:
             "the user's coins have too many unconfirmed ancestors",
             got=f"{own} from the user's coins, {len(below)} in all",
             expected=f"at most {policy.own_ancestors}, and {policy.places(1)} in all",
-            hint="bring coins that are confirmed, or wait for a block",
+            hint="use coins that are confirmed, or wait for a block",
         )
     return Passed()
 
@@ -176,10 +182,10 @@ def view_stale(case: RequestCase) -> Passed:
             "ViewStale",
             "no roster on record decides at the next height",
             got=f"next height {trusted.next_height}",
-            expected="k blocks above the deploy, or more",
+            expected="a height at least k blocks above the deploy",
         )
     _check_alive(trusted, epoch.roster)
-    # Ignore the n - q highest reports, because up to n - q members may lie.
+    # Of n members, up to n - quorum may lie. So ignore that many of the highest reports.
     spare = len(epoch.roster.keys) - epoch.roster.quorum
     reported = sorted(
         (best.height for key, best in trusted.heard.items() if key in epoch.roster.keys),
@@ -191,7 +197,7 @@ def view_stale(case: RequestCase) -> Passed:
             "ViewStale",
             "other operators report a longer chain",
             got=f"tip {trusted.tip.height}",
-            expected=f"{known}, less at most {policy.network.staleness}",
+            expected=f"at most {policy.network.staleness} blocks below {known}",
         )
     return Passed()
 
@@ -204,10 +210,10 @@ def _check_alive(trusted: TrustedState, ruling: Roster) -> None:
     if alive < ruling.quorum:
         raise Refused(
             "ViewStale",
-            "this enclave is cut off: it has recent heartbeats of fewer members than a quorum",
+            "this enclave is cut off: fewer members than a quorum have sent it a recent heartbeat",
             got=str(alive),
             expected=f"at least {ruling.quorum}",
-            hint="it signs again once their heartbeats come in",
+            hint="try again once the members' heartbeats reach this enclave",
         )
 
 

@@ -15,7 +15,7 @@ class Stage(Enum):
     """What a request asks for. Each stage has its own rules."""
 
     ADMIT = "admit"
-    """A first vote, an opening or a promise. All rules up to step 17 run."""
+    """A first vote, the opening of a ballot, or a promise. All rules up to step 17 run."""
     FORCED = "forced"
     """A vote in a ballot. Rules that depend on the block height do not run (docs/protocol.md,
     section 10, rule 3)."""
@@ -37,7 +37,7 @@ class RequestRule:
     - `name`: the name of the rule's refusal. The configuration's digest covers this name.
     - `step`: the step in docs/protocol.md, section 9.
     - `threats`: the threats that the rule prevents.
-    - `applies`: the rules of a correct spell that the check runs, if any.
+    - `applies`: the rules for spells (`grail.charms.rules`) that the check runs, if any.
     """
 
     name: str
@@ -51,7 +51,7 @@ class RequestRule:
 def rule(
     name: str, step: int, *threats: str, stages: frozenset[Stage] = ALWAYS
 ) -> Callable[[Check], RequestRule]:
-    """Make a signing rule of the function below."""
+    """Return a decorator that turns a function into a signing rule."""
     return lambda check: RequestRule(name, step, threats, stages, check)
 
 

@@ -3,11 +3,11 @@
 The order of these steps matters:
 
 - This process takes over the store, so that no earlier process can write to it any more.
-- It decrypts the records, with the key that encrypted them.
-- It checks the key that the host names now. Only accepted builds may be able to use this key.
-- If this is another key, it encrypts all records again.
+- It decrypts the records, with the key of the key service (KMS key) that protects them.
+- It checks the KMS key that the host names now. Only accepted builds may be able to use this key.
+- If the two KMS keys differ, it encrypts all records again, under the new key.
 
-So an operator can move to the next build with a new key, whose policy names both builds.
+So an operator can move to the next build with a new KMS key, whose policy names both builds.
 """
 
 from __future__ import annotations
@@ -64,12 +64,14 @@ async def started(
 ) -> Start:
     """Open the store, or begin a new one. `draw` generates a new operator's secret key.
 
-    A stored key that never had a seat is replaced, because a new member has to show a key that its
-    own process generated. Raises `Unavailable`, `InvalidInput` or `DecodeError`.
+    A stored key that never had a seat is replaced, because the members admit a newcomer only with a
+    key that its running process generated. Raises `Unavailable`, `InvalidInput` or `DecodeError`.
     """
     attesting = configuration.attesting
     if attesting is None:
-        raise InvalidInput("configuration: records are sealed only where enclaves are attested")
+        raise InvalidInput(
+            "configuration: records are stored only in a network where enclaves are attested"
+        )
     network, root = configuration.network.id, Root(attesting.root)
     access = KeyAccess.from_fields(await line.ask(ACCESS, None))
     recipient = new_recipient()
@@ -130,7 +132,7 @@ def _restored(
         return None
     key = KeyPair(records.get(IDENTITY) or b"")
     if key.public != known.operator:
-        raise DecodeError("the sealed store: its key is another operator's")
+        raise DecodeError("the sealed store: the stored key is another operator's")
     return key, records, sealing
 
 
@@ -145,7 +147,7 @@ async def _all_rows(line: HostLine) -> dict[bytes, bytes]:
         size += sum(len(name) + len(value) for name, value in page)
         if page[-1][0] <= after or size > MAX_STORED:
             raise DecodeError(
-                f"the host's store: records in no order, or more than {MAX_STORED} bytes"
+                f"the host's store: the records are not sorted, or exceed {MAX_STORED} bytes"
             )
         rows.update(page)
         after = page[-1][0]

@@ -1,21 +1,21 @@
 """Encrypts records, so that a host can store them, but can neither read nor change them.
 
-    name stored    HMAC-SHA256(name's key, name)
+    name stored    HMAC-SHA256(key for names, name)
     value stored   nonce (12) || AES-256-GCM-SIV(key, nonce, [name, value],
                                                  [format, network, operator, name stored])
     b"state"       sealed likewise: how often the records changed, and the sum of their marks
     b"key"         in clear: [format, operator, the data key as the key service sealed it, and the
                              ARN of the key there]
 
-The mark of a record is HMAC-SHA256(mark's key, name stored || value stored). The sum is the XOR of
-all marks. It is stored in the same transaction as the records. So when an enclave opens the store,
-it detects each record that the host swapped, deleted, or replaced by an older version.
+The mark of a record is HMAC-SHA256(key for marks, name stored || value stored). The sum is the XOR
+of all marks. It is stored in the same database transaction as the records. So when an enclave opens
+the store, it detects each record that the host swapped, deleted, or replaced by an older version.
 
-An enclave cannot detect that the host has restored the whole store of an earlier moment. The
-signing rounds tolerate a few such operators (docs/protocol.md, section 10).
+An enclave cannot detect that the host has restored the whole store of an earlier moment. The voting
+protocol tolerates a few operators whose stores were rolled back (docs/protocol.md, section 10).
 
 Nonces are random. If a nonce repeats, AES-GCM-SIV (RFC 8452) reveals only whether two records are
-equal. So it does no harm if an old store is restored a thousand times.
+equal. So restoring an old store, however often, does not weaken the encryption.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from grail.types import XOnlyKey
 from grail.wire import U32, U64, Most, Size, Wired, read
 
 FORMAT: Final = 1
-"""Version of the stored format. Reading an older version needs a migration here."""
+"""Version of the stored format. If you change it, add code here that reads the older versions."""
 
 KEY: Final = b"key"
 STATE: Final = b"state"

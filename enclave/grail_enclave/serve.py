@@ -36,7 +36,7 @@ Answer = Callable[[bytes], bytes]
 
 
 async def nothing_to_keep() -> None:
-    """Return at once. This is the `keep` of an enclave without a store."""
+    """Return at once. This is the `keep` of a `Server` whose enclave stores nothing."""
 
 
 class Server:
@@ -68,8 +68,8 @@ class Server:
         path = self._path if isinstance(self._path, Path) else None
         if path is not None:
             check_folder(path.parent)
-            # A socket that a dead process left would make `bind` fail. Nobody else uses this
-            # folder.
+            # A socket that a dead process left would make `bind` fail. Deleting it is safe, because
+            # nobody else uses this folder.
             if path.is_socket():
                 path.unlink()
         server = await asyncio.start_server(self._client, sock=bound(self._path), limit=1 << 16)
@@ -96,8 +96,8 @@ class Server:
             while await self._one(reader, writer):
                 pass
         except (OSError, EOFError, TimeoutError, TooLarge, StoreTaken):
-            # A frame that is cut, slow or too large ends this connection. So does `StoreTaken`:
-            # another enclave has the store, and this enclave may send no reply.
+            # A frame that is truncated, slow or too large ends this connection. So does
+            # `StoreTaken`: another enclave has the store, and this enclave may send no reply.
             pass
         finally:
             self._clients.pop(writer, None)

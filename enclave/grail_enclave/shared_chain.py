@@ -1,9 +1,10 @@
 """The part of the chain that a quorum of operators has reported (threat G10).
 
 A decided transaction keeps its outpoints locked, until a conflicting transaction is in a block. But
-a host can show its enclave a block that it hides from all others. If each enclave trusted its own
-chain alone, eight such hosts, and four operators that never saw the decided transaction, could sign
-a conflicting one. So a block frees outpoints only once a quorum of the deciding roster has it
+a host can show its enclave a block that it hides from all others. Suppose that each enclave trusted
+its own chain alone. Then eight such hosts could make their enclaves release the locks. With four
+operators that never saw the decided transaction, they would be a quorum of twelve, and could sign a
+conflicting transaction. So a block frees outpoints only once a quorum of the deciding roster has it
 (docs/protocol.md, section 10, rule 6).
 """
 
@@ -28,8 +29,7 @@ class SharedChain:
         Returns whether the part has changed.
 
         A member does not count while its best block is on another branch, or unknown to this
-        enclave. Until then, some transactions that can no longer confirm may still keep their
-        locks.
+        enclave. During that time, a transaction that can no longer confirm may keep its locks.
         """
         on_it = sorted(filter(None, map(self._headers.depth, tips)))
         end = None
@@ -40,9 +40,9 @@ class SharedChain:
         return moved
 
     def depth(self, block: BlockHash) -> int:
-        """Return the depth of a block in the shared part, from 1.
+        """Return the depth of a block in the shared part. The newest shared block has depth 1.
 
-        Returns 0 if a quorum does not have it.
+        Returns 0 if fewer members than a quorum have the block.
         """
         end = 0 if self._end is None else self._headers.depth(self._end)
         return max(0, self._headers.depth(block) - end + 1) if end else 0

@@ -31,8 +31,8 @@ MAX_FAMILIES = 1_024
 """Maximum number of families with commitments. The oldest are deleted first."""
 
 MAX_ANSWERS = 4_000_000
-"""Maximum number of bytes of stored signature shares. With them, the same request gets the same
-answer."""
+"""Maximum number of bytes of stored signature shares. They are stored so that a repeated request
+gets the same answer."""
 
 
 def require_decided(checked: CheckedTx, proposal: Proposal, decision: Decision) -> None:
@@ -45,9 +45,9 @@ def require_decided(checked: CheckedTx, proposal: Proposal, decision: Decision) 
     if (decision.family, decision.outpoints) != (proposal.family, proposal.outpoints):
         raise Refused("NotDecided", "the decision is for another transaction")
     if proposal.txid != checked.tx.txid:
-        raise Refused("NotDecided", "the proposal is of another transaction")
+        raise Refused("NotDecided", "the proposal is for another transaction")
     if decision.outpoints != tuple(sorted(checked.guarded)):
-        raise Refused("NotDecided", "the decision is over other outpoints")
+        raise Refused("NotDecided", "the decision is for other outpoints")
 
 
 Offers = OrderedDict[Commitments, tuple[Share, tuple[Nonces, ...]]]
@@ -67,8 +67,8 @@ class GroupSigner:
         offers = self._offers.setdefault(family, OrderedDict())
         self._offers.move_to_end(family)
         offers[offered] = share, nonces
-        # Each share has its own limit. One call commits for all shares, and could exceed a common
-        # limit.
+        # Each share has its own limit. A request gets commitments for all shares, so with a common
+        # limit it could evict its own commitments.
         of_share = [each for each, (of, _) in offers.items() if of is share]
         if len(of_share) > MAX_OFFERS:
             del offers[of_share[0]]
@@ -83,13 +83,15 @@ class GroupSigner:
         if self._answers.get(_named(package, digests)) is not None:
             return
         if any(len(each) != len(digests) for each in package.values()):
-            raise _refused("another number of commitments", f"{len(digests)} of each signer")
+            raise _refused("a wrong number of commitments", f"{len(digests)} from each signer")
         if len(package) != share.group.quorum or not package.keys() <= share.group.shares.keys():
             raise _refused(f"signers {sorted(package)}", f"{share.group.quorum} members")
         if not all(are_commitments(each) for one in package.values() for each in one):
-            raise _refused("commitments that are none", "points on the curve")
+            raise _refused("malformed commitments", "points on the curve")
         if package.get(share.seat, ()) not in self._offers.get(family, ()):
-            raise _refused("commitments that are not waiting", "fresh ones of this enclave")
+            raise _refused(
+                "commitments that are unknown or already used", "unused commitments of this enclave"
+            )
 
     def sign(
         self,
@@ -132,4 +134,9 @@ def _named(package: Package, digests: Mapping[int, bytes]) -> bytes:
 
 
 def _refused(got: str, expected: str) -> Refused:
-    return Refused("NotCommitted", "signing together", got=got, expected=expected)
+    return Refused(
+        "NotCommitted",
+        "the signers or their nonce commitments are invalid",
+        got=got,
+        expected=expected,
+    )

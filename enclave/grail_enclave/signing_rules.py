@@ -8,10 +8,10 @@ count as passed (threat S35). The rules do no I/O.
      1 PsbtInvalid      size caps, canonical PSBT           8-12 SpellIncorrect   grail.charms.rules
      2 TxShape          version, sequences                     4 DepositDepth     escrows are k deep
      3 PrevoutMismatch  full previous transactions            13 OutputForbidden  script types, dust
-     3 WitnessInvalid   signatures of all who sign first      14 FeeOutOfRange    on the true weight
+     3 WitnessInvalid   signatures of the users               14 FeeOutOfRange    for the final size
      4 NotConfirmed     Merkle proofs and headers             15 HeightStale      nLockTime
      4 ParentUnsafe     unconfirmed parents                   16 RecoveryNear     escrow's margin
-     5 ViewStale        this enclave is up to date           17 OutpointTaken    no rival in the way
+     5 ViewStale        this enclave is up to date            17 OutpointTaken    no rival blocks it
      6 SpellInvalid     one spell, canonical                  18 NotDecided       votes of a quorum
      7 HistoryMissing   charms of every input
 
@@ -62,8 +62,8 @@ from grail_enclave.request_rules import (
 from grail_enclave.rule import ALWAYS, RequestRule, Stage, refused
 
 MARK = (1 << 64) - 1
-"""Bit mask for the lowest 64 bits. The lowest 64 bits of a hash of the owner's script are the
-owner's mark, which is the first term of an order."""
+"""Bit mask for the lowest 64 bits. An order is an escrow with numbers for the app, its terms. The
+first term is the owner's *mark*: the lowest 64 bits of a hash of the owner's script."""
 
 
 @rule(UNKNOWN_GUARD, "S9", "G1", "G2")
@@ -110,7 +110,7 @@ def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
         spell=case.got(Spell),
     )
     if not checked.quorum_inputs:
-        raise Refused("UnknownGuard", "no input is the quorum's to sign", got="0 inputs")
+        raise Refused("UnknownGuard", "no input needs the quorum's signature", got="0 inputs")
     _check_setups(case, checked)
     for spend in checked.quorum_inputs:
         if spend.contract == checked.record.zkbtc and spend.kind == PORT:
@@ -123,8 +123,9 @@ def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
 def _check_roster(case: RequestCase, named: Roster | None) -> None:
     """Raise `Refused` unless the Grail NFT names a next roster that this enclave's operator chose.
 
-    The proof shows only that the next state is well formed, not whose keys it names. Each operator
-    chooses for his own enclave, and a quorum of them is needed.
+    The Grail NFT is the charm that holds the roster. The proof shows only that the next roster is
+    well formed, not whose keys are in it. So each operator tells its own enclave which roster to
+    accept, and a quorum of operators must choose the same roster.
     """
     agreed = case.trusted.agreed
     if named is None or named not in agreed:
@@ -132,26 +133,26 @@ def _check_roster(case: RequestCase, named: Roster | None) -> None:
             "RosterInvalid",
             "the Grail NFT names no roster that this operator chose",
             got="no roster" if named is None else f"{named.quorum} of {len(named.keys)} keys",
-            expected=f"the choice for epoch {agreed[-1].epoch}" if agreed else "no spend",
+            expected=f"the choice for epoch {agreed[-1].epoch}" if agreed else "an unspent NFT",
         )
 
 
 def _check_setups(case: RequestCase, checked: CheckedTx) -> None:
-    """Raise `Refused` SingleParty if one party made the proving keys, and this is not allowed."""
+    """Raise `Refused` SingleParty for keys from a one-party setup, unless these are allowed."""
     if case.trusted.configuration.single_party:
         return
     for contract in checked.contracts:
         bundle = case.got(Spent).bundles.get(contract.contract.vk)
         if bundle is not None and bundle.setup.single_party:
-            at = f"the keys of {contract.contract}"
+            at = f"a single party made the proving keys of {contract.contract}"
             raise Refused("SingleParty", at, got="one party", expected="several")
 
 
 def _check_bundles(case: RequestCase) -> None:
     """Raise `Refused` BundleMismatch for a bundle that no transaction of the request names.
 
-    This enclave would ignore the bundle. But other readers of the request may fail on it, after the
-    request has locked its inputs (threat S34).
+    This enclave would ignore the bundle. But other programs that read the request may fail on the
+    bundle. The request would then have locked its inputs, and nobody could finish it (threat S34).
     """
     own = {contract.vk for contract in case.got(Spell).contracts}
     unnamed = set(case.got(Spent).bundles) - own
@@ -163,8 +164,8 @@ def _check_bundles(case: RequestCase) -> None:
     if unnamed:
         raise Refused(
             "BundleMismatch",
-            "a bundle that no transaction of the request names",
-            got=f"{len(unnamed)} such, {min(unnamed).hex()} the first",
+            "the request has a bundle that no transaction of the request names",
+            got=f"{len(unnamed)} such bundles, among them {min(unnamed).hex()}",
             expected="the bundles of apps in the transaction and in its evidence",
         )
 
@@ -174,7 +175,7 @@ def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
 
     If an app has a description, the first term of an order is its owner's mark. The app identifies
     the owner by this mark. An order may have tokens of the app itself only if the app's `rows` fact
-    counts them. Otherwise the user who settles the order would get these tokens. Raises `Refused`
+    counts them. Uncounted tokens would go to the user who settles the order. Raises `Refused`
     RowPayee or RowCharm.
     """
     for entry in checked.contracts:
@@ -187,26 +188,26 @@ def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
         for row in checked.spell.inputs(entry.contract).rows:
             mark = script_fe(row.owner_script) & MARK
             if row.terms[0] != mark:
-                at = f"the mark of input {row.input}'s owner"
+                at = f"the order in input {row.input} does not have its owner's mark"
                 raise Refused("RowPayee", at, got=str(row.terms[0]), expected=str(mark))
             if OWN not in counted and entry.contract.token in checked.prevouts[row.input].charms:
-                at = f"input {row.input}: shares of the app itself, which it does not count"
+                at = f"input {row.input} has shares of the app itself, which it does not count"
                 raise Refused("RowCharm", at, got=str(entry.contract.token), expected="none")
 
 
 def _check_unsigned(checked: CheckedTx) -> None:
-    """Raise `Refused` TxShape for too many inputs of the quorum, or for one with a witness."""
+    """Raise `Refused` TxShape if the quorum must sign too many inputs, or one with a witness."""
     count = len(checked.quorum_inputs)
     if count > MAX_OUTPOINTS:
         expected = f"at most {MAX_OUTPOINTS}"
-        raise Refused("TxShape", "inputs of the quorum", got=str(count), expected=expected)
+        raise Refused("TxShape", "too many inputs of the quorum", got=str(count), expected=expected)
     for spend in checked.quorum_inputs:
         if checked.tx.inputs[spend.index].witness:
             raise Refused(
                 "TxShape",
                 f"input {spend.index}",
                 got="a final witness",
-                expected="none: the input is the quorum's to sign",
+                expected="no witness, because the quorum signs this input",
             )
 
 

@@ -1,4 +1,4 @@
-"""The weight of a transaction once the quorum has signed, and the outputs that nodes relay."""
+"""Computes a transaction's signed weight, and checks that nodes relay its outputs."""
 
 from __future__ import annotations
 

@@ -44,7 +44,8 @@ def address(text: str) -> Address:
     found = VSOCK.fullmatch(text)
     if found is None or max(map(int, found.groups())) >= 1 << 32:
         raise InvalidInput(
-            f"address {text[:60]!r}", hint="vsock:CID:PORT, as in vsock:16:5000, or a path"
+            f"address {text[:60]!r} is malformed",
+            hint="write vsock:CID:PORT, as in vsock:16:5000, or a path",
         )
     return Vsock(int(found[1]), int(found[2]))
 

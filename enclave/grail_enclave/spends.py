@@ -1,7 +1,8 @@
 """Reads confirmed spends from signing requests and from `spent` frames.
 
-See docs/protocol.md, section 10, rule 6. Anybody may send a spend. It counts if its proof matches
-this enclave's headers.
+A confirmed spend releases the locks of the transactions that conflict with it (docs/protocol.md,
+section 10, rule 6). Anybody may send a spend. It counts if its Merkle proof matches this enclave's
+headers.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def evident_spends(
             try:
                 history.height(item.tx.txid)
             except Refused:
-                continue  # its proof is invalid, and no rule needed it
+                continue  # the Merkle proof is invalid, and no rule needed this transaction
             found.append(read_spend(network, item.tx, item.inclusion.block))
     return tuple(found)
 

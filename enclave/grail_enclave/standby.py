@@ -1,8 +1,8 @@
 """Lets an enclave wait on standby, with almost none of its code in memory.
 
 An operator may have enclaves in several zones, and only one of them works at a time
-(docs/clusters.md). Each enclave first asks its host for its turn. The host answers once no other
-enclave of the operator works.
+(docs/clusters.md). Each enclave first asks its host for permission to work (its *turn*). The host
+answers once no other enclave of the operator works.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ PAUSE_SECONDS: Final = 0.02
 def wait_for_turn(host: Address, *, while_open: bool = False) -> socket.socket | None:
     """Wait until this enclave has to work, and return the connection to the host.
 
-    Keep this connection open. When it ends, the host considers the enclave dead. With `while_open`,
-    return None if standard input ends first. Raises `Unavailable` if no host accepts connections
-    for a minute.
+    Keep this connection open. When the connection ends, the host considers the enclave dead. With
+    `while_open`, return None if standard input ends first. Raises `Unavailable` if no host accepts
+    connections for a minute.
     """
     while True:
         stream = _connected(host)
@@ -60,7 +60,7 @@ def _connected(host: Address) -> socket.socket:
         except OSError as exc:
             if time.monotonic() > deadline:
                 raise Unavailable(
-                    f"no host at {host.name} in {START_SECONDS:g} s: {exc.strerror}",
-                    hint="start the operator's host first, or beside its enclave",
+                    f"no host answered at {host.name} in {START_SECONDS:g} s: {exc.strerror}",
+                    hint="start the operator's host before its enclave, or at the same time",
                 ) from exc
             time.sleep(PAUSE_SECONDS)

@@ -12,8 +12,8 @@ from typing import Final
 from grail_enclave.sockets import Address
 
 PIECE: Final = 32_768
-"""Maximum number of bytes of one write. Linux 6.12 passes on longer writes in several pieces of
-memory, and Nitro's device is reported to join these pieces wrongly."""
+"""Maximum number of bytes of one write. Linux 6.12 splits a longer write into several buffers, and
+Nitro's vsock device is reported to join these buffers wrongly."""
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
@@ -34,7 +34,7 @@ async def connect(there: Address) -> Streams:
 
 async def send(writer: asyncio.StreamWriter, raw: bytes) -> None:
     """Write all bytes, at most `PIECE` at once. Raises `OSError`."""
-    writer.transport.set_write_buffer_limits(0)  # so that `drain` waits until a piece is gone
+    writer.transport.set_write_buffer_limits(0)  # so that `drain` waits until a piece is sent
     for at in range(0, len(raw), PIECE):
         writer.write(raw[at : at + PIECE])
         await writer.drain()

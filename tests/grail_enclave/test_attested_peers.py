@@ -212,7 +212,7 @@ def test_A1_first_rosters_that_no_enclave_signs() -> None:
     sign = Frame(frames.FIRST_ROSTER_SIGN, roster_fields(state.roster))
     assert "text" in refused("RosterInvalid", one.ask, sign).detail
     other = replace(state, images=((bytes([9]) * 48, *state.images[0][1:]),))
-    assert "images" in refused("RosterInvalid", towns.agree, other).detail
+    assert "configured builds" in refused("RosterInvalid", towns.agree, other).detail
     refused("ViewStale", towns.say, replace(state, epoch=1))
     towns.agree(state)
     moved = replace(state, seats=tuple(replace(seat, zone="elsewhere") for seat in state.seats))

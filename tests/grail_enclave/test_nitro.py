@@ -56,9 +56,12 @@ def test_the_parent_hears_that_the_enclave_lives(tmp_path: Path) -> None:
 
 
 def test_a_parent_that_is_none_is_named(tmp_path: Path) -> None:
-    with parent(tmp_path / "p", b"\x00"), pytest.raises(DecodeError, match="got 00, expected b7"):
+    with (
+        parent(tmp_path / "p", b"\x00"),
+        pytest.raises(DecodeError, match="got 00, expected the echo b7"),
+    ):
         show_life(tmp_path / "p")
-    with pytest.raises(Unavailable, match="nobody waits"):
+    with pytest.raises(Unavailable, match="the parent does not answer"):
         show_life(tmp_path / "q")
 
 

@@ -412,7 +412,7 @@ def held(authority: Authority, pcrs: dict[int, bytes]) -> Module:
 def test_A13_a_measured_configuration_is_compared(authority: Authority) -> None:
     module = held(authority, {CONFIGURATION: measured(CONFIGURATION_FILE)})
     bind(module, CONFIGURATION_FILE)
-    with pytest.raises(InvalidInput, match="PCR16 of the security module is of another file"):
+    with pytest.raises(InvalidInput, match="PCR16 of the security module measures another file"):
         bind(module, CONFIGURATION_FILE + b" ")
 
 

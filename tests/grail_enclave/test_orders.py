@@ -53,7 +53,9 @@ def test_G3_nobody_passes_for_another_owner(desk, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(escrow, "mark", lambda _: honest(alice.script))
     mallory.place(app, {"TICKET": 5}, least=1)
     net.mine()
-    with pytest.raises(QuorumNotReached, match="RowPayee: the mark of input 1's owner"):
+    with pytest.raises(
+        QuorumNotReached, match="RowPayee: the order in input 1 does not have its owner's mark"
+    ):
         mallory.use(app.serve, app.positions[-1])
     monkeypatch.undo()
     mallory.place(app, {"TICKET": 5}, least=1)
@@ -70,5 +72,5 @@ def test_G7_shares_in_an_order_go_to_nobody_else(desk, monkeypatch: pytest.Monke
     )
     alice.place(app, {"TICKET": 5, "DESK": 400}, least=1)
     net.mine()
-    with pytest.raises(QuorumNotReached, match="RowCharm: input 1: shares of the app itself"):
+    with pytest.raises(QuorumNotReached, match="RowCharm: input 1 has shares of the app itself"):
         mallory.use(app.serve, app.positions[-1])

@@ -71,7 +71,7 @@ def test_P22_a_key_that_was_sealed_gets_no_new_seat():
     towns = Towns.of()
     towns.start()
     stranger = KeyPair.generate()
-    for given, message in (({}, "no seat"), ({"restored": True}, "an earlier process drew")):
+    for given, message in (({}, "no seat"), ({"restored": True}, "restored from a store")):
         towns.add(stranger, **given)
         place = len(towns.stations) - 1
         towns.stations[0].ask(
