@@ -115,7 +115,7 @@ def _journal(settings: Settings) -> Journal:
 
 
 def _keys(settings: Settings, path: Path | None) -> list[KeySettings]:
-    """The operator's keys in the current settings file. New records are sealed under the first."""
+    """The operator's keys in the current settings file. The first encrypts new records."""
     now = settings if path is None else read_settings(path)
     return [key for key in (now.key, *now.earlier_keys) if key is not None]
 
@@ -147,13 +147,13 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--config", type=Path, required=True, help="the host's settings (JSON)")
     given = parser.parse_args(arguments)
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(name)s: %(message)s")
-    # Otherwise httpx logs each request to the node, which hides all other messages and takes time.
+    # At level INFO, httpx logs each request to the node. That is slow, and buries other messages.
     logging.getLogger("httpx").setLevel(logging.WARNING)
     try:
         settings = read_settings(given.config)
         app = build(settings, given.config)
     except GrailError as exc:
-        print(f"grail_host: {exc}", file=sys.stderr)  # noqa: T201 -- the log is not set up for people
+        print(f"grail_host: {exc}", file=sys.stderr)  # noqa: T201 -- a plain message, not a log line
         return 2
     uvicorn.run(
         app,

@@ -44,9 +44,10 @@ S = TypeVar("S", bound=msgspec.Struct)
 class HostStatus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The state of the host, its enclave and its node. It contains no secrets.
 
-    `recovered` says whether the enclave votes in the newest roster. `alarm` is the txid of an
-    incorrect transaction that a quorum has signed; after an alarm the enclave signs nothing.
-    `instance` is always null, and exists for programs that were written for an earlier version.
+    `rank` is the enclave's index in the roster. `recovered` says whether the enclave votes in the
+    newest roster. `alarm` is the txid of an incorrect transaction that a quorum has signed; after
+    an alarm the enclave signs nothing. `instance` is always null, and exists for programs that were
+    written for an earlier version.
     """
 
     enclave: str
@@ -122,7 +123,7 @@ class Api:
             ),
             _post(
                 "turn",
-                "Queue up for a pool's newest output, or ask how many are ahead.",
+                "Queue up for a pool's newest output, or ask how many users are ahead.",
                 self.turn,
                 TurnAsked,
             ),
@@ -131,12 +132,12 @@ class Api:
             ),
             _post(
                 apps.ASK,
-                "An app's bundle or description, null where it is not here.",
+                "An app's bundle or description, or null if this host does not have it.",
                 self._of_body(self.service.app),
             ),
             _post(
                 apps.KEEP,
-                "Keep an app that the enclave signed for, or that a transaction of the node names.",
+                "Store an app, if the enclave signed a transaction of it, or the node has one.",
                 self._of_body(self.service.keep_app),
             ),
             *(_post(kind, summary, self._relay(kind)) for kind, summary in SUMMARIES.items()),
@@ -223,8 +224,8 @@ class Api:
 
         Each token has separate quotas for links, for votes, and for all other requests. So a
         program that sends too many requests does not block the votes of other operators. All
-        callers without a token share one quota. If they used the quota of their IP address instead,
-        a web page could send requests from a user's browser and exhaust the user's quota.
+        callers without a token share one quota. If their requests counted against their IP address,
+        a malicious web page could use a user's browser to exhaust that user's quota.
         """
         known = request.scope.get(KNOWN)
         if known:

@@ -84,7 +84,7 @@ class AppShelf:
                 "QueueFull",
                 f"{self._waiting} descriptions of apps wait for their check already",
                 expected=f"fewer than {MAX_WAITING}",
-                hint="try again later, or give it to another operator",
+                hint="try again later, or send the description to another operator",
             )
         self._waiting += 1
         try:
@@ -101,7 +101,7 @@ class AppShelf:
         bundle = self._bundles.get(vk)
         if bundle is None or bundle.about is None:
             raise Refused(
-                "AppUnknown", "this operator has no bundle of the app", hint="give it as well"
+                "AppUnknown", "this operator has no bundle of the app", hint="send the bundle, too"
             )
         if vk in self._packed:
             return

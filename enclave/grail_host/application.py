@@ -55,4 +55,4 @@ async def _http_problem(_request: Request, exc: Exception) -> Response:
 
 async def _crashed(_request: Request, _exc: Exception) -> Response:
     """Hide the exception from the caller, since its text may contain secrets."""
-    return problem(500, "HostFailed", "the host failed; its log says more")
+    return problem(500, "HostFailed", "the host failed; see its log for details")

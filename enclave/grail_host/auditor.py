@@ -1,11 +1,11 @@
-"""Shows the enclave the full history of transactions that it accepted as anchors.
+"""Sends the enclave the ancestors of the anchors that it accepted, for a full check.
 
 An anchor is a transaction that a quorum has signed. An enclave accepts an anchor without its
 history (protocol.md section 11). The history is checked later, because all enclaves may have the
 same bug, and keys can be stolen. So the host uses its own node to follow the history of each anchor
-back to the mints, and sends the history to the enclave. It sends small parts, so that votes are
-hardly delayed. A host that withholds a part can prevent an alarm, but cannot cause a wrong
-signature.
+back to the transactions that minted its charms, and sends the history to the enclave. It sends a
+few transactions at a time (a *part*), so that votes are hardly delayed. A host that withholds a
+part can prevent an alarm, but cannot cause a wrong signature.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ MAX_WALK = 50_000
 MAX_KEPT_BUNDLES = 256
 """Maximum number of bundles in memory. A bundle has at most 64 KiB."""
 MAX_READ = 256
-"""Maximum number of requests to remember, since the same request arrives several times."""
+"""Maximum number of requests to remember, so that a repeated request is not parsed again."""
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -118,7 +118,7 @@ class Auditor:
 
     async def run(self) -> None:
         """Call `look` at intervals until cancelled. Errors are logged."""
-        await run_periodically("full checks below anchors", self.look, PAUSE, spread=0.5)
+        await run_periodically("full checks of anchors' ancestors", self.look, PAUSE, spread=0.5)
 
     async def look(self) -> None:
         """Check the queued anchors that are in a block.
@@ -155,9 +155,9 @@ class Auditor:
         if queued.tries < TRIES and not isinstance(why, TooLarge):
             return
         self._queue.pop(txid, None)
-        # The same error of the node is logged once for all anchors, in `look`.
+        # An error of the node affects all anchors. `look` raises it, so it is logged only once.
         level = logging.DEBUG if isinstance(why, NodeError) else logging.WARNING
-        log.log(level, "the history below %s is not checked in full: %s", txid, why)
+        log.log(level, "the history of %s is not checked in full: %s", txid, why)
 
     async def _check(self, txid: Txid) -> bool:
         """Check the history of an anchor. Returns False if no block contains the anchor yet."""
@@ -167,7 +167,7 @@ class Auditor:
             lost = exc.rule == "HistoryMissing" or exc.got in map(str, self._whole)
             if not lost or not self._whole:
                 raise
-            log.info("the enclave lacks verdicts that it had; showing it all of %s", txid)
+            log.info("the enclave has lost cached results; sending the whole history of %s", txid)
         self._whole.clear()
         return await self._walk(txid)
 
@@ -181,11 +181,13 @@ class Auditor:
             if first:
                 await asyncio.sleep(self.rest)
             await self._show(order[first : first + PART], steps)
-        log.info("%d transactions down to %s were shown for a full check", len(order), txid)
+        log.info(
+            "%d transactions of the history of %s were sent for a full check", len(order), txid
+        )
         return True
 
     async def _back(self, tip: Txid) -> dict[Txid, _Step] | None:
-        """The unchecked history of a transaction. Returns None if it is unconfirmed."""
+        """The unchecked history of a transaction, or None if the transaction is unconfirmed."""
         steps: dict[Txid, _Step] = {}
         stack, seen = [tip], {tip}
         while stack:
@@ -218,7 +220,9 @@ class Auditor:
         for part in parts(judged, KnownChain(txs, proofs), bundles, PART):
             frame = Frame(HISTORY, part.fields())
             if len(frame.raw) > MAX_FRAME:
-                raise TooLarge(f"a part of it takes {len(frame.raw)} bytes")
+                raise TooLarge(
+                    f"a part of the history takes {len(frame.raw)} bytes, too many for a frame"
+                )
             match (await self.enclave.ask(frame)).unwrap():
                 case [int(), None]:
                     for item in part.evidence:
@@ -235,7 +239,7 @@ class Auditor:
         After an alarm, this enclave signs nothing. A new enclave has to see the whole history.
         """
         if txid != self._alarm:
-            log.error("ALARM: a quorum signed %s, which is incorrect by a full check", txid)
+            log.error("ALARM: a quorum signed %s, which a full check found incorrect", txid)
         self._alarm = txid
         self._whole.clear()
         self._queue.clear()

@@ -1,10 +1,11 @@
-"""Finds spends in new blocks that conflict with the enclave's votes, and shows it the spends.
+"""Searches new blocks for spends that conflict with the enclave's votes, and reports them.
 
 Somebody may spend an input of a voted or decided transaction elsewhere. Once such a spend is in a
 block, the transaction cannot confirm and its guarded outputs are free again (protocol.md section
-10, rule 6). An enclave sees only headers, so its host brings it the proof. The host shows the voted
-transactions themselves too, once they confirm. If the host hides or misses something, only liveness
-suffers. A family is a transaction in all its versions that differ only in their change.
+10, rule 6). An enclave sees only headers, so its host sends it the spend with a Merkle proof. The
+host also sends the voted transactions themselves, once they confirm. If the host hides or misses
+something, only liveness suffers. A family is a transaction in all its versions that differ only in
+their change.
 """
 
 from __future__ import annotations
@@ -35,25 +36,25 @@ from grail_host.off_loop import off_loop
 from grail_host.periodic import run_periodically
 
 PAUSE = 1.0
-"""Seconds between two looks at the node; a request makes the host look at once."""
+"""Seconds between two polls of the node. A request for a vote also triggers a poll."""
 
 MAX_WATCHED = 4_096
-"""Undecided transactions watched at once, as many as the enclave remembers; the oldest are dropped
-first.
+"""Maximum number of undecided transactions to watch. The enclave remembers as many.
 
-Decided transactions do not count, and are never dropped: otherwise anybody could push them out with
-votes, which cost nothing. The enclave itself limits the number of decided transactions.
+The oldest are dropped first. Decided transactions do not count, and are never dropped: votes cost
+nothing, so anybody could evict them by asking for many votes. The enclave itself limits the number
+of decided transactions.
 """
 
 LOOKBACK = 144
-"""The most blocks searched, after a downtime or for a transaction that the host learned of late."""
+"""Maximum number of past blocks to search, after a downtime or for a newly watched transaction."""
 
 MAX_ASKED = 16
-"""The most blocks whose heights are asked for, to shorten a search."""
+"""Maximum number of block heights that the host looks up to find where a search can begin."""
 
 Spend = tuple[int, Family, tuple[bytes, ...]]
-"""A spend in a block: the index of its transaction, the family it concerns, and that family's path
-(`Watched`)."""
+"""A spend in a block: the index of the spending transaction, the watched family that it affects,
+and the transactions that it invalidates (one of `Watched.paths`)."""
 
 log = logging.getLogger("grail_host")
 
@@ -62,10 +63,11 @@ log = logging.getLogger("grail_host")
 class Watched:
     """A transaction, with the outpoints that it or its unconfirmed ancestors spend.
 
-    `paths` has raw transactions for each outpoint: the transaction that spends it, its child, and
-    so on to the watched transaction itself. All of them become invalid if another transaction
-    spends the outpoint. A path is empty where the signing request is unknown. `made` are the blocks
-    of the spent outputs, as far as the request has them: no earlier block can have a spend.
+    `paths` maps each outpoint to a chain of raw transactions: the one that spends the outpoint, its
+    child, and so on to the watched transaction itself. All of them become invalid if another
+    transaction spends the outpoint. A path is empty where the signing request is unknown. `made`
+    has the blocks in which the spent outputs were created, as far as the request names them. No
+    earlier block can spend these outputs.
     """
 
     family: Family
@@ -127,11 +129,11 @@ class Conflicts:
 
     @property
     def height(self) -> int:
-        """The height of the newest block that was searched; 0 before the first."""
+        """The height of the newest block that was searched; 0 before the first search."""
         return self._seen[-1][0] if self._seen else 0
 
     def watches(self, family: Family) -> bool:
-        """Whether a transaction is watched: until it, or a conflict, is k blocks deep."""
+        """Whether a transaction is watched. That ends when it, or a conflict, is k blocks deep."""
         return family in self._watched
 
     def in_block(self, family: Family) -> bool:
@@ -143,9 +145,10 @@ class Conflicts:
         await run_periodically("headers, and spends in blocks", self.look, PAUSE)
 
     async def watch(self, request: bytes, *, late: bool = False, decided: bool = False) -> None:
-        """Watch a request's transaction. `late`: a block may hold a conflict already.
+        """Watch a request's transaction. Raises `Unavailable` or `NodeError`.
 
-        `decided`: the enclave has locked it. Raises `Unavailable` or `NodeError`.
+        With `late`, past blocks are searched too, because one of them may hold a conflict already.
+        `decided` says that the enclave has locked the transaction.
         """
         name = hashlib.sha256(request).digest()  # the same request comes again for signatures
         family = self._names.get(name)
@@ -172,7 +175,8 @@ class Conflicts:
         """Watch a decision of an earlier roster, from the block at height `first` on.
 
         Returns the decision's signing request, if it is among the `requests` that other operators
-        sent. Otherwise only the guarded outpoints are watched. Raises `Unavailable` or `NodeError`.
+        sent. Without the request, only the guarded outpoints are watched. Raises `Unavailable` or
+        `NodeError`.
         """
         watched = Watched(lock.family, dict.fromkeys(lock.outpoints, ()), frozenset())
         found = None
@@ -199,7 +203,7 @@ class Conflicts:
             self._unwatch(next(name for name in self._watched if name not in self._decided))
 
     async def _look_back(self, first: int, family: Family) -> None:
-        """Search blocks again, for a transaction that was not watched then."""
+        """Search past blocks for conflicts with a newly watched transaction."""
         async with self._one_at_a_time:
             last = self.height or await self._node.getblockcount()
             for height, block in enumerate(await self._node.hashes(first, last), first):
@@ -210,7 +214,8 @@ class Conflicts:
         heights = []
         for block in watched.made if len(watched.made) <= MAX_ASKED else ():
             found = await self._node.getblockheader_info(block)
-            heights.append(found.height if found.confirmations > 0 else 1)  # 1: its block is gone
+            # If a reorganisation has removed the block, its height sets no lower bound.
+            heights.append(found.height if found.confirmations > 0 else 1)
         return min(heights, default=1)
 
     async def look(self) -> None:
@@ -318,9 +323,9 @@ class Conflicts:
     async def _gone(self, watched: Watched) -> bool:
         """Whether a block may have spent one of the transaction's inputs already.
 
-        The output that such an input spends is neither unspent in the chain nor created in the
-        mempool. Only the transaction's own inputs are checked: those of a parent are always spent
-        once the parent confirms.
+        That is so if the input's output is missing from the UTXO set, unless the parent that
+        creates it is still in the mempool. The inputs of parents are not checked, because they are
+        always spent once the parent confirms.
         """
         own = [outpoint for outpoint, path in watched.paths.items() if len(path) <= 1]
         for outpoint in own:

@@ -45,7 +45,7 @@ class Deadline(H11Protocol):
 
     @property
     def _is_idle(self) -> bool:
-        """Whether no request is being handled. A request with incomplete headers does not count."""
+        """Whether no request is being handled. Incomplete headers leave a connection idle."""
         return self.cycle is None or self.cycle.response_complete
 
     def connection_lost(self, exc: Exception | None) -> None:

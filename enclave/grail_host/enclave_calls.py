@@ -58,9 +58,9 @@ class EnclaveCalls:
 
     - `path`: the address at which the server listens
     - `place`: the store, which is a file or the address of a database
-    - `keys`: returns the current keys of the key service. New records are sealed under the first
-      key, and older records may be sealed under the others.
-    - `lease`: for an operator with machines in several zones
+    - `keys`: returns the current keys of the key service. The first key encrypts new records. Older
+      records may be encrypted with the other keys.
+    - `lease`: decides which machine works, if the operator has machines in several zones
     - `configuration`: the path of the enclave's configuration, for an enclave that cannot read
       files
     """
@@ -137,7 +137,7 @@ class EnclaveCalls:
     def _answer(self, kind: str, body: Any) -> list[Any]:
         handler = self._handlers.get(kind)
         if handler is None:
-            return ["failed", f"no call {kind[:40]!r}"]
+            return ["failed", f"unknown call {kind[:40]!r}"]
         try:
             return ["ok", answered(handler, body, kind)]
         except StoreTaken as exc:
@@ -177,7 +177,7 @@ class EnclaveCalls:
                 raise
             raise InvalidInput(
                 f"credentials {path}: {type(exc).__name__}",
-                hint="write the file by `aws configure export-credentials --format process`",
+                hint="write the file with `aws configure export-credentials --format process`",
             ) from exc
         date = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
         root = Path(key.root).read_text() if key.root else ""
@@ -188,7 +188,7 @@ class EnclaveCalls:
         for key in self._keys():
             if arn in (None, key.arn):
                 return key
-        raise InvalidInput(f"the records are sealed under {arn}: name that in `earlier_keys`")
+        raise InvalidInput(f"the records are encrypted with {arn}: add that key to `earlier_keys`")
 
     async def _work(
         self, kind: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter

@@ -16,7 +16,7 @@ from grail_enclave.sockets import Address
 from grail_enclave.streams import Streams, connect, send
 
 ANSWER_SECONDS = 30.0
-"""Timeout for the reply to one frame. A large request needs many checks."""
+"""Timeout for the reply to one frame. It is long because a large request needs many checks."""
 
 CONNECTIONS = 4
 """Maximum number of connections. The enclave answers only one frame at a time."""

@@ -3,8 +3,8 @@
 An epoch is the time in which one roster decides. At its end, each member signs a closing message,
 which lists the member's decisions. An enclave begins the next epoch once it has closing messages
 from a quorum of the previous roster. Lying members may have listed decisions that nobody made. The
-enclave can drop these only when it has the closing messages of the other members too. So the host
-fetches the missing messages.
+enclave can drop such false decisions only when it has the closing messages of the other members
+too. So the host fetches the missing messages.
 
 The host also fetches the signing requests for the listed decisions, and watches for spends of their
 inputs. Otherwise the enclave of a new member would keep these inputs locked for ever (threat S23).
@@ -92,7 +92,7 @@ class EndedEpoch:
             if await self._conflicts.watch_lock(lock, start, [request]) is None:
                 continue
             if not known.body:
-                await self._enclave.ask(vote_frame(request))  # stores a valid request
+                await self._enclave.ask(vote_frame(request))  # stores the request if it is valid
                 known = await self._known(lock)
             if known is None or known.body:
                 return True
@@ -107,7 +107,7 @@ class EndedEpoch:
 
     @asynccontextmanager
     async def _members(self, status: Status) -> AsyncIterator[Members]:
-        """Connections to the current members. Each slow member causes only one timeout."""
+        """Connections to the current members. A member that times out is not asked again."""
         now = status.seats[-1]
         async with self._peers.ranked(now.keys) as every:
             yield Members.of(now, every, status)

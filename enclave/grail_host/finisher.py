@@ -109,7 +109,7 @@ class Finisher:
                 if await self._done(family):
                     break
             except GrailError as exc:
-                log.warning("finishing a decided transaction: %s", exc)
+                log.warning("could not finish a decided transaction: %s", exc)
 
     async def _done(self, family: Family) -> bool:
         """Try to finish a transaction. Returns whether it needs no further attempt."""
@@ -118,7 +118,7 @@ class Finisher:
             return True  # the node knows a spend, in a block or in the mempool
         scope = (await self._enclave.status()).scope
         job = await asyncio.to_thread(SigningJob.read, self._network, request)
-        ours = votes if votes[0].head.roster == scope.roster else ()  # else it needs new votes
+        ours = votes if votes[0].head.roster == scope.roster else ()  # a new roster votes anew
         try:
             async with self._peers.ranked(scope.keys) as transport:
                 done = await collect(
@@ -129,7 +129,7 @@ class Finisher:
                 return True  # another transaction has spent the output
             raise
         await self._publish(done.tx)
-        log.info("published %s, which its user left", done.tx.txid)
+        log.info("published %s, which its user had not published", done.tx.txid)
         return False
 
     async def _publish(self, tx: Tx) -> None:

@@ -1,9 +1,9 @@
-"""Shows the enclave the chain of the operator's own node, header by header.
+"""Sends the block headers of the operator's own node to the enclave.
 
-After a reorganisation the other branch is shown from the fork on; the enclave compares the work
-itself and follows the heavier branch. What a host hides or invents here costs liveness only. After
-a downtime this module brings the headers that the enclave missed; `roster_spells` and `conflicts`
-bring the transactions.
+After a reorganisation the host sends the new branch from the fork on; the enclave compares the work
+itself and follows the heavier branch. A host that hides or invents headers harms only liveness.
+After a downtime this module brings the headers that the enclave missed; `roster_spells` and
+`conflicts` bring the transactions.
 """
 
 from __future__ import annotations
@@ -20,22 +20,22 @@ from grail.types import BlockHash
 from grail_host.enclave_line import EnclaveLine
 
 ASK_AGAIN = 1.0
-"""Seconds after which the enclave is asked for its best header again: it may have started anew."""
+"""Seconds after which the host asks for the enclave's best header again, in case it restarted."""
 DEEPEST = 100
-"""The most blocks searched back for a fork. No reorganisation has gone as deep."""
+"""Maximum number of blocks to search back for a fork. No reorganisation has been that deep."""
 
 
 def frame_end(first: int, last: int) -> int:
     """The last height in the frame that begins with the header at height `first`.
 
-    Frames end at the same heights whenever a host looks. So the enclaves of a network in one
-    process get equal frames, and only one of them has to check each.
+    Frames end at fixed heights, wherever they begin. So in `grail.local()`, where all enclaves
+    share one process, they get equal frames, and each frame is checked only once.
     """
     return min(first - first % MAX_HEADERS + MAX_HEADERS - 1, last)
 
 
 class Follower:
-    """Keeps the enclave's best header level with the node's."""
+    """Keeps the enclave's headers in sync with the node's chain."""
 
     def __init__(self, node: Node, enclave: EnclaveLine) -> None:
         self._node = node
@@ -83,7 +83,7 @@ class Follower:
             block = info.previous
 
     async def _tried(self, best: BestHeader) -> int:
-        """As `_fork`, if the node does not know the enclave's best block.
+        """The height of the fork, if the node does not know the enclave's best block.
 
         The enclave accepts a header only if it has the parent, so the node's headers are tried one
         by one, backwards.
@@ -97,5 +97,5 @@ class Follower:
                     return height
         raise Unavailable(
             f"the node does not know the enclave's block {best.hash}",
-            hint="it may still be catching up",
+            hint="wait until the node has caught up with the chain",
         )

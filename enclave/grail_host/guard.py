@@ -70,7 +70,7 @@ class Guard:
             values.setdefault(name.lower(), []).append(value)
         hosts = [value.decode("latin-1").lower() for value in values.get(b"host", [])]
         if len(hosts) != 1 or hosts[0] not in self._hosts:
-            return 421, "HostForbidden", "this name is not served here"
+            return 421, "HostForbidden", "the Host header does not name this server"
         origins = [value.decode("latin-1").lower() for value in values.get(b"origin", [])]
         if any(origin not in self._origins for origin in origins):
             return 403, "OriginForbidden", "another site's pages may not call this host"

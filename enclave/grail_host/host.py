@@ -1,4 +1,4 @@
-"""An operator's host without its sockets: creates its parts, and runs their background loops."""
+"""An operator's host without its sockets: creates its components, and runs their loops."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ log = logging.getLogger("grail_host")
 
 
 class OperatorHost:
-    """An operator's host. `service` answers requests, and the other parts run in the background."""
+    """An operator's host. `service` answers requests, and the rest runs in the background."""
 
     def __init__(
         self,
@@ -104,4 +104,4 @@ class OperatorHost:
             try:
                 await self._conflicts.watch(request, late=True, decided=True)
             except GrailError as exc:
-                log.warning("spends in blocks: %s", exc)
+                log.warning("could not search blocks for spends: %s", exc)

@@ -2,8 +2,8 @@
 
 Each file has a `commit` frame, which is the request by which the enclave locked a transaction. The
 file is deleted when the transaction, or a conflicting one, is k blocks deep. Until then the host
-must watch the blocks for both, and show the spend to the enclave. Without that the enclave would
-keep its lock, and refuse new requests once it has too many locks (threat S33).
+must search new blocks for either transaction, and report it to the enclave. Without that report,
+the enclave would keep its lock, and refuse new requests once it has too many locks (threat S33).
 
 A lost or changed file does not affect safety, since the enclave checks the votes in each file.
 Files are named by family: all versions of a transaction that differ only in the amount of the
@@ -68,12 +68,12 @@ class FolderJournal(Journal):
                 write_private(self._folder / family.hex(), frame.raw)
             except Unavailable as exc:
                 if not self._full:
-                    log.warning("what was decided is in memory only: %s", exc)
+                    log.warning("decided transactions are in memory only: %s", exc)
                 self._full = True
                 return
             del self.kept[family]
         if self._full:
-            log.info("what was decided is on disk again")
+            log.info("decided transactions are on disk again")
         self._full = False
 
     def drop(self, family: Family) -> None:

@@ -1,8 +1,8 @@
 """Hands the group key over to the newest roster, by carrying messages between members' enclaves.
 
-The host that carries the messages learns nothing about the key. It may stop at any point, since
-finished steps need not be repeated. Any member's host can carry the messages, and several hosts can
-do so at the same time.
+The host that carries the messages learns nothing about the key. The host may stop at any point,
+since finished steps need not be repeated. Any member's host can carry the messages, and several
+hosts can do so at the same time.
 
 The operators hold the group key in shares. A dealing is one distribution of these shares. Only
 shares of the same dealing can be combined.
@@ -57,7 +57,7 @@ Held = tuple[bytes, dict[int, bytes]]
 Read = TypeVar("Read")
 
 LATE = 2.0
-"""After a quorum has answered, the other members get as much time again, plus this many seconds."""
+"""If a quorum took t seconds to answer, the other members get t + `LATE` seconds more."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +116,7 @@ class Members:
         return dict(sorted(answers.items()))
 
     def signed(self, seat: int, word: Word) -> bool:
-        """Whether a member's enclave, not only its host, says that it holds a share."""
+        """Whether the member's enclave has signed `word`, its confirmation that it has a share."""
         group, signature = word
         digest = self.terms.held_digest(self.network, self.epoch, group)
         try:
@@ -148,8 +148,8 @@ async def pass_key_on(rosters: Sequence[Members], ids: Sequence[OutPoint], own: 
     be called at any time.
 
     `own` is this host's seat in the newest roster. If a quorum already has the key, the key is
-    dealt again only if this host's own enclave has no share. Otherwise one member that always
-    claims to have no share could make all hosts deal the key again and again (threat F17).
+    dealt again only if this host's own enclave has no share. Without this limit, one member that
+    always claims to have no share could make all hosts deal the key again and again (threat F17).
 
     Returns whether all members of the newest roster have shares of the same dealing. Raises
     `Unavailable`.
@@ -192,10 +192,10 @@ def _said(held: Held, members: Members) -> Sequence[object]:
 
 
 async def _deal_anew(rosters: Sequence[Members], own: int) -> Held:
-    """Let a roster deal the key to the newest roster. Returns the new dealing.
+    """Have the key dealt to the newest roster. Returns the new dealing.
 
-    The newest roster of which a quorum has shares is the dealer. That may be the newest roster
-    itself, if only some of its members lack a share.
+    The dealers are the latest roster in which a quorum has shares. If only a few members of the
+    newest roster lack a share, the other members of that roster deal.
     """
     for dealers in reversed(rosters):
         for group, _ in await _dealings(dealers):
@@ -203,8 +203,8 @@ async def _deal_anew(rosters: Sequence[Members], own: int) -> Held:
             with suppress(Unavailable):
                 return await _dealt_by(dealers, group, rosters[-1], own)
     raise Unavailable(
-        "no roster has a quorum up whose shares of the key go together",
-        hint="the hosts' logs say why: grail devnet logs operator-01",
+        "no roster has a reachable quorum with shares of the same dealing",
+        hint="read the hosts' logs: grail devnet logs operator-01",
     )
 
 
@@ -241,7 +241,9 @@ async def _taken(parts: _Parts, after: Members, own: int) -> Held:
     while True:
         out = _left_out(quarrels, liars | quarrels[new.keys[own - 1]])
         chosen = [each for each in dealt if old.keys[each.dealer - 1] not in out][: old.quorum]
-        _enough(chosen, dealers, "dealt parts that hold for this host's enclave and for others")
+        _enough(
+            chosen, dealers, "dealt parts that are valid for this host's enclave and for the others"
+        )
         wanted = {each.dealer for each in chosen}
         able = {seat for seat in good if wanted <= good[seat] and new.keys[seat - 1] not in liars}
         # Ask only if enough members can take shares, because an enclave accepts new shares from the
@@ -278,8 +280,8 @@ def _left_out(
 ) -> set[XOnlyKey]:
     """Choose members to leave out, so that no two of the remaining members disagree.
 
-    All known liars are left out. Then the member with the most disagreements is left out, until
-    there are no disagreements.
+    The members in `known` are left out first. Then the member with the most disagreements is left
+    out, repeatedly, until no disagreement remains.
     """
     out = set(known)
     while True:
@@ -316,7 +318,7 @@ async def _begin(
     if sum(now) < after.terms.quorum:
         _enough(closings, before, "ended their epoch")
     await _bring(after, closings.values())
-    if not all(await begun()):  # members that have begun it have all messages
+    if not all(await begun()):  # members in the new epoch have the closing messages
         await _bring_end(after, ended)
     _enough([has for has in await begun() if has], after, "began their epoch")
 
@@ -363,6 +365,6 @@ def _began(status: Status, ended: OutPoint) -> bool:
 def _enough(answers: Sized, members: Members, what: str) -> None:
     if len(answers) < members.terms.quorum:
         raise Unavailable(
-            f"{len(answers)} of {members.terms.quorum} members {what}",
-            hint="the hosts' logs say why: grail devnet logs operator-01",
+            f"only {len(answers)} of {members.terms.quorum} members {what}",
+            hint="read the hosts' logs: grail devnet logs operator-01",
         )

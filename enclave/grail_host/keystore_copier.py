@@ -1,8 +1,9 @@
 """Fetches the keystore entries that this operator's enclave lacks.
 
-An entry is a secret that the operators keep for a user. An enclave lacks an entry if it was away
-when the entry was written, or if it joined later. The host fetches the entry from another member.
-Entries are encrypted, and each enclave checks who wrote an entry, so any host may carry them.
+An entry is a secret that the operators keep for a user. An enclave lacks an entry if the enclave
+was offline when the entry was written, or joined later. The host fetches the entry from another
+member. Entries are encrypted, and each enclave checks who wrote an entry, so any host may carry
+them.
 """
 
 from __future__ import annotations
@@ -72,9 +73,9 @@ class EntryCopier:
     async def _copy(self, other: Transport) -> int:
         """Copy missing entries from a member. Returns the number of copied entries.
 
-        Each call begins at a random owner. Otherwise every call could spend its limit on the same
-        entries: on entries that this enclave refuses, or that a lying member lists but does not
-        have.
+        Entries are listed by their public keys (owners), and each call begins at a random key. With
+        a fixed start, every call could use up its `MOST` requests on the same entries: those that
+        this enclave refuses, or that a lying member lists but does not have.
         """
         own = dict([each async for each in _listed(self._enclave.ask)])
         asked = copied = 0
@@ -100,7 +101,9 @@ async def _listed(
         while page := read(Page, (await ask(Frame(KEYSTORE_LIST, bytes(after)))).unwrap(), "list"):
             for owner, version in page:
                 if owner <= after:
-                    raise DecodeError("entries: they do not follow what was asked for")
+                    raise DecodeError(
+                        "entries: the list is not sorted, or begins before the requested key"
+                    )
                 if end is not None and owner > end:
                     return
                 yield owner, version

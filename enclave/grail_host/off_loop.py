@@ -1,4 +1,4 @@
-"""Runs a host's longer work in a thread, so that its event loop can serve others meanwhile."""
+"""Runs a host's longer work in a thread, so that its event loop is not blocked."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import ParamSpec, TypeVar
 
 SHORT = 1 << 15
-"""Number of bytes that are read at once. To hand them to a thread would take as long."""
+"""Up to this many bytes are parsed in the event loop. A switch to a thread would take as long."""
 
 P = ParamSpec("P")
 T = TypeVar("T")

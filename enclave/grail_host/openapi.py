@@ -16,14 +16,14 @@ TITLE = "Grail Pro operator host"
 FAILURES = {
     "400": "The body is malformed.",
     "401": "The bearer token is missing or wrong.",
-    "403": "Another site's page called.",
+    "403": "The request came from another website.",
     "408": "The body came too slowly.",
-    "409": "The host refuses: an input is spent, or lacks the leaf by which the quorum signs it, "
-    "or the frame is for the operator alone.",
+    "409": "The host refuses: an input is spent or lacks the data that the quorum needs to sign, "
+    "or only the operator may send this frame.",
     "413": "The body is too long.",
-    "415": "The body is of another type.",
-    "421": "The host is not served under this name.",
-    "429": "The requester asked for too much, or too many wait.",
+    "415": "The body has the wrong content type.",
+    "421": "The Host header does not name this server.",
+    "429": "The requester has exceeded its quota, or a queue is full.",
     "503": "The enclave or the node is down.",
 }
 """The error responses of the host, by HTTP status. Every path can return 403 and 421."""

@@ -29,13 +29,13 @@ from grail_host.peers import Peers
 from grail_host.periodic import run_periodically
 
 PAUSE = 5.0
-"""Seconds between two ticks, at which the enclave hands out messages for its links."""
+"""Seconds between two ticks. At each tick, the host fetches new messages from its enclave."""
 HURRY = 0.25
 """Seconds between two ticks while some members are not known to be alive."""
 AGAIN = 0.5
 """Seconds until the next attempt after an error. The enclave may start later than its host."""
 TALKS = 3
-"""Number of exchanges that the enclave begins at a tick. It is 1 while no roster is known."""
+"""Number of peers that the enclave contacts at a tick. It contacts one while no roster is known."""
 SHARE = 2.0
 """A pause is at least this many times as long as the last tick, to spare a busy machine."""
 PATIENCE = 2.0
@@ -73,8 +73,8 @@ class Carrier:
 
     Two hosts need only one link. The host whose URL comes later in alphabetical order opens it. A
     host finds itself in the list of all hosts by the key of its enclave, or by its URL. A host that
-    is not in the list opens links to all others. Then two hosts may have two links, but they always
-    have at least one.
+    is not in the list opens links to all others. So two hosts may end up with two links, but never
+    with none.
     """
 
     def __init__(self, enclave: EnclaveLine, peers: Peers, own: str) -> None:
@@ -127,7 +127,7 @@ class Carrier:
         return min(pause, AGAIN) if lost else pause
 
     def _hear(self, made: Tick) -> None:
-        """Queue the enclave's new messages, and forget links that it has ended."""
+        """Queue the enclave's new messages, and forget links that the enclave has closed."""
         out = {each.number: each.messages for each in made.out}
         for url, line in list(self._lines.items()):
             line.waiting.extend(out.get(line.here, ()))
@@ -147,7 +147,7 @@ class Carrier:
             self._lonely = math.inf
             log.warning(
                 "the enclave has no link to any of %d other members, and signs nothing: "
-                "check that `peers` has their hosts with the right URLs, and that "
+                "check that the setting `peers` has their hosts with the right URLs, and that "
                 "their `peers` have this host",
                 made.members - 1,
             )
@@ -173,7 +173,7 @@ class Carrier:
     async def _connected(self) -> Transport:
         """A transport to the current hosts, since operators join and leave."""
         hosts = self._peers.renew()
-        if self._key is None:  # an enclave that has not started yet is asked once, not once a link
+        if self._key is None:  # if the enclave has not started, fail here and not for each link
             self._key = (await self._enclave.status()).key
         if self._transport is None or hosts != self._hosts:
             await self._hang_up()

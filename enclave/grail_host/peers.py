@@ -70,7 +70,7 @@ class Peers:
     def renew(self) -> tuple[Host, ...]:
         """Read the list of hosts again, and return it."""
         if self._renewed is not None:
-            with contextlib.suppress(GrailError):  # a file that is being written is read next time
+            with contextlib.suppress(GrailError):  # if the file is half written, keep the old list
                 self.hosts = tuple(self._renewed())
         return self.hosts
 
@@ -89,7 +89,7 @@ class Peers:
 
         If the settings do not contain the key of a host's enclave, the host is asked for it. A host
         that lies about the key cannot sign as another operator, but it could withhold that
-        operator's messages. So such a host never replaces a host whose key is in the settings.
+        operator's messages. So a key that a host reports never overrides a key in the settings.
         """
         self.renew()
         found = {host.key: host for host in self.hosts if host.key is not None}

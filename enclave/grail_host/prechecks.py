@@ -2,10 +2,9 @@
 
 An enclave's vote blocks guarded outputs for other users. So the host refuses requests for
 transactions that cannot confirm: because an input is spent, or because the fee is too low for any
-node. The host also refuses a request that does not contain what the quorum needs to sign the
-inputs: each input's internal key and Merkle root. Without these, only the user could complete the
-transaction. These checks do not protect signatures, which are the enclave's task (protocol.md
-section 12).
+node. The host also refuses a request that lacks the data for signing: each input's internal key and
+Merkle root. Without these, only the user could complete the transaction. These checks protect only
+liveness. The enclave alone decides what is safe to sign (protocol.md section 12).
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ REMEMBERED = 64
 
 
 LOOKED_AT = 16
-"""Maximum number of outputs to look up, so that a request with invented inputs is cheap."""
+"""Maximum number of outputs to look up at once, so that invented inputs cause little work."""
 
 NETWORK = bytes(32)
 """Any network's id works here, since families are only compared with each other."""
@@ -62,10 +61,10 @@ class Prechecks:
         The rule is InputSpent, LeafMissing or FeeTooLow. Raises `Unavailable` if the node is down.
 
         The fee is checked only with `first`, which means that nobody has voted for the request yet.
-        The fee has to reach the current minimum of the node's mempool. Otherwise the transaction
-        would block its outputs until fees fall. If the transaction is the last one that fits into a
-        chain of unconfirmed transactions, its fee also has to be as high as the fees of all its
-        ancestors together. Then miners include the whole chain.
+        The fee has to reach the current minimum of the node's mempool. A cheaper transaction would
+        block the outputs that it spends until fees fall. The last transaction that fits into a
+        chain of unconfirmed transactions can get no child that raises the fee. So it must also pay
+        as much as all its ancestors together, which makes miners include the whole chain.
         """
         key = hashlib.sha256(request).digest()
         if key not in self._valid:
@@ -90,7 +89,9 @@ class Prechecks:
             if vk in spell.vks([tx]):
                 return
         raise Refused(
-            "AppUnknown", f"the node has no transaction {txid} of the app", hint="publish it first"
+            "AppUnknown",
+            f"the node has no transaction {txid} of the app",
+            hint="publish that transaction first",
         )
 
     def spent(self, request: bytes) -> tuple[OutPoint, ...]:
@@ -134,7 +135,7 @@ class Prechecks:
                 "the node's mempool takes only transactions with a higher fee now",
                 got=f"{asked.fee} sats for {asked.vsize} vB",
                 expected=f"at least {least} sats",
-                hint="build it again with a higher fee",
+                hint="build the transaction again with a higher fee",
             )
         for txin in asked.tx.inputs:
             parent = txin.outpoint.txid
@@ -144,10 +145,10 @@ class Prechecks:
             if not await self._node.has(asked.tx, LOOKED_AT):
                 raise Refused(
                     "FeeTooLow",
-                    "the last one in an unconfirmed chain has to pay as much as all others",
+                    "the last transaction in an unconfirmed chain has to pay as much as all others",
                     got=f"{asked.fee} sats",
                     expected=f"at least {above.ancestor_fees} sats",
-                    hint="wait for a block, or build it again with a higher fee",
+                    hint="wait for a block, or build the transaction again with a higher fee",
                 )
 
     async def _raises(self, tx: Tx, outpoint: OutPoint) -> bool:
@@ -195,8 +196,8 @@ def readable(request: bytes) -> Asked | None:
         raise Refused(
             "LeafMissing",
             str(exc),
-            got="none, or another output's",
-            expected="the final witness, or else internal key and Merkle root, of every input",
+            got="no signing data, or the data of another output",
+            expected="for every input, its final witness, or its internal key and Merkle root",
         ) from exc
     tx = psbt.signed_so_far()
     fee = sum(out.sats for out in prevouts) - sum(out.sats for out in tx.outputs)

@@ -42,7 +42,7 @@ class Quota:
             self._left[requester] = (now, filled[0], filled[1])
             raise Refused(
                 "QuotaExceeded",
-                "this requester asked for too much within a minute",
+                "this requester has exceeded its quota per minute",
                 hint=f"wait {max(short):.0f} s",
             )
         self._left[requester] = (now, filled[0] - wanted[0], filled[1] - wanted[1])

@@ -68,7 +68,7 @@ class Rebroadcaster:
     async def run(self) -> None:
         """Call `look` at intervals until cancelled. Errors are logged."""
         await asyncio.sleep(PAUSE)  # nothing is signed yet when a host starts
-        await run_periodically("keeping signed transactions", self.look, PAUSE, spread=0.5)
+        await run_periodically("rebroadcasting signed transactions", self.look, PAUSE, spread=0.5)
 
     async def look(self) -> None:
         """Publish transactions that the node has lost. Raises `Unavailable` or `Refused`."""
@@ -108,7 +108,9 @@ class Rebroadcaster:
             tx = Tx.parse(await self.node.getrawtransaction(Txid.from_hex(spender)))
             if family_of(self.network.id, tx) == family:
                 kept.tx = tx
-                log.info("transaction %s waits; it is sent again if it is lost", tx.txid)
+                log.info(
+                    "transaction %s is in the mempool; it will be sent again if it is lost", tx.txid
+                )
 
     async def _publish(self, kept: _Kept, tx: Tx) -> None:
         now = time.monotonic()
@@ -119,7 +121,7 @@ class Rebroadcaster:
         except NodeError as exc:
             kept.again_at = now + min(PAUSE * 2.0 ** min(kept.tries, 20), LONGEST_PAUSE)
             kept.tries += 1
-            log.info("transaction %s is not taken again: %s", tx.txid, exc)
+            log.info("the node refuses to take transaction %s again: %s", tx.txid, exc)
         else:
             kept.tries, kept.again_at = 0, 0.0
             log.info("published %s again", tx.txid)

@@ -2,10 +2,10 @@
 
 The host cannot read the names and values that it stores. Each enclave opens the store when it
 starts. From then on, the store refuses writes from earlier enclaves. So if an operator has two
-enclaves, the older one can make no promise that the newer one does not know.
+enclaves, the newer one knows every vote and promise of the older one.
 
-If an operator has machines in several zones, the store also contains the lease. The machine that
-holds the lease has the working enclave, and renews the lease (`zone_lease`).
+If an operator has machines in several zones, the store also contains the lease. The lease says
+which machine's enclave works. That machine renews it regularly (`zone_lease`).
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class RecordStore(ABC):
         TooNew.check("the store of records", known[0][0] if known else FORMAT, FORMAT)
 
     def open(self) -> int:
-        """Take over the store from the previous enclave. Returns the number of this opening.
+        """Take over the store from the previous enclave. Returns the number that `write` requires.
 
         The number is random. If it were a counter, and the database were restored from an older
         copy, two enclaves could get the same number, and both could write.
@@ -119,8 +119,9 @@ class RecordStore(ABC):
             same = "UPDATE grail_store SET opening = opening WHERE opening = ? RETURNING opening"
             if not run(same, (opening,)):
                 raise StoreTaken(
-                    f"store: opening {opening} is over, another enclave of this operator has it",
-                    hint="one enclave of an operator votes at a time: stop this one",
+                    f"store: opening {opening} may no longer write to the store, "
+                    "because another enclave of this operator has it",
+                    hint="stop this enclave: only one enclave of an operator may vote at a time",
                 )
             for name, value in changes.items():
                 if value is None:
@@ -160,7 +161,7 @@ class RecordStore(ABC):
             raise StoreTaken(f"store: another machine's enclave works in place of {machine}'s")
 
     def keep_frame(self, name: bytes, kept: int, frame: bytes) -> None:
-        """Store a frame in the hosts' journal. It replaces an earlier frame with the same name."""
+        """Store a frame in the hosts' journal under `name`. `kept` is the time of storing."""
         with self._transaction() as run:
             run("DELETE FROM grail_journal WHERE name = ?", (name,))
             run("INSERT INTO grail_journal VALUES (?, ?, ?)", (name, kept, frame))
@@ -289,7 +290,7 @@ class PostgresStore(RecordStore):
                 # The text of the exception may contain a part of the password.
                 raise Unavailable(
                     f"store: no connection to PostgreSQL ({type(exc).__name__})",
-                    hint="try the address of `store` with psql",
+                    hint="test the address in the setting `store` with psql",
                 ) from None
             raise Unavailable(f"store: PostgreSQL says {type(exc).__name__}: {exc}") from exc
 

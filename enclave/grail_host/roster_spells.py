@@ -1,11 +1,11 @@
-"""Finds the transactions that set a new roster, and shows them to the enclave.
+"""Finds the transactions that set a new roster, and sends them to the enclave.
 
 The Grail NFT is the charm that holds the roster. The deploy transaction creates it, and each
 transaction that spends it names the next roster. An enclave sees only block headers, so its host
 searches the blocks for these transactions. Once such a transaction is k blocks deep, the host sends
-it to the enclave, with a proof that it is in a block. A new enclave gets all of them since the
-deploy. If a host withholds one, its enclave does not sign with the new roster, but safety is not
-affected.
+it to the enclave, with a proof that it is in a block. A new enclave gets all such transactions,
+from the deploy on. If a host withholds one, its enclave does not sign with the new roster, but
+safety is not affected.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ BATCH = 100
 class Found:
     """A transaction that creates or spends the Grail NFT.
 
-    `port` is the output that holds it now.
+    `port` is the transaction's output that holds the NFT.
     """
 
     tx: Tx
@@ -160,7 +160,9 @@ class RosterSpellWatcher:
         outs = () if read is None else read.outs
         ports = [index for index, held in enumerate(outs) if nft in held]
         if len(ports) != 1:
-            raise Unavailable(f"transaction {tx.txid} leaves {len(ports)} Grail NFTs")
+            raise Unavailable(
+                f"transaction {tx.txid} has {len(ports)} outputs with the Grail NFT, expected 1"
+            )
         return Found(tx, block, height, OutPoint(tx.txid, ports[0]))
 
     async def _known(self, found: Found, seats: Sequence[EpochSeat]) -> KnownChain:

@@ -1,8 +1,10 @@
 """Delays promises for a higher round, so that the previous round can end.
 
-If several users compete for the same output, each of them can start a higher round before the
-previous round has ended. Without delays this could go on for ever. The delays are an exponential
-back-off with a maximum and random jitter. They use the host's clock, and affect liveness only.
+A round is a ballot: one attempt of the operators to agree. A promise is an operator's pledge to
+vote in no lower round. If several users compete for the same output, each of them can start a
+higher round before the previous round has ended. Without delays, they could interrupt each other
+for ever. The delays are an exponential back-off with a maximum and random jitter. They use the
+host's clock, and affect liveness only.
 """
 
 from __future__ import annotations

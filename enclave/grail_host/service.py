@@ -30,34 +30,34 @@ log = logging.getLogger("grail_host")
 
 SUMMARIES = {
     frames.STATUS: "The enclave's status.",
-    frames.FIRST_ROSTER_SIGN: "No longer served: operators ask their own enclaves.",
-    frames.FIRST_ROSTER_ACCEPT: "No longer served: operators ask their own enclaves.",
+    frames.FIRST_ROSTER_SIGN: "No longer supported: each operator sends this to its own enclave.",
+    frames.FIRST_ROSTER_ACCEPT: "No longer supported: each operator sends this to its own enclave.",
     frames.RECORD: "Record the confirmed deploy.",
     frames.VOTE: "Vote for a transaction in round 0.",
     frames.OPEN: "Open a round for a transaction.",
-    frames.PROMISE: "Promise an opened ballot.",
-    frames.BALLOT: "Vote in a ballot, on a certificate of promises.",
-    frames.SIGN: "No longer served: use commit, then share.",
+    frames.PROMISE: "Promise to vote in no ballot below an opened one.",
+    frames.BALLOT: "Vote in a ballot, given the promises of a quorum.",
+    frames.SIGN: "No longer supported: use commit, then share.",
     frames.COMMIT: "Lock a decision, and commit to nonces for it (FROST, round 1).",
     frames.SHARE: "Give signature shares for a decided transaction (FROST, round 2).",
-    frames.KEY_GROUP: "What shares of the group key the enclave holds.",
+    frames.KEY_GROUP: "The dealings of the group key of which the enclave holds a share.",
     frames.KEY_CARRIED: "A step in passing the group key on, from another member's host.",
-    frames.KEY_FORGET: "Delete earlier shares, once every member has its own.",
+    frames.KEY_FORGET: "Delete earlier shares, once every member has a new share.",
     frames.EPOCH_CLOSE: "End an epoch, once the next roster has the key.",
     frames.EPOCH_CLOSED: "A member's closing message of the previous epoch.",
     frames.EPOCH_TOLD: "A member's stored closing message, for a member that was away.",
-    frames.ANCESTORS: "Check the part of a request's history that does not fit into it.",
+    frames.ANCESTORS: "Check ancestors that do not fit into a signing request.",
     frames.BODY: "The signing request of a family.",
     frames.SPENT: "Show a spend in a block, and transactions that conflict with it.",
-    frames.GRANT: "No longer served: an enclave that starts again asks nobody.",
-    frames.NEWEST: "No longer served: an operator votes with one key.",
+    frames.GRANT: "No longer supported: a restarted enclave continues from its own records.",
+    frames.NEWEST: "No longer supported: an operator keeps its key across restarts.",
     frames.LINK_ANSWER: "The first message of a link that another enclave begins.",
-    frames.LINK_CARRY: "A sealed message of a link.",
+    frames.LINK_CARRY: "An encrypted message of a link.",
     frames.ROSTER_VIEW: "The roster as the enclave sees it.",
-    frames.KEYSTORE_PUT: "Keep an entry that its owner sealed to the operators.",
-    frames.KEYSTORE_GET: "An entry as it is kept, sealed.",
-    frames.KEYSTORE_LIST: "Whose entries the enclave keeps.",
-    frames.KEYSTORE_ASK: "A one-time key for a question to the enclave.",
+    frames.KEYSTORE_PUT: "Store an entry that its owner encrypted for the operators.",
+    frames.KEYSTORE_GET: "A stored entry, still encrypted.",
+    frames.KEYSTORE_LIST: "The keys and versions of the stored entries.",
+    frames.KEYSTORE_ASK: "A one-time key, to encrypt a request that opens an entry.",
     frames.KEYSTORE_OPEN: "Help a permitted reader to open an entry.",
 }
 """The kinds of frames that the host relays, with a summary for the API's description."""
@@ -70,7 +70,7 @@ def _at(place: int) -> Callable[[Any], bytes]:
         if isinstance(body, list) and len(body) > place and isinstance(body[place], bytes):
             found: bytes = body[place]
             return found
-        raise DecodeError("frame: no signing request where one belongs")
+        raise DecodeError("frame: the signing request is missing")
 
     return read
 
@@ -89,7 +89,7 @@ OWN = (frames.FIRST_ROSTER_SIGN, frames.FIRST_ROSTER_ACCEPT)
 """Frames that choose the first roster. Only the enclave's own operator may send them."""
 
 PRECHECKED = (frames.VOTE, frames.OPEN, frames.PROMISE)
-"""Frames that block outputs for other users. The host first checks that these are unspent."""
+"""Frames that block outputs for other users. The host first checks that the outputs are unspent."""
 
 
 @dataclass(frozen=True)
@@ -127,8 +127,8 @@ class HostService:
         if kind in OWN:
             raise Refused(
                 "OperatorOnly",
-                f"{kind}: an enclave agrees on the first roster with its own operator alone",
-                hint="the operator hands this frame to the enclave itself, at its unix socket",
+                f"{kind}: an enclave accepts this frame only from its own operator",
+                hint="as the operator, send the frame directly to the enclave's unix socket",
             )
         if kind in PRECHECKED:
             await self._check_inputs(frame)

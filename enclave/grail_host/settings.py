@@ -117,12 +117,12 @@ def read_settings(path: Path) -> Settings:
         raise InvalidInput(f"settings {path}: port {settings.port} is out of range")
     times = settings.finish_after, settings.takeover_after
     if settings.requests < 1 or settings.megabytes < 1 or min(times) <= 0:
-        raise InvalidInput(f"settings {path}: quotas and times are above zero")
+        raise InvalidInput(f"settings {path}: quotas and times must be above zero")
     if len({bool(settings.calls), bool(settings.store), settings.key is not None}) != 1:
-        raise InvalidInput(f"settings {path}: calls, store and key go together")
+        raise InvalidInput(f"settings {path}: set all of calls, store and key, or none of them")
     if settings.zone and not settings.store:
         raise InvalidInput(
-            f"settings {path}: zone {settings.zone[:60]!r} without a store",
-            hint="machines of one operator share a store, by `calls`, `store` and `key`",
+            f"settings {path}: zone {settings.zone[:60]!r} is set without a store",
+            hint="set `calls`, `store` and `key`: the machines of one operator share a store",
         )
     return settings

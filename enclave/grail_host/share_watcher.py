@@ -1,7 +1,8 @@
 """Makes sure that the members of the newest roster get their shares of the group key.
 
 After a new roster is on the chain, the hosts of its members try one after the other to hand over
-the key. If a member was away at that time, its host does the same when it is back.
+the key. If a member was offline at that time, its host starts another handover when the member is
+back.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ PAUSE = 1.0
 """Seconds between two calls of `look`."""
 
 TURN = 5.0
-"""Seconds for the attempt of each host, before the next host tries."""
+"""Seconds that each host gets for its attempt, before the next host tries."""
 
 LONGEST = 600.0
 """Maximum number of seconds between two attempts, while a member is away."""
@@ -79,7 +80,7 @@ class ShareWatcher:
         if place is None or not status.epoch:
             return
         if newest == self._done and status.seats[-1].begun:
-            return  # a restarted enclave has to begin the epoch again
+            return  # finished, unless a restart makes the enclave begin the epoch again
         if not await self._needed(status.seats):
             self._done = newest
             return
@@ -119,7 +120,7 @@ class ShareWatcher:
         signed = await self._enclave.ask(Frame(KEY_CARRIER, [bytes(key) for key in keys]))
         signatures = signed.unwrap()
         if not isinstance(signatures, list) or len(signatures) != len(keys):
-            raise Unavailable("the enclave does not let its host carry the key")
+            raise Unavailable("the enclave did not sign its host's permissions for the handover")
         async with self._peers.ranked(keys) as transport:
             rosters = []
             for seat in status.seats:
@@ -133,7 +134,8 @@ class ShareWatcher:
     async def _wait_for_record(self, members: Members, status: Status) -> None:
         """Wait briefly until all members have the newest roster on record.
 
-        A member that does not have it yet takes no share, and would need another dealing.
+        A member that does not know the roster yet refuses its share, and would need another
+        dealing.
         """
         until = time.monotonic() + self._turn
         while time.monotonic() < until:

@@ -1,7 +1,7 @@
-"""Keeps a standby host from serving its port until its enclave is to work.
+"""Keeps a standby host from listening on its port until its machine takes over.
 
 An operator may have machines in several zones, of which one works at a time. Only the host of the
-working machine accepts connections. So a load balancer in front of the machines finds it.
+working machine accepts connections. So a load balancer in front of the machines finds that host.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ log = logging.getLogger("grail_host")
 
 
 async def stand_by(lease: ZoneLease, port: int) -> None:
-    """Wait until this host may serve its port. Signals end the process at once during this time."""
+    """Wait until this host may listen on its port. Meanwhile, signals end the process at once."""
     numbers = signal.SIGTERM, signal.SIGINT
     handlers = {number: signal.signal(number, signal.SIG_DFL) for number in numbers}
     try:
@@ -40,7 +40,7 @@ async def end_when_replaced(lease: ZoneLease) -> None:
     try:
         await lease.keep()
     except StoreTaken as exc:
-        log.warning("%s: start this host and its enclave again, and they stand by", exc)
+        log.warning("%s: restart this host and its enclave to put them on standby", exc)
         signal.raise_signal(signal.SIGTERM)
 
 

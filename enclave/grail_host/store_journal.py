@@ -1,6 +1,7 @@
 """The journal of an operator with machines in several zones, in the store that they share.
 
-If a machine fails, the machine that takes over finds the transactions to finish in this journal.
+The journal lists the decided transactions that a host may have to finish. If a machine fails, the
+machine that takes over finds them here.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ log = logging.getLogger("grail_host")
 
 
 class StoreJournal(Journal):
-    """Stores frames in the store, from a background thread. Unwritten frames stay in memory."""
+    """Writes frames to the database in a background thread. Unwritten frames stay in memory."""
 
     def __init__(self, place: str) -> None:
         super().__init__()

@@ -6,8 +6,8 @@ Queueing is optional: the operators' votes decide who spends an output, and wall
 queue are served too. If the next user in the queue does nothing, the turn soon passes to another
 user.
 
-Requesters take turns. A requester with five tickets gets the second turn only after all other
-requesters had one.
+A ticket identifies a place in a queue. Requesters (IP addresses) are served round-robin: a
+requester with five tickets gets its second turn only after every other requester has had a turn.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ MAX_OWN = 64
 class TurnAsked(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A request for a place in a queue, or for the position of a ticket.
 
-    `what` names the output to be spent, by the id of its guard (32 bytes in hex). `stays` confirms
-    that the ticket's turn is in use. If that turn is over, the ticket gets no new place.
+    `what` names the output to be spent, by the id of its guarded address (32 bytes in hex). `stays`
+    confirms that the ticket's turn is in use. If that turn is over, the ticket gets no new place.
     """
 
     what: str
@@ -183,9 +183,9 @@ class Turns:
         if own >= MAX_OWN or every >= MAX_PLACES:
             raise Refused(
                 "QueueFull",
-                f"{every} wait already, {own} of them are yours",
+                f"{every} tickets wait already, {own} of them are yours",
                 expected=f"fewer than {MAX_PLACES}, and {MAX_OWN} of one requester",
-                hint="go without a turn",
+                hint="send the transaction without queueing",
             )
 
     def _queue(self, what: str) -> _Queue:

@@ -29,7 +29,7 @@ PAUSE_SECONDS: Final = 1.0
 """Seconds between two renewals of the lease, and between two checks of another machine's lease."""
 
 LOST_PATIENCE: Final = 6
-"""A working machine stops if it does not reach the store for this many times `takeover_after`."""
+"""A working machine stops if it cannot reach the store for `LOST_PATIENCE * takeover_after` s."""
 
 BOOT: Final = Path("/proc/sys/kernel/random/boot_id")
 """A random id that Linux creates at each boot. Copies of one machine have different ids."""
@@ -53,26 +53,27 @@ class ZoneLease:
 
         `ask_node` sends any request to this machine's Bitcoin node, and raises `GrailError` if the
         node does not answer. The lease belongs to a machine, not to a zone: after the failure of a
-        zone, AWS may start its new machine in a zone that already has one.
+        zone, AWS may start the replacement machine in a zone where the operator already has a
+        machine.
         """
         self._machine = f"{zone}@{socket.gethostname()}/{BOOT.read_text()[:8]}"
         self._ask_node = ask_node
         self._place = place
         self._patience = takeover_after
         self._store: RecordStore | None = None
-        # This thread is not the one that writes records. Otherwise a large write would delay the
-        # renewal, and the zone would seem to have failed.
+        # This thread is not the one that writes records. In a shared thread, a large write would
+        # delay the renewal, and the zone would seem to have failed.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="grail-lease")
         self._working = 0
         self._fruitless = False
         """Whether the last enclave on this machine ended before it worked."""
         self.taken = asyncio.Event()
-        """Set when this machine's enclave is to work."""
+        """Set when this machine gets the lease, so that its enclave may work."""
         self.lost = asyncio.Event()
         """Set when another zone's enclave has taken over from this machine's enclave."""
 
     async def take(self) -> bool:
-        """Wait until this machine's enclave is to work. Returns True."""
+        """Wait until this machine gets the lease. Returns True."""
         seen, since = None, time.monotonic()
         while True:
             looked = time.monotonic()
@@ -87,7 +88,11 @@ class ZoneLease:
                     self._fruitless = True  # until the enclave reports that it works
                     self.taken.set()
                     if not own:
-                        log.warning("%s works in place of %s, silent", self._machine, lease.holder)
+                        log.warning(
+                            "%s works in place of %s, which stopped renewing the lease",
+                            self._machine,
+                            lease.holder,
+                        )
                     return True
             except Unavailable as exc:
                 log.warning("lease: %s", exc)
@@ -126,8 +131,8 @@ class ZoneLease:
     async def keep(self) -> None:
         """Once this machine has the lease, renew it until another machine takes over.
 
-        Then it raises `StoreTaken`. It also raises `StoreTaken` if the store could not be reached
-        for a long time, because another machine may have taken the lease by then.
+        Raises `StoreTaken` after the takeover. Also raises `StoreTaken` if the store could not be
+        reached for a long time, because another machine may have taken the lease by then.
         """
         await self.taken.wait()
         reached = time.monotonic()

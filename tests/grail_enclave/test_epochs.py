@@ -357,7 +357,7 @@ def test_R14_too_few_that_answer_leave_the_first_roster_at_work(begun: Rosters) 
     built = world.peg_in(*world.paid())
     world.named(world.replaced())
     before = world.of(0)
-    with pytest.raises(Unavailable, match="no roster has a quorum up"):
+    with pytest.raises(Unavailable, match="no roster has a reachable quorum"):
         world.pass_on(dead=[key.public for key in world.members[0][2:]])
     assert all(enclave._epochs._states[world.scope(0)].closing is None for enclave in before)
     assert built
@@ -641,7 +641,7 @@ def test_F17_the_key_comes_from_a_roster_on_chain_alone(world: Rosters) -> None:
         reply = ask(enclave, frames.KEY_TAKE, [strangers().fields(), NOBODY, []])
         assert (rule(reply), reply.refusal.message) == (
             "RosterInvalid",
-            "the dealers are no roster on record",
+            "the dealers do not match any roster on record",
         )
 
 

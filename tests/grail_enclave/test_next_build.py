@@ -83,5 +83,5 @@ def test_K3_another_build_opens_no_store(operator):
 
 def test_a_key_that_the_settings_leave_out_is_named(operator, served):
     moved = replace(operator.moved(served, "forgotten", OLD), earlier=())
-    with pytest.raises(Unavailable, match="name that in `earlier_keys`"):
+    with pytest.raises(Unavailable, match="add that key to `earlier_keys`"):
         run(moved)

@@ -82,7 +82,7 @@ def test_entries_that_nobody_signed_or_that_never_end(
     monkeypatch.setattr(liar._entries, "after", lambda _: [(good.owner, 0)])
     liar._handlers = liar._all_handlers()
     put(new, good)
-    with pytest.raises(DecodeError, match="do not follow"):
+    with pytest.raises(DecodeError, match="the list is not sorted"):
         look_at(liar, new)
 
 
