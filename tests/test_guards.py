@@ -34,10 +34,10 @@ def test_every_guard_is_missed(letter: str) -> None:
 
 
 def test_a_guard_is_taken_out_and_put_back() -> None:
-    with without("grail.bitcoin.spv:target_from_bits are no valid target"):
+    with without("grail.bitcoin.spv:target_from_bits are not a valid target"):
         assert target_from_bits(0) == 0
     target_from_bits.cache_clear()
-    with pytest.raises(Incorrect, match="are no valid target"):
+    with pytest.raises(Incorrect, match="are not a valid target"):
         target_from_bits(0)
 
 

@@ -102,7 +102,7 @@ def test_D18_a_node_without_disk_stops_and_goes_on_when_there_is_room(life: Life
     check_books(net)
 
 
-IN_MEMORY = "what was decided is in memory only"
+IN_MEMORY = "decided transactions are in memory only"
 
 
 def test_D18_hosts_without_disk_sign_and_finish_from_memory_and_say_so_once(life: Life) -> None:
@@ -139,7 +139,9 @@ def test_D18_hosts_without_disk_sign_and_finish_from_memory_and_say_so_once(life
         filler.unlink()
         again = call(session.sign, request_of(life, 1_633)).tx
         until(whole, "nothing is written")
-        until(lambda: life.said("what was decided is on disk again") >= QUORUM, "no word of room")
+        until(
+            lambda: life.said("decided transactions are on disk again") >= QUORUM, "no word of room"
+        )
         # What is on disk again outlives every host.
         for host in hosts:
             life.operators.kill(host)

@@ -161,7 +161,7 @@ def test_what_it_needs_is_said_to_be_there(net: Devnet) -> None:
 
 
 def test_D16_without_bubblewrap_it_runs_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    lack = "no bubblewrap (it is in Debian's package of that name: install it)"
+    lack = "no bubblewrap (install Debian's package bubblewrap)"
     monkeypatch.setattr(launcher.sandbox, "find", lambda: Sandbox(None, None, (lack,)))
     told: list[str] = []
     with Devnet(operators=1, quorum=1, progress=told.append) as net:

@@ -105,7 +105,7 @@ def replaced_from_the_shell(daemon: StateFolder) -> None:
         ("change-roster",): "nothing would change",
         ("change-roster", "--remove", "operator-09"): "no operator is called",
         ("change-roster", "--remove", "operator-02", "--quorum", "2"): "quorum 2 of 3",
-        ("change-roster", "--add", "5"): "5 come in one step",
+        ("change-roster", "--add", "5"): "5 operators cannot come in one step",
         ("retire", "operator-02"): "operator-02 is in the roster",
         ("drop-build", "none"): "0 accepted builds begin with 'none'",
     }.items():

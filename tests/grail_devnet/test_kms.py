@@ -138,7 +138,7 @@ def test_the_host_cannot_stand_for_the_key_service(service, authority, key):
         enclave(service, authority, key, root=other.root_pem.decode())
     with pytest.raises(Unavailable, match="CERTIFICATE_VERIFY_FAILED"):
         enclave(service, other, key)
-    with pytest.raises(InvalidInput, match="no ARN"):
+    with pytest.raises(InvalidInput, match="not the ARN"):
         enclave(service, authority, key, arn="alias/mine")
 
 
@@ -151,7 +151,10 @@ def test_a_lax_key_is_one_that_its_owner_can_use(service, authority):
     made.save(service.folder)
     client = aws(service, made)
     assert len(client.generate_data_key(KeyId=made.arn, KeySpec="AES_256")["Plaintext"]) == 32
-    with enclave(service, authority, made) as ours, pytest.raises(InvalidInput, match="others"):
+    with (
+        enclave(service, authority, made) as ours,
+        pytest.raises(InvalidInput, match="outside enclaves"),
+    ):
         ours.check([IMAGE.hex()])
 
 

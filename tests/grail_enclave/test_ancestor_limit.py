@@ -53,7 +53,9 @@ def test_G11_a_row_of_ones_own_calls_closes_no_app(
     with w.net.undo():
         w.mallory.use(w.ours.put, 1)
     w.mallory.use(w.mine.put, 1)
-    with pytest.raises(ChainFull, match="your own coins bring 9 unconfirmed ancestors to the 0"):
+    with pytest.raises(
+        ChainFull, match="your own coins bring 9 unconfirmed ancestors, in addition to the 0"
+    ):
         w.mallory.use(w.ours.put, 1)
     monkeypatch.setattr(ancestor_fees, "own_ancestors", lambda *_: 0)
     with pytest.raises(QuorumNotReached, match="too many unconfirmed ancestors") as refused:
@@ -73,7 +75,7 @@ def test_G11_the_last_places_are_for_whoever_brings_confirmed_coins_or_pays_for_
     w.mallory.use(w.mine.put, 1)
     for _ in range(policy.places(1)):
         w.bob.use(w.ours.put, 1)
-    with pytest.raises(ChainFull, match="operators leave room for them"):
+    with pytest.raises(ChainFull, match="operators leave room for other users"):
         w.mallory.use(w.ours.put, 1)
     others = [w.bob.use(w.ours.put, 1) for _ in range(policy.places(1), policy.max_unconfirmed)]
     with pytest.raises(ChainFull, match="for whoever pays as much as all of them") as full:

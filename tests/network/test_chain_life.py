@@ -219,7 +219,7 @@ def test_the_pool_takes_uses_up_to_its_limit_and_goes_on_after_a_block(life: Lif
 
     # the swaps' anchors are in blocks by now: a host shows its enclave all that is below them
     deadline = time.monotonic() + AUDIT_SECONDS
-    while "shown for a full check" not in (said := life.operators.logs("operator-01", 4_000)):
+    while "sent for a full check" not in (said := life.operators.logs("operator-01", 4_000)):
         assert time.monotonic() < deadline, said[-2_000:]
         time.sleep(0.2)
     assert "ALARM" not in said

@@ -149,7 +149,7 @@ def test_G11_what_a_full_mempool_evicts_is_named_and_raised_by_a_child(
     fate = net.fate(second)
     assert fate.state == DROPPED
     assert f"its parent {first.txid}" in fate.why
-    told = f"{first.txid} is not taken again: sendrawtransaction: mempool min fee"
+    told = f"refuses to take transaction {first.txid} again: sendrawtransaction: mempool min fee"
     until(lambda: life.said(told) > 0, "no host says so")
     check_books(net)
 
@@ -163,7 +163,7 @@ def test_G11_what_a_full_mempool_evicts_is_named_and_raised_by_a_child(
     # A child pays for both, the lowest first.
     with pytest.raises(InvalidInput, match="was dropped by the node too") as caught:
         life.alice.raise_fee(second, 15)
-    assert "that one first" in caught.value.hint
+    assert "the parent first" in caught.value.hint
     for owner, receipt in ((life.bob, first), (life.alice, second)):
         assert net.fate(receipt).state == DROPPED
         child = owner.raise_fee(receipt, 15)

@@ -275,13 +275,13 @@ def test_unserved_deposit_is_recovered_after_its_delay(net: Connection, bob: Wal
     net.mine()
     back = f"{net.height + SERVICE_MARGIN:,}"
     assert f"recover() takes it back from block {back} on" in str(deposit)
-    with pytest.raises(InvalidInput, match=f"no longer serve this deposit.* height {back} on"):
+    with pytest.raises(InvalidInput, match=f"no longer peg in this deposit.* height {back} on"):
         bob.peg_in(deposit)
     net.mine(36)
     receipt = bob.recover(deposit)
     net.mine()
     kernel_accepts(net, receipt.txid)
-    with pytest.raises(InvalidInput, match="served or taken back by"):
+    with pytest.raises(InvalidInput, match="pegged in or taken back by"):
         bob.recover(deposit)
 
 
@@ -355,9 +355,9 @@ def test_C19_ledger_follows_a_reorg(net: Connection, alice: Wallet, bob: Wallet)
 
 
 def test_what_is_no_pool_and_no_transaction_is_said(net: Connection, alice: Wallet) -> None:
-    with pytest.raises(InvalidInput, match="is no constant-product pool"):
+    with pytest.raises(InvalidInput, match="is not a constant-product pool"):
         net.pool("zkBTC")
-    with pytest.raises(InvalidInput, match="is no constant-product pool"):
+    with pytest.raises(InvalidInput, match="is not a constant-product pool"):
         alice.swap(net.token("TOK").contract, net.zkbtc, 100)
     with pytest.raises(InvalidInput, match="no transaction 00"):
         net.spell("00" * 32)

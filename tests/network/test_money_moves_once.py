@@ -228,7 +228,9 @@ def test_a_name_that_another_program_took_meanwhile_loses_no_token(net: LocalCon
     taken = other.issue(5).token
     net.mine()
     amy.inner.made = slowly  # type: ignore[method-assign]
-    with pytest.warns(UserWarning, match="means another token already: the new one is called t/"):
+    with pytest.warns(
+        UserWarning, match="means another token already: the new token is known only by its id, t/"
+    ):
         issued = amy.issue(1_000, "TOK")
     net.mine()
     assert amy.balance().units(issued.token) == 1_000
@@ -622,7 +624,7 @@ def test_old_objects_show_what_became_of_them(net: LocalConnection) -> None:
     amy.recover(back)
     assert "it became zkBTC" in str(served)
     assert "it was taken back" in str(back)
-    with pytest.raises(InvalidInput, match="it was served or taken back by"):
+    with pytest.raises(InvalidInput, match="it was pegged in or taken back by"):
         amy.peg_in(back)
     paid = amy.pay(10_000, "amy")
     higher = amy.raise_fee(paid, 20, by="replacement")

@@ -111,7 +111,7 @@ def test_a_node_that_is_down_is_said_and_all_goes_on_when_it_is_back(life: Life)
 def test_a_payment_that_found_no_room_happens_once_when_asked_for_again(life: Life) -> None:
     with pytest.raises(ChainFull) as caught:
         collections.deque(life.alice.pay(1_000, life.bob) for _ in range(100))
-    assert "make the same call again, and it happens once" in caught.value.hint
+    assert "make the same call again, and you pay only once" in caught.value.hint
     life.net.mine()
     late = life.alice.pay(1_000, life.bob)
     assert str(late.txid) in caught.value.hint

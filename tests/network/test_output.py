@@ -45,7 +45,7 @@ def test_a_payment_whose_output_cannot_be_written_is_said_to_be_paid(
         with Path("/dev/full").open("w") as full:
             assert run(full, *words, "--wallet", "alice", "--json") == 4
         said = capsys.readouterr().err
-        found = re.match("grail: done, txid (.{64}); only the output cannot be written: No", said)
+        found = re.match("grail: done, txid (.{64}); but the output cannot be written: No", said)
         assert found is not None
         assert net.spell(found[1]).txid == Txid.from_hex(found[1])  # the node has it
         assert "returns its receipt and pays nothing more" in said

@@ -28,7 +28,7 @@ def test_a_payment_without_change_is_raised_by_its_receiver(net: LocalConnection
     for by in (None, "replacement"):
         with pytest.raises(InvalidInput, match="has no change") as caught:
             alice.raise_fee(paid, 20, by=by)
-        assert caught.value.hint == "whoever it pays can raise it from his wallet, by a child"
+        assert caught.value.hint == "ask the receiver to raise the fee by a child transaction"
     bob.raise_fee(paid, 20)
     net.mine()
     assert net.fate(paid).depth == 1

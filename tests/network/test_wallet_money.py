@@ -291,7 +291,7 @@ def test_liquidity_is_added_and_removed_at_a_price_that_its_owner_saw(net: Conne
     for least in (None, 0):
         with pytest.raises(Refused, match=r"others were faster, .* add now costs"):
             amy.add_liquidity(pool, 5_000_000, 5_000_000, least=least)
-    with pytest.raises(Refused, match=r"you would get .* shares, and take no less than"):
+    with pytest.raises(Refused, match=r"you would get .* shares, but you accept no less than"):
         amy.add_liquidity(pool, 5_000_000, 5_000_000, least=4_000_000)
     for least in (None, (0, 0), (1, 0)):
         with pytest.raises(Refused, match=r"others were faster, .* remove now gives"):
@@ -319,7 +319,7 @@ def test_who_pays_more_for_shares_than_they_are_worth_is_told(net: Connection) -
     """A tenth of the pool costs one of its ten units, and so does a part of a tenth."""
     amy = endowed(net, "amy", *[500_000] * 5)
     *_, pool = pool_of(net, amy, 90_000_000, 10)
-    with pytest.warns(UserWarning, match=r"are worth 4\d % of that.* 9,000,000 and 1 fit"):
+    with pytest.warns(UserWarning, match=r"are worth 4\d % of that.* add 9,000,000 and 1 instead"):
         amy.add_liquidity(pool, 6_000_000, 1)
 
 
@@ -337,7 +337,7 @@ def test_a_swap_after_a_stranger_moved_the_price_needs_its_owners_word(net: Conn
     """Whoever moved it would gain by it. What amy does herself, or wants from a small pool, is hers."""
     amy = endowed(net, "amy", *[500_000] * 5)
     first, _, pool = pool_of(net, amy, 100_000, 100_000)
-    with pytest.warns(UserWarning, match="and 119,640 at the pool's price"):
+    with pytest.warns(UserWarning, match="but 119,640 at the pool's price"):
         moved = amy.swap(pool, first, 120_000)
     assert moved.got < 60_000
     assert amy.swap(pool, first, 1_000).got < 300
@@ -385,7 +385,7 @@ def test_a_resumed_swap_keeps_to_the_limits_of_now(net: Connection, operators: F
     net.mine(2)
     with pytest.raises(Refused, match="past its deadline"):
         amy.swap(pool, first, 10_000, least=1, deadline=late)
-    with pytest.raises(Refused, match="take no less than 200,000"):
+    with pytest.raises(Refused, match="accept no less than 200,000"):
         amy.swap(pool, first, 10_000, least=200_000)
     assert amy.balance().held() == held
     assert amy.swap(pool, first, 10_000).got > 9_000
@@ -522,7 +522,7 @@ def test_a_payment_that_was_cut_short_is_paid_once(
         monkeypatch.setattr(net.session.node, "sendrawtransaction", ends)
         with pytest.raises(Unavailable) as caught:
             amy.pay(100_000, ben)
-        assert "it happens once" in caught.value.hint
+        assert "you pay only once" in caught.value.hint
         monkeypatch.setattr(net.session.node, "sendrawtransaction", send)
         net.mine()
         again = another(net).existing("amy").pay(100_000, ben)

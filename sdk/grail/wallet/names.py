@@ -121,7 +121,7 @@ class Labels:
         if not NAME.fullmatch(name):
             raise InvalidInput(
                 f"name: got {name[:40]!a}{foreign(name)}",
-                hint="use 1 to 16 letters from A to Z, digits, dots, dashes",
+                hint="use 1 to 16 letters from A to Z, digits, dots, dashes and underscores",
             )
         if name.lower() == "sats":
             raise InvalidInput(

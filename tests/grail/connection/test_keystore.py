@@ -136,7 +136,7 @@ def test_the_passkeys_own_secret_is_needed_where_it_has_one(net: LocalConnection
     kept = net.keystore.put("secret", b"value", key)
     assert kept.hardened
     key._prf = False  # a browser that does not know the extension
-    with pytest.raises(grail.errors.Incorrect, match="sealed to one"):
+    with pytest.raises(grail.errors.Incorrect, match="the passkey returned no secret"):
         net.keystore.get("secret", key)
     plain = SecurityKey(prf=False)
     assert not net.keystore.put("other", b"value", plain).hardened

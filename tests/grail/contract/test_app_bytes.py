@@ -98,7 +98,7 @@ def test_no_app_has_a_name_that_looks_like_anothers(
     version, _, *rest = codec.decode(raw, max_bytes=packed.MAX_UNPACKED)
     odd = codec.encode([version, name, *rest])
     bundle = dataclasses.replace(jar.compiled.bundle, about=hashlib.sha256(odd).digest())
-    with pytest.raises(DecodeError, match="which can look like another's name"):
+    with pytest.raises(DecodeError, match="which can look like another app's name"):
         app_bytes.parse(odd, bundle)
 
 

@@ -138,7 +138,7 @@ def test_sats_that_came_back_with_an_order_are_found(w: SimpleNamespace) -> None
 def test_an_order_that_nobody_can_fill_is_refused_before_it_costs_a_fee(
     w: SimpleNamespace,
 ) -> None:
-    with pytest.raises(InvalidInput, match="nobody can fill one that sells 2 tokens"):
+    with pytest.raises(InvalidInput, match="nobody can fill an order that sells 2 tokens"):
         w.alice.place(w.market, {w.usd: 100, w.eur: 100}, least=1)
     w.alice.place(w.market, {w.eur: 1}, least=1)  # it may buy something at another price
 
@@ -170,9 +170,9 @@ def test_two_who_clear_at_once_fill_each_order_once(w: SimpleNamespace) -> None:
     ("holding", "numbers", "said"),
     [
         ({"usd": 1.5}, {"least": 1}, "1.5"),
-        ({"usd": 0}, {"least": 1}, "it holds units of"),
-        ({}, {"least": 1}, "it holds units of"),
-        ({"zkbtc": 5}, {"least": 1}, "it holds units of"),
+        ({"usd": 0}, {"least": 1}, "only of these tokens:"),
+        ({}, {"least": 1}, "only of these tokens:"),
+        ({"zkbtc": 5}, {"least": 1}, "only of these tokens:"),
         ({"usd": 5, "sats": -5}, {"least": 1}, "Order: got -5 sats, expected 0 or more"),
         ({"usd": 5}, {}, "Order: least missing"),
         ({"usd": 5}, {"least": 1, "most": 2}, "most missing or unknown"),
