@@ -252,7 +252,7 @@ def own_addresses() -> list[str]:
 def _check_call(asked: object) -> None:
     """Raise `InvalidInput` if students may not make this call of the Bitcoin node."""
     method = asked.get("method") if isinstance(asked, dict) else None
-    if method not in CALLS:
+    if not isinstance(method, str) or method not in CALLS:
         raise InvalidInput(f"{str(method)[:60]}: students cannot ask the node for this")
     given = asked.get("params") if isinstance(asked, dict) else None
     if method == MINING and not (

@@ -76,7 +76,8 @@ def _download(url: str, seconds: float, progress: Callable[[str], None]) -> byte
                 share = f" of {total >> 20}" if total else ""
                 progress(f"fetching Bitcoin Core {VERSION}: {len(raw) >> 20}{share} MB")
     except httpx.HTTPError as exc:
-        raise Unavailable(f"Bitcoin Core {VERSION}: {exc or type(exc).__name__}") from exc
+        why = str(exc) or type(exc).__name__  # a timeout may have no text
+        raise Unavailable(f"Bitcoin Core {VERSION}: {why}") from exc
     except ValueError as exc:
         raise Unavailable(f"Bitcoin Core {VERSION}: the server's answer is malformed") from exc
     return bytes(raw)

@@ -232,6 +232,9 @@ class RosterChange:
         taken = sorted(self.file.operators, key=lambda operator: operator.name)
         numbers = [int(operator.name.rpartition("-")[2]) for operator in taken]
         first, count = max(numbers), len(ports)
+        # A retired operator's sealed records are still there, and a newcomer could not open them.
+        while self.folder.credentials(genesis.operator_name(first)).exists():
+            first += 1
         urls = {number: o.url for number, o in zip(numbers, taken, strict=True)}
         urls |= {first + 1 + at: f"http://127.0.0.1:{port}" for at, port in enumerate(ports)}
         # Retired operators leave gaps in the numbers. Each gap gets an address without a host.

@@ -152,6 +152,7 @@ for port in {[int(each.url.rpartition(":")[2]) for each in devnet.file.operators
         {"method": "invalidateblock"},
         [{"method": "getblockcount"}, {"method": "stop"}],
         {"method": "generatetodescriptor", "params": [1_000_000, "raw(51)"]},
+        {"method": ["stop"]},
         "stop",
     ):
         assert asked("node", refused, **own) == (400, "InvalidInput"), json.dumps(refused)
