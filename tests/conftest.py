@@ -17,7 +17,7 @@ from guards import without
 from hypothesis import HealthCheck, Phase, settings
 
 from grail import native
-from grail.contract import earlier
+from grail.contract import app_cache
 
 if TYPE_CHECKING:
     from grail_devnet.devnet import Devnet
@@ -70,7 +70,7 @@ def _without_a_guard() -> Iterator[None]:
     guard = os.environ.get("WITHOUT")
     with without(guard) if guard else nullcontext(), pytest.MonkeyPatch.context() as patch:
         if guard:  # what was compiled with it would hide that it is gone
-            patch.setattr(earlier, "find", lambda *_: None)
+            patch.setattr(app_cache, "find", lambda *_: None)
         yield
 
 

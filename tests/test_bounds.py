@@ -23,7 +23,7 @@ from sample_circuit import R1CS, WTNS, keys
 import grail
 from grail.bitcoin import psbt_v2
 from grail.bitcoin.psbt import Psbt
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.errors import GrailError, InvalidInput, SpellIncorrect
 from grail.requests.frames import Frame, Reply
 from grail.rounds import messages as signed

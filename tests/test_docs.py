@@ -10,7 +10,7 @@ from pathlib import Path
 import command_line
 
 from grail import errors
-from grail.attestation import form
+from grail.attestation import cbor
 from grail.commands.terminal import EXIT_CODES
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -62,7 +62,7 @@ def test_page_of_attestation_names_every_check() -> None:
     sources = (ROOT / "sdk" / "grail" / "attestation").glob("*.py")
     raised = r'AttestationInvalid\(\s*"(\w+)"'
     rules = {rule for path in sources for rule in re.findall(raised, path.read_text())}
-    rules |= {rule for _, rule in form._RULES}
+    rules |= {rule for _, rule in cbor._RULES}
     rows = re.findall(
         r"^\| .* \| ([\w, ]+) \|$", (DOCS / "attestation.md").read_text(), re.MULTILINE
     )

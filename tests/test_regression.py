@@ -25,7 +25,7 @@ from circuits import SHIPPED, compiled
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
 from grail.contract.compiler import compile_app
-from grail.contract.ways import describe
+from grail.contract.pooled_compiler import describe
 from grail.contract.zkapp import trace
 
 FROZEN = TESTS / "vectors" / "circuits.json"

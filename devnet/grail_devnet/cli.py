@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
 
-from grail.commands.opening import example
+from grail.commands.shared_options import example
 from grail.commands.terminal import ASKING, READING, Json, emit, note, sats
 
 if TYPE_CHECKING:

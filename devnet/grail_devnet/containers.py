@@ -32,7 +32,7 @@ from typing import Any, Final
 
 from grail.errors import Unavailable
 from grail.network_file import start_time
-from grail_devnet import bitcoind_process, relay, syscalls
+from grail_devnet import bitcoind_process, relay, seccomp_filter
 from grail_devnet.backends import FILE
 from grail_devnet.bitcoind_binary import Progress
 from grail_devnet.fork_server import NSM, Child, Hosted
@@ -203,7 +203,7 @@ class ContainerBackend(ProcessBackend):
             places=places,
             network_mode="none",
             pids_limit=PROCESSES // 4,
-            security_opt=["no-new-privileges", f"seccomp={syscalls.engine_profile()}"],
+            security_opt=["no-new-privileges", f"seccomp={seccomp_filter.engine_profile()}"],
         )
 
     def _start_hosted(self, name: str, command: Hosted) -> None:

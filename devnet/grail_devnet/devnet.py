@@ -52,9 +52,9 @@ from grail_devnet.image.launch import removed
 from grail_devnet.image.measure import measure
 from grail_devnet.impostor import CHANGED, TurnedAway, attempt
 from grail_devnet.launcher import believe, disbelieve, policy
+from grail_devnet.manager_requests import SECONDS as ASKED_SECONDS
+from grail_devnet.manager_requests import ask_manager, serve_requests
 from grail_devnet.processes import KILL_SECONDS, Process, ProcessBackend
-from grail_devnet.requests import SECONDS as ASKED_SECONDS
-from grail_devnet.requests import ask_manager, serve_requests
 from grail_devnet.restart import restart, resume, salvage
 from grail_devnet.roster_change import JOIN_SECONDS, RosterChange, RosterChanged
 from grail_devnet.startup import Plan, Progress, Started, zkbtc

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from grail.dataclasses import dataclass
 from grail.errors import Unavailable
-from grail_devnet import syscalls
+from grail_devnet import seccomp_filter
 
 ALONE = (
     *("--unshare-user", "--unshare-ipc", "--unshare-pid", "--unshare-net", "--unshare-uts"),
@@ -113,7 +113,7 @@ def find() -> Sandbox:
     missing = []
     program = None
     try:
-        program = syscalls.program()
+        program = seccomp_filter.program()
     except Unavailable as exc:
         missing.append(f"no filter of system calls: {exc} ({exc.hint})")
     bwrap = shutil.which("bwrap")

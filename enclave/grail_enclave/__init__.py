@@ -2,3 +2,5 @@
 
 docs/glossary.md explains the terms of the protocol.
 """
+
+import grail as grail  # this import lets moved modules be imported by their old names

@@ -17,9 +17,9 @@ import sys
 from pathlib import Path
 
 from grail.errors import GrailError
-from grail.garbage import all_stays
-from grail_enclave.execution import forbid_programs
+from grail.gc_pause import all_stays
 from grail_enclave.hardening import end_with_parent, harden
+from grail_enclave.no_child_programs import forbid_programs
 from grail_enclave.standby import wait_for_turn
 
 

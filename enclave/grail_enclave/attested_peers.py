@@ -35,7 +35,7 @@ from grail.requests.link_frames import Message, Sealed, Tick
 from grail.roster.allowed_changes import check_follows, check_shares
 from grail.roster.gossip import Gossip
 from grail.roster.heartbeat import Ground
-from grail.roster.pulse import Pulse
+from grail.roster.liveness import Pulse
 from grail.roster.shown import RosterShown, Sight
 from grail.roster.state import RosterState
 from grail.roster.texts import RosterTexts

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Generic, TypeVar
 
 from grail.charms.app import App, Data
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.dataclasses import dataclass
 from grail.types import BlockHash, Txid
 

@@ -9,20 +9,20 @@ from __future__ import annotations
 from grail.bitcoin.tx import MAX_STANDARD_WEIGHT
 from grail.charms import rules as spell_rules
 from grail.charms.app import units
-from grail.charms.classify import ROW
 from grail.charms.fact_list import Name
+from grail.charms.guarded_coins import ROW
 from grail.charms.rules import CheckedTx
 from grail.charms.spell import Spell
 from grail.errors import InvalidInput, Refused
 from grail.rounds.certificates import Decision, check_decision
 from grail_enclave.case import RequestCase
-from grail_enclave.established import (
+from grail_enclave.rule import FIRST, Stage, rule
+from grail_enclave.rule_results import (
     EscrowHeights,
     ParentHeights,
     Passed,
     Spent,
 )
-from grail_enclave.rule import FIRST, Stage, rule
 from grail_enclave.sizes import check_payable, signed_weight
 
 LOCKTIME_THRESHOLD = 500_000_000

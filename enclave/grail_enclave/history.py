@@ -18,14 +18,14 @@ from grail.bitcoin.tx import Tx
 from grail.charms import spell
 from grail.charms.anchor import check_anchor
 from grail.charms.app import App, Data
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.history import NO_CHARMS, Coin, Judge
 from grail.charms.spell import Spell
 from grail.errors import GrailError, Incorrect, Refused, SpellIncorrect
 from grail.requests.evidence import HistoryPart, TxEvidence
 from grail.types import OutPoint, Txid
-from grail_enclave.batch import ProofBatch
 from grail_enclave.caches import Charms, RequestBundles, Verdict
+from grail_enclave.proof_batch import ProofBatch
 from grail_enclave.trusted_chain import TrustedState
 
 

@@ -21,7 +21,7 @@ from grail.bitcoin.spv import HeaderChain
 from grail.bitcoin.tx import Tx
 from grail.charms import rules
 from grail.charms.app import Contract
-from grail.charms.classify import Prevout
+from grail.charms.guarded_coins import Prevout
 from grail.charms.roster_record import Record
 from grail.codec import decode, encode
 from grail.crypto.schnorr import KeyPair

@@ -18,10 +18,10 @@ from typing import Annotated, Final
 from grail.errors import DecodeError, GrailError, Unavailable
 from grail.requests.configuration import MAX_FILE, Configuration
 from grail.wire import Most, read
-from grail_enclave.execution import forbid_programs
 from grail_enclave.hardening import harden
 from grail_enclave.host_calls import CONFIGURATION, ENDED, HostLine
-from grail_enclave.measured import bind
+from grail_enclave.measured_configuration import bind
+from grail_enclave.no_child_programs import forbid_programs
 from grail_enclave.nsm import DEVICE, Module
 from grail_enclave.process import run
 from grail_enclave.sockets import Address, Vsock, connected

@@ -15,7 +15,7 @@ from grail.requests.configuration import Configuration
 from grail_enclave import entropy
 from grail_enclave.enclave import Enclave
 from grail_enclave.host_calls import HostLine
-from grail_enclave.measured import bind
+from grail_enclave.measured_configuration import bind
 from grail_enclave.nsm import Module
 from grail_enclave.sealed_start import started
 from grail_enclave.serve import Server

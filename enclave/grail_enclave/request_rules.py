@@ -10,15 +10,17 @@ from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.spv import COINBASE_MATURITY, is_coinbase
 from grail.bitcoin.tx import MAX_STANDARD_WEIGHT, SEQUENCE, TxIn
 from grail.charms import spell as spells
-from grail.charms.classify import Prevout
-from grail.charms.consent import check_consents
+from grail.charms.guarded_coins import Prevout
 from grail.charms.spell import Spell
+from grail.charms.user_signatures import check_consents
 from grail.errors import DecodeError, InvalidInput, Refused
 from grail.requests.evidence import TxEvidence
 from grail.types import Txid, TxOut
 from grail_enclave.caches import RequestBundles
 from grail_enclave.case import RequestCase
-from grail_enclave.established import (
+from grail_enclave.history import History
+from grail_enclave.rule import FIRST, rule
+from grail_enclave.rule_results import (
     Charmed,
     Extracted,
     ParentHeights,
@@ -26,8 +28,6 @@ from grail_enclave.established import (
     Spent,
     Witnessed,
 )
-from grail_enclave.history import History
-from grail_enclave.rule import FIRST, rule
 from grail_enclave.trusted_chain import TrustedState
 
 

@@ -29,10 +29,10 @@ from grail.wire import U64, read
 from grail_enclave.attested_peers import TEXT
 from grail_enclave.group_key import SHARES
 from grail_enclave.host_calls import ACCESS, OPEN, READ, HostLine, KeyAccess, Rows
-from grail_enclave.keeper import Keeper
 from grail_enclave.key_service import KeyService, new_recipient
 from grail_enclave.membership import ROSTERS
 from grail_enclave.nsm import Module
+from grail_enclave.record_writer import Keeper
 from grail_enclave.records import Records
 from grail_enclave.sealing import FORMAT, KEY, SealedKey, Sealing
 

@@ -29,8 +29,8 @@ from grail.bitcoin.psbt import Psbt
 from grail.charms import case as spell_case
 from grail.charms import rules as spell_rules
 from grail.charms.app import script_fe
-from grail.charms.classify import PORT
 from grail.charms.fact_list import OWN, Name
+from grail.charms.guarded_coins import PORT
 from grail.charms.rule import SpellRule, refuse, rule
 from grail.charms.rules import CheckedTx
 from grail.charms.spell import Spell, vks
@@ -38,7 +38,6 @@ from grail.errors import GrailError, Refused, SpellIncorrect
 from grail.requests.configuration import UNKNOWN_GUARD, UNKNOWN_GUARD_PLACE
 from grail.rounds.messages import MAX_OUTPOINTS
 from grail_enclave.case import RequestCase
-from grail_enclave.established import Charmed, Spent, Witnessed
 from grail_enclave.final_rules import (
     deposit_depth,
     fee_out_of_range,
@@ -60,6 +59,7 @@ from grail_enclave.request_rules import (
     witness_invalid,
 )
 from grail_enclave.rule import ALWAYS, RequestRule, Stage, refused
+from grail_enclave.rule_results import Charmed, Spent, Witnessed
 
 MARK = (1 << 64) - 1
 """Bit mask for the lowest 64 bits. An order is an escrow with numbers for the app, its terms. The

@@ -15,7 +15,7 @@ from grail.errors import GrailError, Refused
 from grail.rounds.spent import Spend, read_spend
 from grail.types import OutPoint
 from grail_enclave.case import RequestCase
-from grail_enclave.established import Spent
+from grail_enclave.rule_results import Spent
 
 
 def evident_spends(

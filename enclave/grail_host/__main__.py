@@ -24,13 +24,13 @@ from grail_enclave.sockets import address
 from grail_host.api import Api
 from grail_host.app_shelf import AppShelf
 from grail_host.application import application
-from grail_host.deadline import Deadline
 from grail_host.enclave_calls import EnclaveCalls
 from grail_host.enclave_line import SocketLine
 from grail_host.host import OperatorHost
 from grail_host.journal import FolderJournal, Journal
 from grail_host.peers import Cut, Peers
 from grail_host.quota import Quota
+from grail_host.request_timeout import Deadline
 from grail_host.settings import LOOPBACK, KeySettings, Settings, read_settings
 from grail_host.standby import end_when_replaced, stand_by
 from grail_host.store_journal import StoreJournal

@@ -19,11 +19,11 @@ from grail.dataclasses import dataclass, field
 from grail.errors import DecodeError, GrailError, Refused, TooLarge
 from grail.requests import apps, frames
 from grail.requests.frames import MAX_FRAME, Frame
-from grail_host.guard import KNOWN
-from grail_host.problem import answer_to, problem
+from grail_host.access_checks import KNOWN
+from grail_host.error_responses import answer_to, problem
+from grail_host.pool_queues import TurnAnswer, TurnAsked, TurnDone
 from grail_host.quota import Quota
 from grail_host.service import REQUESTS, SUMMARIES, HostService
-from grail_host.turns import TurnAnswer, TurnAsked, TurnDone
 
 CBOR = "application/cbor"
 JSON = "application/json"

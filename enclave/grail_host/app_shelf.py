@@ -16,8 +16,8 @@ from typing import Literal
 
 import anyio
 
-from grail.charms.descriptor import Bundle
-from grail.contract import packed as packing
+from grail.charms.bundle import Bundle
+from grail.contract import compression as packing
 from grail.errors import GrailError, InvalidInput, Refused, Unavailable
 from grail.private_files import private_folder, write_private
 

@@ -13,10 +13,10 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from grail_host.access_checks import Guard
 from grail_host.api import Endpoint
-from grail_host.guard import Guard
+from grail_host.error_responses import problem
 from grail_host.openapi import describe
-from grail_host.problem import problem
 
 Lifespan = Callable[[Starlette], AbstractAsyncContextManager[None]]
 

@@ -9,7 +9,7 @@ import msgspec
 
 from grail.requests.frames import MAX_FRAME
 from grail_host.api import CBOR, JSON, MAX_SMALL, Endpoint
-from grail_host.problem import Problem
+from grail_host.error_responses import Problem
 
 TITLE = "Grail Pro operator host"
 

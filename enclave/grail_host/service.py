@@ -22,9 +22,9 @@ from grail_host.auditor import Auditor
 from grail_host.conflicts import Conflicts
 from grail_host.enclave_line import EnclaveLine
 from grail_host.finisher import Finisher
+from grail_host.pool_queues import Turns
 from grail_host.prechecks import Prechecks
 from grail_host.round_backoff import RoundBackoff
-from grail_host.turns import Turns
 
 log = logging.getLogger("grail_host")
 

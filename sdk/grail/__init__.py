@@ -110,7 +110,7 @@ else:
 
         @staticmethod
         def find_spec(name: str, *_: object) -> object:
-            if not name.startswith(("grail.", "grail_devnet.")) or name == "grail.moved":
+            if not name.startswith(("grail.", "grail_")) or name == "grail.moved":
                 return None
             from grail.moved import find
 
@@ -129,7 +129,7 @@ else:
 
         if "IPython" in sys.modules:
             import_module("grail.notebook").prepare()
-        from grail.garbage import all_stays
+        from grail.gc_pause import all_stays
 
         with all_stays():
             value = getattr(import_module(_HOME[name]), name)

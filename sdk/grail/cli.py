@@ -25,7 +25,6 @@ from typer.main import get_command, get_command_name
 from typer.models import CommandInfo
 
 from grail import commands
-from grail.answers import answering
 from grail.commands.terminal import (
     MEANINGS,
     STOPPED,
@@ -36,6 +35,7 @@ from grail.commands.terminal import (
     prepare_output,
 )
 from grail.errors import GrailError
+from grail.open_payments import answering
 from grail.user_input import advice
 
 DEVNET = "grail_devnet.cli"

@@ -1,6 +1,6 @@
 """Finds modules by their old names, so that programs for earlier versions still run.
 
-When Python cannot find a module of `grail` or `grail_devnet`, it calls `find`.
+When Python cannot find a module of this project, it calls `find`.
 """
 
 from __future__ import annotations
@@ -20,12 +20,14 @@ else:
 MOVED = {
     "grail.apps.compiler": "grail.contract.compiler",
     "grail.apps.declaration": "grail.contract.declaration",
-    "grail.apps.keys": "grail.contract.keys",
+    "grail.apps.keys": "grail.contract.key_cache",
     "grail.apps.pool.swap": "grail.connection.pool_calls",
     "grail.apps.pool.transactions": "grail.apps.pool.quotes",
     "grail.apps.view": "grail.contract.view",
     "grail.apps.zkapp": "grail.contract.zkapp",
     "grail.apps.zkbtc.recovery": "grail.draft.escrow",
+    "grail.attestation.form": "grail.attestation.cbor",
+    "grail.bitcoin.node_words": "grail.bitcoin.node_errors",
     "grail.bitcoin.rpc": "grail.bitcoin.node",
     "grail.bridge.deploy": "grail.apps.zkbtc.deploy",
     "grail.bridge.deposit": "grail.apps.zkbtc.deposit",
@@ -33,8 +35,16 @@ MOVED = {
     "grail.bridge.peg_out": "grail.apps.zkbtc.peg_out",
     "grail.bridge.recovery": "grail.draft.escrow",
     "grail.bridge.roster": "grail.apps.zkbtc.roster",
+    "grail.charms.classify": "grail.charms.guarded_coins",
+    "grail.charms.consent": "grail.charms.user_signatures",
+    "grail.charms.descriptor": "grail.charms.bundle",
+    "grail.charms.first_format": "grail.charms.first_release",
+    "grail.charms.foreign": "grail.charms.format_detection",
+    "grail.charms.kept_rules": "grail.charms.action_rules",
     "grail.charms.record": "grail.charms.roster_record",
+    "grail.commands.opening": "grail.commands.shared_options",
     "grail.connection.app_limits": "grail.connection.trade_limits",
+    "grail.connection.curve": "grail.connection.pool_curve",
     "grail.connection.display": "grail.display",
     "grail.connection.fate": "grail.submission.fate",
     "grail.connection.fee_raise": "grail.submission.fee_raise",
@@ -48,6 +58,12 @@ MOVED = {
     "grail.connection.unfinished": "grail.submission.unfinished",
     "grail.contract.audit.chain": "grail.contract.audit.simulation",
     "grail.contract.audit.players": "grail.contract.audit.random_steps",
+    "grail.contract.earlier": "grail.contract.app_cache",
+    "grail.contract.kept": "grail.contract.shipped_cache",
+    "grail.contract.keys": "grail.contract.key_cache",
+    "grail.contract.packed": "grail.contract.compression",
+    "grail.contract.ways": "grail.contract.pooled_compiler",
+    "grail.contract.written": "grail.contract.formula_text",
     "grail.draft.fees": "grail.draft.fee_limit",
     "grail.draft.sizes": "grail.bitcoin.sizes",
     "grail.exchange.pool": "grail.apps.pool.quotes",
@@ -71,13 +87,15 @@ MOVED = {
     "grail.operators.signing_job": "grail.requests.signing_job",
     "grail.operators.spent": "grail.rounds.spent",
     "grail.operators.transport": "grail.quorum.transport",
-    "grail.operators.turns": "grail.quorum.turns",
+    "grail.operators.turns": "grail.quorum.pool_queue",
     "grail.page.follow": "grail.page.reconnect",
     "grail.portal": "grail.sync_calls",
+    "grail.quorum.turns": "grail.quorum.pool_queue",
+    "grail.roster.pulse": "grail.roster.liveness",
     "grail.roster.succession": "grail.roster.allowed_changes",
-    "grail.tls": "grail.http_client",
     "grail.submission.fees_below": "grail.submission.ancestor_fees",
     "grail.submission.shown_chain": "grail.submission.request_evidence",
+    "grail.tls": "grail.http_client",
     "grail.wallet.labels": "grail.wallet.names",
     "grail_devnet.attacks": "grail_devnet.thefts",
     "grail_devnet.local.answers": "grail_devnet.local.node.answers",
@@ -92,6 +110,16 @@ MOVED = {
     "grail_devnet.local.shared_rules": "grail_devnet.local.rule_switches",
     "grail_devnet.local.standard": "grail_devnet.local.node.standard",
     "grail_devnet.local.trace": "grail_devnet.local.checks_trace",
+    "grail_devnet.requests": "grail_devnet.manager_requests",
+    "grail_devnet.syscalls": "grail_devnet.seccomp_filter",
+    "grail_enclave.batch": "grail_enclave.proof_batch",
+    "grail_enclave.established": "grail_enclave.rule_results",
+    "grail_enclave.execution": "grail_enclave.no_child_programs",
+    "grail_enclave.measured": "grail_enclave.measured_configuration",
+    "grail_host.deadline": "grail_host.request_timeout",
+    "grail_host.guard": "grail_host.access_checks",
+    "grail_host.problem": "grail_host.error_responses",
+    "grail_host.turns": "grail_host.pool_queues",
 }
 """Maps each old name of a module to its current name."""
 

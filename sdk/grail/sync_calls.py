@@ -28,9 +28,9 @@ from anyio.abc import TaskGroup, TaskStatus
 from anyio.from_thread import BlockingPortal, start_blocking_portal
 from sniffio import current_async_library_cvar
 
-from grail import answers
-from grail.answers import Answer
+from grail import open_payments
 from grail.errors import GrailError, InvalidInput, Unavailable, WrongArguments
+from grail.open_payments import Answer
 
 A = TypeVar("A")
 Inner_co = TypeVar("Inner_co", covariant=True)
@@ -46,9 +46,9 @@ ENDING_SECONDS = 60.0
 """Maximum number of seconds that a new call waits for the end of an interrupted call."""
 
 SETTLING_SECONDS = (0.002, 0.5)
-"""The event loop closes a call's payment records (`grail.answers`) this many seconds after the
-call. It tries twice, since the caller may not have the result yet at the first attempt. The records
-should not stay open, because other programs read them too."""
+"""The event loop closes a call's payment records (`grail.open_payments`) this many seconds after
+the call. It tries twice, since the caller may not have the result yet at the first attempt. The
+records should not stay open, because other programs read them too."""
 
 
 class Portal:
@@ -81,7 +81,7 @@ class Portal:
         """Whether the portal accepts calls."""
         return self._close.alive
 
-    @answers.answered
+    @open_payments.answered
     def call(
         self, function: Callable[P, Coroutine[Any, Any, T]], *args: P.args, **kwargs: P.kwargs
     ) -> T:
@@ -106,7 +106,7 @@ class Portal:
                 hint="call grail.connect() in this process too, or start a new network with "
                 "grail.local()",
             )
-        answer = answers.owed()
+        answer = open_payments.owed()
         assert answer is not None
         answer.pays = answer.pays or getattr(function, "pays", False)
         running = _Running(partial(function, *args, **kwargs), answer)
@@ -205,7 +205,7 @@ class _Running(Generic[T]):
         """Run the call, unless the caller has already stopped waiting."""
         result, error = list[T](), BaseException()
         try:
-            with answers.owing(self._answer), CancelScope() as self._scope:
+            with open_payments.owing(self._answer), CancelScope() as self._scope:
                 if not self.stopped:
                     result.append(await self._function())
             error = CancelledError()
@@ -218,7 +218,7 @@ class _Running(Generic[T]):
             self.ended.set()
             self._said.put((result, error))
             for seconds in SETTLING_SECONDS:
-                asyncio.get_running_loop().call_later(seconds, answers.settle)
+                asyncio.get_running_loop().call_later(seconds, open_payments.settle)
 
     def wait(self) -> T:
         """Return the call's result, or raise its error.
@@ -284,7 +284,7 @@ def blocking(
     `help` shows the arguments of the coroutine method, and the example.
     """
 
-    @answers.answered
+    @open_payments.answered
     def call(face: Face[A], /, *args: P.args, **kwargs: P.kwargs) -> T:
         try:
             signature(method).bind(face.inner, *args, **kwargs)
@@ -322,4 +322,4 @@ def _shut(
     with contextlib.suppress(RuntimeError):  # the portal has already stopped
         portal.call(portal.stop, True)
     manager.__exit__(None, None, None)
-    answers.settle()
+    open_payments.settle()

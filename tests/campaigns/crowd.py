@@ -32,7 +32,7 @@ from grail.connection.connection import Connection, Wallet, connect
 from grail.connection.pool_calls import SwapReceipt
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InsufficientFunds, Refused, Unavailable
-from grail.quorum.turns import Turn
+from grail.quorum.pool_queue import Turn
 from grail_devnet.devnet import Devnet
 
 RESERVES = (40_000_000, 10**11)

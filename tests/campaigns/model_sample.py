@@ -17,7 +17,7 @@ from grail.bitcoin.network import Network
 from grail.bitcoin.tx import Tx
 from grail.charms import rules
 from grail.charms.app import App
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.roster_record import Record
 from grail.charms.rules import Prevout
 from grail.errors import ProofInvalid, SpellIncorrect

@@ -22,7 +22,7 @@ from typing import Any, Self
 
 from plain_books import check_books
 
-from grail import SATS, answers
+from grail import SATS, open_payments
 from grail.apps.batch.book import book
 from grail.apps.batch.rules import Exchange
 from grail.bitcoin.node import Node
@@ -280,7 +280,7 @@ class Campaign:
             said = self.user.call(lambda: wish.call(wallet), seconds)
             if luck.steps is not None and luck.steps < 0:
                 said = None  # nobody is there to hear it
-            answers.settle()  # a program that has an answer lives on for some milliseconds
+            open_payments.settle()  # a program that has an answer lives on for some milliseconds
             luck.steps = None if kind != "killed" else -1
         what = getattr(said, "txid", said)
         self.found.diary.append(f"{wish.amount} {wish.user} {wish.verb}, {kind}: {what!s:.300}")

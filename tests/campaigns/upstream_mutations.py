@@ -17,7 +17,7 @@ from grail import native
 from grail.bitcoin import script
 from grail.bitcoin.script import Op, op_return
 from grail.bitcoin.tx import Tx
-from grail.charms import foreign
+from grail.charms import format_detection
 from grail.charms.upstream import envelope, item, proof
 from grail.charms.upstream.envelope import WORD, Place
 from grail.charms.upstream.item import Item, Pairs
@@ -85,7 +85,7 @@ def _found_payload(raw: bytes) -> bytes:
 
 def _trailing(raw: bytes) -> bool:
     payload = Reader(_found_payload(raw), "payload")
-    foreign._skip(payload)
+    format_detection._skip(payload)
     try:
         payload.end()
     except TrailingBytes:
@@ -95,8 +95,8 @@ def _trailing(raw: bytes) -> bool:
 
 def _third(raw: bytes) -> bool:
     """The pair announces more than two parts, or does not say how many."""
-    major, length = foreign._head(Reader(_found_payload(raw), "payload"))
-    return major == foreign.ARRAY and (length is None or length > 2)
+    major, length = format_detection._head(Reader(_found_payload(raw), "payload"))
+    return major == format_detection.ARRAY and (length is None or length > 2)
 
 
 _LONGER = re.compile(rb"(?:[\x84-\x97\x9f]|\x98[\x04-\xff]|\x99..)\x61|\x98[\x21-\xff]", re.DOTALL)

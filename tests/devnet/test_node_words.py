@@ -22,7 +22,7 @@ from grail.bitcoin.node import (
     Node,
     NodeSync,
 )
-from grail.bitcoin.node_words import (
+from grail.bitcoin.node_errors import (
     NO_ROOM,
     OVERLOADED,
     PRUNED,

@@ -15,7 +15,7 @@ from grail.bitcoin.network import REGTEST, Network
 from grail.charms.app import App, Contract
 from grail.charms.roster_record import Record
 from grail.charms.spell import Spell
-from grail.connection import curve
+from grail.connection import pool_curve
 from grail.connection.deposits import PendingDeposit
 from grail.connection.views import Balances, PoolView, SpellView
 from grail.connection.wallet import Holdings
@@ -216,7 +216,7 @@ def test_all_of_a_curve_lies_in_its_picture(units: int) -> None:
     page = found.quote(found.port.asset_a, units)._repr_html_()
     spots = [(float(x), float(y)) for x, y in re.findall(r'cx="([^"]*)" cy="([^"]*)"', page)]
     assert len(spots) == 2
-    assert all(0 <= x <= curve.WIDTH and 0 <= y <= curve.HEIGHT for x, y in spots)
+    assert all(0 <= x <= pool_curve.WIDTH and 0 <= y <= pool_curve.HEIGHT for x, y in spots)
 
 
 def coin(index: int, whose: str, sats: int, **charms: int) -> Part:

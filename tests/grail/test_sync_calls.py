@@ -13,7 +13,7 @@ import anyio.lowlevel
 import anyio.to_thread
 import pytest
 
-from grail import answers
+from grail import open_payments
 from grail.errors import InvalidInput, Unavailable, WrongArguments
 from grail.sync_calls import Face, Portal, blocking
 
@@ -89,8 +89,8 @@ def test_a_plain_call_inside_another_is_refused_and_does_not_wait_for_itself() -
         async def outer() -> list[str]:
             with pytest.raises(Unavailable, match="inside another"):
                 counter.add(2)
-            answers.sent("paid afterwards")
-            with answers.answering() as answer:
+            open_payments.sent("paid afterwards")
+            with open_payments.answering() as answer:
                 return answer.paid
 
         assert portal.call(outer) == ["paid afterwards"]

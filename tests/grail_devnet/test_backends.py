@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from grail.errors import Unavailable
-from grail_devnet import backends, containers, syscalls
+from grail_devnet import backends, containers, seccomp_filter
 from grail_devnet.processes import ProcessBackend
 
 
@@ -58,6 +58,6 @@ def test_without_the_sdk_the_extra_is_named(
 
 
 def test_the_engines_filter_refuses_what_bubblewraps_does() -> None:
-    text = syscalls.engine_profile()
-    for name in (*syscalls.DENIED, "socket", "clone", "clone3"):
+    text = seccomp_filter.engine_profile()
+    for name in (*seccomp_filter.DENIED, "socket", "clone", "clone3"):
         assert f'"{name}"' in text

@@ -16,7 +16,7 @@ from image_world import AUTHORITY, Copies, asked, first_of, flipped, image_in
 from grail.attestation.chain import Root
 from grail.attestation.pcr import CONFIGURATION, measured
 from grail.attestation.verifier import Measurement, Policy
-from grail.contract.keys import Cache
+from grail.contract.key_cache import Cache
 from grail.errors import AttestationInvalid, DecodeError, InvalidInput, Unavailable
 from grail_devnet import sandbox
 from grail_devnet.image import build, launch
@@ -290,7 +290,7 @@ def test_no_module_of_the_enclave_imports_inside_of_a_function(image: Image) -> 
                     ]
     # The names that programs import from `grail`, old ones too, are no part of an enclave.
     assert set(late) == {
-        ("app/grail/__init__.py", "from grail.garbage import all_stays"),
+        ("app/grail/__init__.py", "from grail.gc_pause import all_stays"),
         ("app/grail/__init__.py", "from grail.moved import find"),
         ("app/grail/__init__.py", "from importlib import import_module"),
         ("app/grail/__init__.py", "from importlib.metadata import version"),

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from grail.errors import Unavailable
-from grail_devnet import sandbox, syscalls
+from grail_devnet import sandbox, seccomp_filter
 from grail_devnet.image import launch
 from grail_devnet.image.measure import Image, measure
 from grail_devnet.processes import ProcessBackend
@@ -282,7 +282,7 @@ def test_D16_refused_namespaces_are_said(monkeypatch: pytest.MonkeyPatch, tmp_pa
 def test_D16_a_missing_filter_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "pyseccomp", None)
     with pytest.raises(Unavailable, match="pyseccomp is missing"):
-        syscalls.program()
+        seccomp_filter.program()
     found = sandbox.find()
     assert found.filter is None
     assert "no filter" in found.missing[0]

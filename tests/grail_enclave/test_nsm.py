@@ -27,7 +27,7 @@ from grail.errors import AttestationInvalid, DecodeError, InvalidInput, Unavaila
 from grail_devnet.nsm.authority import Authority
 from grail_devnet.nsm.module import EmulatedModule, now
 from grail_devnet.processes import python
-from grail_enclave.measured import bind
+from grail_enclave.measured_configuration import bind
 from grail_enclave.nsm import IOCTL, RAW, Device, Module, Socket
 
 # What AWS's library writes (serde_cbor of `Request` and `Response`, src/api/mod.rs), by hand.

@@ -11,7 +11,7 @@ from socket_attacks.registry import Attack, Removal, Target, removed
 from socket_attacks.scene import Scene, scene
 from socket_attacks.sockets import Sockets, ask_socket, sockets
 
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.requests.configuration import SIGNING_RULES
 from grail.requests.frames import Reply
 from grail_enclave.enclave import Enclave

@@ -12,7 +12,7 @@ from enclave_world import ALICE, BOB, World, prove
 from grail.apps.token.rules import Token
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms.app import App, Contract, Data, identity_of
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.history import Judged
 from grail.charms.index import CharmIndex
 from grail.charms.roster_record import Record

@@ -26,7 +26,7 @@ from grail.types import Txid
 from grail_host import api
 from grail_host.api import NO_TOKEN_LIMIT, HostStatus
 from grail_host.app_shelf import AppShelf
-from grail_host.problem import Problem
+from grail_host.error_responses import Problem
 from grail_host.quota import Quota
 from grail_host.service import SUMMARIES
 

@@ -13,8 +13,8 @@ import pytest
 from enclave_world import ALICE, World, zkbtc_app
 from spellbook import bundle
 
-from grail.charms.descriptor import Bundle
-from grail.contract import app_bytes, packed
+from grail.charms.bundle import Bundle
+from grail.contract import app_bytes, compression
 from grail.errors import DecodeError, InvalidInput, Refused
 from grail.requests import apps
 from grail.types import Txid
@@ -27,22 +27,22 @@ ABOUT = b"how to use it" * 100
 
 def app(about: bytes = ABOUT, kind: int = 0) -> Bundle:
     found = bundle({kind: [True, ["n", "u64"]]}, {0: {"changes": ["t"], "facts": [[6]]}})
-    return replace(found, about=packed.hashlib.sha256(about).digest())
+    return replace(found, about=compression.hashlib.sha256(about).digest())
 
 
 def test_it_keeps_descriptions_of_apps_that_were_signed_for(tmp_path: Path) -> None:
     shelf, mine = AppShelf(tmp_path / "apps"), app()
     assert shelf.part(mine.vk, "bundle") is None
     with pytest.raises(Refused, match="no bundle of the app"):
-        shelf.keep(mine.vk, packed.pack(ABOUT))
+        shelf.keep(mine.vk, compression.pack(ABOUT))
     shelf.take([mine.serialize()])
     with pytest.raises(InvalidInput, match="not the one that its bundle names"):
-        shelf.keep(mine.vk, packed.pack(b"other"))
-    shelf.keep(mine.vk, packed.pack(ABOUT))
+        shelf.keep(mine.vk, compression.pack(b"other"))
+    shelf.keep(mine.vk, compression.pack(ABOUT))
     again = AppShelf(tmp_path / "apps")  # after a restart
     for each in (shelf, again):
         assert each.part(mine.vk, "bundle") == mine.serialize()
-        assert packed.unpack(each.part(mine.vk, "description") or b"") == ABOUT
+        assert compression.unpack(each.part(mine.vk, "description") or b"") == ABOUT
 
 
 def test_a_host_takes_an_app_that_a_transaction_names(host: Any, world: World) -> None:
@@ -53,7 +53,7 @@ def test_a_host_takes_an_app_that_a_transaction_names(host: Any, world: World) -
         async with host() as running, running.client() as client:
 
             async def given(txid: Txid, bundle: Bundle) -> str:
-                body = apps.keep(txid, bundle.serialize(), packed.pack(ABOUT))
+                body = apps.keep(txid, bundle.serialize(), compression.pack(ABOUT))
                 answer = await client.post("/v1/app/keep", content=body)
                 assert answer.status_code == 409, answer.content
                 return str(answer.json()["message"])
@@ -82,7 +82,7 @@ def test_S33_wrong_descriptions_of_apps_leave_the_host_its_threads(
     unused: Any = None
     service = HostService(unused, unused, unused, unused, apps=shelf)
     monkeypatch.setattr(app_shelf, "MAX_WAITING", 4)
-    monkeypatch.setattr(packed, "digest", lambda _: b"" if ends.wait(20) else b"late")
+    monkeypatch.setattr(compression, "digest", lambda _: b"" if ends.wait(20) else b"late")
     body = apps.keep(Txid(bytes(32)), mine.serialize(), b"wrong")
 
     async def main() -> None:
@@ -102,7 +102,7 @@ def test_S33_wrong_descriptions_of_apps_leave_the_host_its_threads(
 def test_S33_millions_of_empty_arrays_for_an_app_cost_nothing() -> None:
     """Neither a host that is given one, nor a wallet that asks for one, nor who opens it."""
     junk = b"\x9a" + (3_900_000).to_bytes(4, "big") + b"\x80" * 3_900_000
-    about = replace(app(), about=packed.hashlib.sha256(junk).digest())
+    about = replace(app(), about=compression.hashlib.sha256(junk).digest())
     for read in (apps.read_keep, apps.read_answer, lambda raw: app_bytes.parse(raw, about)):
         with pytest.raises(DecodeError, match="items"):
             read(junk)

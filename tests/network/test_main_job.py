@@ -27,8 +27,8 @@ from grail.errors import (
     Superseded,
     WouldBurn,
 )
+from grail.quorum.pool_queue import Turn
 from grail.quorum.transport import Transport
-from grail.quorum.turns import Turn
 from grail_devnet import thefts
 from grail_devnet.networks_for_tests import OPERATORS, QUORUM, Faults
 

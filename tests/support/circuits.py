@@ -13,7 +13,7 @@ from functools import cache
 from grail import native
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
-from grail.contract import kept
+from grail.contract import shipped_cache
 from grail.contract.compiler import CompiledApp, Private, compile_app
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
@@ -26,8 +26,8 @@ DIGEST = bytes(range(32))
 @cache
 def described(app: type[PooledApp]) -> Description:
     """An app of `grail.apps` that is a class."""
-    bundle, about = kept.compiled(app)
-    return kept.read(about, bundle.serialize())
+    bundle, about = shipped_cache.compiled(app)
+    return shipped_cache.read(about, bundle.serialize())
 
 
 @cache

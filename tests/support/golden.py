@@ -18,7 +18,7 @@ from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.tx import Tx
 from grail.charms.app import App, Contract
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.roster_record import Epoch, Record
 from grail.charms.rules import Prevout
 from grail.codec import decode

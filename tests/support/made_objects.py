@@ -33,7 +33,7 @@ from grail.bitcoin.spv import Header, Inclusion, PinnedHeader
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms import envelope, spell
 from grail.charms.app import MAX_UNITS, App, Contract
-from grail.charms.descriptor import Action, Bundle, Kind, Setup
+from grail.charms.bundle import Action, Bundle, Kind, Setup
 from grail.charms.fact_list import AppRef, Fact, FieldRef, Name, automatic, named
 from grail.charms.public_inputs import Inputs, Row
 from grail.charms.spell import PROOF_SIZE, ContractProof, Spell

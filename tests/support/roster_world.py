@@ -14,7 +14,7 @@ from functools import cache
 from grail.crypto.schnorr import KeyPair
 from grail.roster.gossip import Gossip
 from grail.roster.heartbeat import Ground, Heartbeat
-from grail.roster.pulse import Pulse
+from grail.roster.liveness import Pulse
 from grail.roster.state import RosterState, Seat
 from grail.roster.texts import RosterTexts
 from grail.rounds.messages import BestHeader

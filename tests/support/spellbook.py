@@ -22,7 +22,7 @@ from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms import rules
 from grail.charms.app import App, Contract, Data, identity_of
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.fact_list import Action, FieldRef, automatic
 from grail.charms.roster_record import Epoch, Record, roster_state
 from grail.charms.rules import CheckedTx, Prevout, SpellRule

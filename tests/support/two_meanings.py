@@ -13,11 +13,11 @@ from plain_python import FUNCTIONS, Call, Holder, Natural, Refuses, Row, Word, Y
 import grail
 from grail import native
 from grail.charms.fact_list import IN, OWN, Fact, Name
-from grail.contract import branches, ways
+from grail.contract import branches, pooled_compiler
 from grail.contract.description import DeadEnd, Outcome
 from grail.contract.guarded import CARRIER, Layout, PooledApp
+from grail.contract.pooled_compiler import _noted
 from grail.contract.values import text_number
-from grail.contract.ways import _noted
 from grail.zk.field import Field
 
 LIMIT = 1_000
@@ -60,7 +60,7 @@ class Compiled:
     def __init__(self, source: str, name: str = "go") -> None:
         self.source, self.name = source, name
         self.app = app_of(source)
-        ways.syntax.check(self.app)
+        pooled_compiler.syntax.check(self.app)
         self.layout, self.ways = Layout(self.app), []
         self.found = branches.ways(self.layout, name)
         one = Field.constant(1)

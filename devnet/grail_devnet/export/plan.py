@@ -24,7 +24,7 @@ from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput, Unavailable
 from grail.network_file import ELSEWHERE, NetworkFile, load
 from grail.private_files import private_folder, write_private
-from grail_devnet import bitcoind_process, syscalls
+from grail_devnet import bitcoind_process, seccomp_filter
 from grail_devnet.image import launch
 from grail_devnet.image.launch import removed
 from grail_devnet.kms import service as key_service
@@ -165,7 +165,7 @@ def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
     for build, place in builds.items():
         shutil.copytree(build, out / place[1:], copy_function=shutil.copy)
     (out / "Dockerfile").write_text(DOCKERFILE.format(user=USER, shared=SHARED))
-    (out / PROFILE).write_text(syscalls.engine_profile())
+    (out / PROFILE).write_text(seccomp_filter.engine_profile())
     password = _node_files(folder, private_folder(seed / NODE))
     shutil.copytree(folder.kms, seed / KEYS)
     _client_files(folder, private_folder(seed / LAB), password)

@@ -27,7 +27,7 @@ from grail_devnet.image.closure import Closure, closure
 from grail_devnet.image.elf import soname
 
 if TYPE_CHECKING:
-    from grail.contract.keys import Cache
+    from grail.contract.key_cache import Cache
 
 FILE_MODE, PROGRAM_MODE, FOLDER_MODE = 0o400, 0o500, 0o500
 
@@ -50,7 +50,7 @@ def bytecode_cache() -> Cache:
 
     Raises `InvalidInput` if other users could have written to the cache.
     """
-    from grail.contract.keys import Cache  # a top-level import would add it to the image
+    from grail.contract.key_cache import Cache  # a top-level import would add it to the image
     from grail.private_files import cache_root
 
     return Cache(cache_root() / "bytecode")

@@ -10,7 +10,7 @@ from grail.charms.history import HistoryKind
 from grail.connection.connection import Connection, check_history
 from grail.dataclasses import dataclass, field
 from grail.errors import InvalidInput, Unavailable
-from grail.garbage import all_stays
+from grail.gc_pause import all_stays
 from grail.submission.receipt import Receipt, txid_of
 from grail.sync_calls import StaysHere
 from grail.types import Txid

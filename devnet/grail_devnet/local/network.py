@@ -14,7 +14,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from grail.answers import settle
 from grail.apps.shipped import shipped
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.node import Node
@@ -26,6 +25,7 @@ from grail.dataclasses import dataclass, field, replace
 from grail.errors import InvalidInput
 from grail.network_file import NetworkFile
 from grail.network_file import Operator as Listed
+from grail.open_payments import settle
 from grail.requests.configuration import Configuration
 from grail.requests.frames import Frame
 from grail.rounds.messages import Family

@@ -28,12 +28,12 @@ from grail_enclave.enclave import Enclave
 from grail_enclave.rule import RequestRule
 from grail_host.app_shelf import AppShelf
 from grail_host.enclave_line import EnclaveLine
+from grail_host.error_responses import problem_of
 from grail_host.host import OperatorHost
 from grail_host.journal import Journal
 from grail_host.peers import Peers
-from grail_host.problem import problem_of
+from grail_host.pool_queues import TurnAsked, TurnDone
 from grail_host.service import REQUESTS
-from grail_host.turns import TurnAsked, TurnDone
 
 FINISH_AFTER = 5.0
 """Seconds after which hosts finish a transaction that a client left unfinished, as on a devnet of

@@ -16,8 +16,8 @@ from grail.dataclasses import replace
 from grail.errors import InvalidInput
 from grail.user_input import nearest
 from grail_enclave.case import RequestCase
-from grail_enclave.established import Charmed, Spent, Witnessed
 from grail_enclave.rule import RequestRule
+from grail_enclave.rule_results import Charmed, Spent, Witnessed
 from grail_enclave.signing_rules import RULES, SPELL_RULES, spell_correct
 
 KEPT = 64

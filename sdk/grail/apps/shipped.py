@@ -12,7 +12,7 @@ from grail.apps.pool.quotes import first_pool
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
-from grail.contract import kept
+from grail.contract import shipped_cache
 from grail.contract.compiler import compile_app
 from grail.submission.apps import Apps
 
@@ -24,4 +24,4 @@ def shipped(*, simulated: bool = False) -> Apps:
     With `simulated`, zkBTC and the token make their proofs by a shortcut for tests (`CompiledApp`).
     """
     zkbtc, token = (replace(compile_app(app), simulated=simulated) for app in (ZkBtc, Token))
-    return Apps(zkbtc, token, *kept.compiled(Pool), first_pool())
+    return Apps(zkbtc, token, *shipped_cache.compiled(Pool), first_pool())

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 from cryptography.hazmat.primitives.hashes import SHA384
 
-from grail.attestation.form import value_of
+from grail.attestation.cbor import value_of
 from grail.codec import encode
 from grail.dataclasses import dataclass
 from grail.errors import AttestationInvalid

@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from types import MappingProxyType
 from typing import Any, Final
 
-from grail.attestation.form import value_of
+from grail.attestation.cbor import value_of
 from grail.dataclasses import dataclass
 from grail.errors import AttestationInvalid
 

@@ -12,7 +12,7 @@ from decimal import Decimal, InvalidOperation
 from pathlib import Path
 from typing import Any
 
-from grail.bitcoin.node_words import OVERLOADED, says
+from grail.bitcoin.node_errors import OVERLOADED, says
 from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.http_client import HttpClient
 from grail.http_library import httpx

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from grail.bitcoin.network import Network
 from grail.bitcoin.tx import MAX_STANDARD_WEIGHT, Tx, sighashes
 from grail.charms import spell as spells
-from grail.charms.classify import quorum_scripts
+from grail.charms.guarded_coins import quorum_scripts
 from grail.charms.roster_record import Record
 from grail.crypto import schnorr
 from grail.errors import Incorrect

@@ -1,6 +1,6 @@
 """A transaction that is being checked, with the values that several rules need.
 
-Each value is computed when a rule first needs it, and is then cached. `grail.charms.classify`
+Each value is computed when a rule first needs it, and is then cached. `grail.charms.guarded_coins`
 explains ports, plain outputs and rows. An appref is the way in which an action refers to a token.
 The sections named in comments are those of docs/protocol.md.
 """
@@ -17,10 +17,10 @@ from grail.bitcoin.network import Network
 from grail.bitcoin.tx import Tx
 from grail.charms import spell as spells
 from grail.charms.app import TOKEN, App, Contract, Data, canonical, identity_of
-from grail.charms.classify import Classes, Prevout, classify
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.fact_list import IN, OWN, ZKBTC, Action, AppRef, FieldRef
 from grail.charms.facts import CheckedContract, chain, derive_facts
+from grail.charms.guarded_coins import Classes, Prevout, classify
 from grail.charms.public_inputs import Inputs
 from grail.charms.roster_record import Record, read_state
 from grail.charms.spell import ContractProof, Spell

@@ -10,7 +10,7 @@ from __future__ import annotations
 from grail.bitcoin import script
 from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
-from grail.charms import foreign
+from grail.charms import format_detection
 from grail.charms.public_inputs import invalid
 from grail.errors import SpellIncorrect, Truncated
 
@@ -73,7 +73,7 @@ def refuse_foreign(raw: bytes) -> None:
     Charms accepts more forms of CBOR than this project does. This function reads them all, so that
     a spell of Charms is reported as foreign, and not as badly encoded.
     """
-    magic = foreign.proof_prefix(raw, len(MAGIC))
+    magic = format_detection.proof_prefix(raw, len(MAGIC))
     if magic is not None and magic != MAGIC:
         raise SpellIncorrect(
             "ForeignSpell",

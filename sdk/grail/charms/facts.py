@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from grail.charms.app import App, Contract, fe, script_fe, units
-from grail.charms.classify import Classes, Place, Prevout
 from grail.charms.fact_list import Action, AppRef, Fact, Name
+from grail.charms.guarded_coins import Classes, Place, Prevout
 from grail.charms.state import element
 from grail.crypto.poseidon import poseidon
 from grail.dataclasses import dataclass

@@ -1,7 +1,7 @@
 """Rules about guarded inputs and outputs, and about which contracts must have a proof.
 
-These rules are step 9 of docs/protocol.md, section 9. `grail.charms.classify` explains ports, plain
-outputs and rows. A pay is an output that an action counts as a payment.
+These rules are step 9 of docs/protocol.md, section 9. `grail.charms.guarded_coins` explains ports,
+plain outputs and rows. A pay is an output that an action counts as a payment.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from grail.bitcoin import addresses
 from grail.charms import state
 from grail.charms.case import SpellCase
-from grail.charms.classify import UNDECLARED
+from grail.charms.guarded_coins import UNDECLARED
 from grail.charms.roster_record import read_state
 from grail.charms.rule import refuse, rule
 

@@ -17,10 +17,10 @@ from grail.bitcoin.tx import Tx
 from grail.charms import spell as spells
 from grail.charms.anchor import check_anchor
 from grail.charms.app import App, Data
+from grail.charms.bundle import Bundle
 from grail.charms.case import Verify
-from grail.charms.classify import Prevout
-from grail.charms.descriptor import Bundle
-from grail.charms.first_format import is_first_format, signed_by_leaf
+from grail.charms.first_release import is_first_format, signed_by_leaf
+from grail.charms.guarded_coins import Prevout
 from grail.charms.roster_record import Record, read_state
 from grail.charms.rule import SpellRule
 from grail.charms.rules import RULES, CheckedTx, correct

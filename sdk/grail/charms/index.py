@@ -19,8 +19,8 @@ from grail.bitcoin.network import Network
 from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
 from grail.charms.app import App, Contract, Data
+from grail.charms.bundle import Bundle
 from grail.charms.case import Verify
-from grail.charms.descriptor import Bundle
 from grail.charms.history import COINBASE, NO_CHARMS, Charms, Coin, HistoryKind, Judge, Judged
 from grail.charms.roster_record import Record, roster_state
 from grail.charms.rule import SpellRule

@@ -17,17 +17,17 @@ from grail.bitcoin.script import Op
 from grail.bitcoin.taproot import TaprootOutput
 from grail.bitcoin.tx import Tx
 from grail.charms import (
+    action_rules,
     guard_rules,
-    kept_rules,
     proof_rules,
     spell_rules,
     vault_rules,
 )
 from grail.charms.app import App, Contract, Data
+from grail.charms.bundle import Bundle
 from grail.charms.case import SpellCase, Verify
-from grail.charms.classify import Prevout
-from grail.charms.descriptor import Bundle
 from grail.charms.facts import CheckedContract
+from grail.charms.guarded_coins import Prevout
 from grail.charms.roster_record import Record
 from grail.charms.rule import SpellRule, refuse
 from grail.charms.spell import Spell
@@ -39,7 +39,7 @@ from grail.zk import groth16
 
 @dataclass(frozen=True, slots=True)
 class QuorumInput:
-    """An input that the quorum signs. `kind` is its role in `grail.charms.classify`."""
+    """An input that the quorum signs. `kind` is its role in `grail.charms.guarded_coins`."""
 
     index: int
     contract: Contract
@@ -105,18 +105,18 @@ RULES: tuple[SpellRule, ...] = (
     guard_rules.state_invalid,
     guard_rules.roster_invalid,
     # step 10, E1: an action changes only the charms that it declares
-    kept_rules.not_kept,
+    action_rules.not_kept,
     # E2: an action spends and makes only the guarded outputs that it declares
-    kept_rules.port_count,
-    kept_rules.nft_outside,
-    kept_rules.not_fresh,
-    kept_rules.port_token_unnamed,
+    action_rules.port_count,
+    action_rules.nft_outside,
+    action_rules.not_fresh,
+    action_rules.port_token_unnamed,
     # E3: escrows, payments and signers are valid
-    kept_rules.row_payee,
-    kept_rules.row_charm,
-    kept_rules.pay_invalid,
-    kept_rules.signer_invalid,
-    kept_rules.signer_sighash,
+    action_rules.row_payee,
+    action_rules.row_charm,
+    action_rules.pay_invalid,
+    action_rules.signer_invalid,
+    action_rules.signer_sighash,
     # E4: the vault has a sat for each unit of a backed token
     vault_rules.turnstile_broken,
     vault_rules.mint_unseen,

@@ -12,8 +12,8 @@ from collections.abc import Iterator
 
 from grail.charms.app import units
 from grail.charms.case import SpellCase
-from grail.charms.classify import Classes
 from grail.charms.fact_list import IN, OUT
+from grail.charms.guarded_coins import Classes
 from grail.charms.roster_record import ROSTER_KIND
 from grail.charms.rule import refuse, rule
 

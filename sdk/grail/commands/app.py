@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from grail.commands.class_file import loaded, prints_apart
-from grail.commands.opening import Network, Once, WalletName, example, opened, show
+from grail.commands.shared_options import Network, Once, WalletName, example, opened, show
 from grail.commands.terminal import READING, Json, emit
 from grail.commands.wallet import FeeLimit
 from grail.errors import InvalidInput

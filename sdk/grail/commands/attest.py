@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from grail.commands.input_files import named, read_file
-from grail.commands.opening import example
+from grail.commands.shared_options import example
 from grail.commands.terminal import LOCAL, Json, emit
 from grail.errors import InvalidInput
 from grail.user_input import joined, saved_base64, saved_hex, saved_text
@@ -61,7 +61,7 @@ def verify(
     """
     from grail.attestation.attested import attested
     from grail.attestation.builds import read_build
-    from grail.attestation.form import MAX_DOCUMENT
+    from grail.attestation.cbor import MAX_DOCUMENT
     from grail.attestation.root import Root
     from grail.attestation.verifier import Policy
 

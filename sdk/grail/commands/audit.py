@@ -9,7 +9,7 @@ import typer
 from grail.commands.app import Source
 from grail.commands.app import verbs as app
 from grail.commands.class_file import loaded, prints_apart
-from grail.commands.opening import example, show
+from grail.commands.shared_options import example, show
 from grail.commands.terminal import LOCAL, Json
 
 Seed = Annotated[int, typer.Option("--seed", min=0, help="Another seed tries other transactions.")]

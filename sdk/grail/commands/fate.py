@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.opening import Network, example, opened, show
+from grail.commands.shared_options import Network, example, opened, show
 from grail.commands.terminal import READING, Json, emit
 from grail.errors import InvalidInput
 

@@ -10,7 +10,7 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.opening import example
+from grail.commands.shared_options import example
 from grail.commands.terminal import LOCAL, Json, emit
 from grail.errors import InvalidInput
 

@@ -11,7 +11,7 @@ from typing import Annotated
 import typer
 
 from grail.commands.init import write_files
-from grail.commands.opening import example
+from grail.commands.shared_options import example
 from grail.commands.terminal import LOCAL, Json, emit
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The new folder for the notebooks.")]

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.opening import (
+from grail.commands.shared_options import (
     Network,
     Once,
     PoolName,

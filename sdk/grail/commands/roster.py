@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import typer
 
-from grail.commands.opening import Network, example, opened, show
+from grail.commands.shared_options import Network, example, opened, show
 from grail.commands.terminal import READING, Json
 
 verbs = typer.Typer()

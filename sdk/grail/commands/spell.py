@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from grail.commands.input_files import read_file
-from grail.commands.opening import Network, example, opened, show
+from grail.commands.shared_options import Network, example, opened, show
 from grail.commands.terminal import READING, Json, emit
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.user_input import is_txid, saved_hex

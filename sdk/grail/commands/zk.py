@@ -10,8 +10,8 @@ from typing import Annotated, Any, TypeVar
 import typer
 
 from grail.commands.input_files import named, read_file
-from grail.commands.opening import example
 from grail.commands.output_files import check_apart, write_all
+from grail.commands.shared_options import example
 from grail.commands.terminal import LOCAL, Json, emit
 from grail.errors import GrailError, InvalidInput, ProofInvalid
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import anyio
 
-from grail.answers import pays
 from grail.apps.lending.first_price import tell_first_price
 from grail.apps.pool.fairness import warn_of_locked
 from grail.charms.app import Contract
@@ -14,6 +13,7 @@ from grail.contract.call import DEPLOY
 from grail.contract.description import Method
 from grail.contract.guarded import PooledApp
 from grail.errors import InvalidInput
+from grail.open_payments import pays
 from grail.store import MemoryStore
 from grail.user_input import SLIPPAGE, as_given, whole
 
@@ -116,7 +116,7 @@ async def deploy(
         )
     if name is not None:
         await _free(wallet, name, once)
-    from grail.contract.ways import describe, packed_description  # loads the compiler
+    from grail.contract.pooled_compiler import describe, packed_description  # loads the compiler
 
     description = describe(app)
     deployed = AsyncDeployedApp(wallet.session, description, NOWHERE)

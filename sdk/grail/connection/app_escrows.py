@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from grail.answers import pays
 from grail.apps.pool.fairness import check_limit, check_size
 from grail.charms.app import App
 from grail.connection.app_coins import CoinView
@@ -26,6 +25,7 @@ from grail.draft.draft import CARRIER, Purse
 from grail.draft.escrow import DELAY, OpenEscrow, Terms, draft_escrow, draft_take_back
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput, Unsatisfied, WrongArguments
+from grail.open_payments import pays
 from grail.submission.receipt import Receipt
 from grail.submission.stopped_calls import RECOVERY
 from grail.types import OutPoint, Txid, TxOut

@@ -18,7 +18,6 @@ from contextlib import contextmanager, suppress
 from typing import Any, NoReturn
 
 from grail import codec, notebook
-from grail.answers import pays
 from grail.apps.pool.fairness import check_size
 from grail.charms.app import Contract, Data
 from grail.charms.state import kind_of
@@ -50,6 +49,7 @@ from grail.errors import (
     Refused,
     Unsatisfied,
 )
+from grail.open_payments import pays
 from grail.submission.block_state import charms_at, in_block
 from grail.submission.receipt import Receipt
 from grail.submission.sender import Sender

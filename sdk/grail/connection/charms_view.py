@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from grail.bitcoin.tx import Tx
-from grail.charms import foreign
+from grail.charms import format_detection
 from grail.charms.envelope import MAGIC
 from grail.charms.upstream import envelope, item, proof
 from grail.charms.upstream.proof import Enchanted, Keys
@@ -123,7 +123,7 @@ def is_of_charms(tx: Tx) -> bool:
         found = envelope.find(tx)
     except SpellIncorrect:
         return True
-    return found is not None and foreign.proof_prefix(found.payload, len(MAGIC)) != MAGIC
+    return found is not None and format_detection.proof_prefix(found.payload, len(MAGIC)) != MAGIC
 
 
 def charms_view(tx: Tx, keys: Keys, height: int | None = None) -> CharmsView:

@@ -21,12 +21,11 @@ from typing import TYPE_CHECKING, Self, get_args
 import anyio
 
 from grail import network_file, notebook
-from grail.answers import answered
 from grail.apps.shipped import shipped
 from grail.bitcoin.network import Chain
 from grail.bitcoin.node import VERIFY_ERROR, VERIFY_REJECTED
 from grail.charms.app import App, Contract
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.history import HistoryKind
 from grail.connection import app_calls, app_escrows
 from grail.connection.deployed_app import DeployedApp
@@ -40,6 +39,7 @@ from grail.display import Cell, Id, Listed, Shown, amount
 from grail.errors import GrailError, InvalidInput, NodeError, Unavailable
 from grail.keystore.authenticator import Authenticator
 from grail.network_file import NetworkFile
+from grail.open_payments import answered
 from grail.store import WALLETS, Store
 from grail.submission.fate import LOST, Fate
 from grail.submission.receipt import Receipt, Receipts, txid_of

@@ -6,7 +6,7 @@ import anyio
 
 from grail.charms.app import Contract
 from grail.connection.async_app import AsyncDeployedApp
-from grail.contract import kept
+from grail.contract import shipped_cache
 from grail.contract.guarded import PooledApp
 from grail.errors import InvalidInput
 from grail.submission.session import Session
@@ -26,7 +26,7 @@ async def find_app(
     await session.refresh()
     shown = session.labels.show(contract.token)
     if app is not None and contract.vk.hex() not in vars(app).get("_earlier", ()):
-        from grail.contract.ways import describe
+        from grail.contract.pooled_compiler import describe
 
         description = describe(app)
         if description.compiled.vk == contract.vk:
@@ -47,5 +47,5 @@ async def find_app(
     if about is None:
         hosts = session.ranked(session.context().roster.keys)
         about = await session.known_apps.fetch_description(bundle, hosts)
-    read = await anyio.to_thread.run_sync(kept.read, about, bundle.serialize())
+    read = await anyio.to_thread.run_sync(shipped_cache.read, about, bundle.serialize())
     return AsyncDeployedApp(session, read, contract)

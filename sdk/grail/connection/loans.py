@@ -8,8 +8,8 @@ from itertools import pairwise
 from grail.charms.app import Contract
 from grail.connection.app_coins import CoinView
 from grail.connection.app_history import history
-from grail.connection.curve import path, text
 from grail.connection.find_app import find_app
+from grail.connection.pool_curve import path, text
 from grail.dataclasses import dataclass
 from grail.display import Cell, Html, Table, amount, picture, unit
 from grail.errors import InvalidInput

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.answers import pays
 from grail.apps.pool.fairness import (
     check_deposit,
     check_limit,
@@ -36,6 +35,7 @@ from grail.dataclasses import dataclass, field
 from grail.display import Cell, amount, unit
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InsufficientFunds
+from grail.open_payments import pays
 from grail.submission.receipt import Receipt
 from grail.submission.sender import Sender
 from grail.submission.session import Session

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from grail.bitcoin import addresses
 from grail.charms.app import App, Contract, fe, script_fe
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.fact_list import IN, OUT, OWN, ZKBTC, AppRef, Fact, FieldRef, Name, width
 from grail.charms.facts import CheckedContract
 from grail.charms.rules import CheckedTx

@@ -26,7 +26,7 @@ from grail.display import Cell, Table, frame_of
 from grail.errors import GrailError, Unavailable
 from grail.requests.frames import ROSTER_VIEW, Frame
 from grail.roster.heartbeat import Equivocation, Ground
-from grail.roster.pulse import FRESH_SECONDS
+from grail.roster.liveness import FRESH_SECONDS
 from grail.roster.shown import RosterShown, Sight
 from grail.roster.state import RosterState, Seat
 from grail.submission.session import Session

@@ -16,7 +16,7 @@ from grail.charms.app import App, Contract, Data
 from grail.charms.history import Judged
 from grail.charms.spell import Spell
 from grail.charms.upstream import keys
-from grail.connection import curve
+from grail.connection import pool_curve
 from grail.connection.charms_view import (
     ABSENT,
     INVALID,
@@ -79,8 +79,8 @@ class PoolView(Table):
         return Quote(*(getattr(found, name) for name in SwapQuote.__slots__), pool=self)
 
     def curve(self, points: int = 100, spread: float = 2.0) -> list[tuple[float, float]]:
-        """Points (a, b) on the pool's curve. See `grail.connection.curve.points`."""
-        return curve.points(self.port.state, points, spread)
+        """Points (a, b) on the pool's curve. See `grail.connection.pool_curve.points`."""
+        return pool_curve.points(self.port.state, points, spread)
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
@@ -114,7 +114,7 @@ class PoolView(Table):
         ]
 
     def _picture(self) -> Html:
-        return curve.draw(self.names, self.port.state)
+        return pool_curve.draw(self.names, self.port.state)
 
 
 @dataclass(frozen=True, repr=False)
@@ -143,7 +143,7 @@ class Quote(Shown, SwapQuote):
         ]
 
     def _picture(self) -> Html:
-        return curve.draw(self.pool.names, self.pool.port.state, self.after)
+        return pool_curve.draw(self.pool.names, self.pool.port.state, self.after)
 
 
 async def pool_view(session: Session, contract: Contract) -> PoolView:

@@ -13,7 +13,6 @@ from typing import Any
 from anyio import to_thread
 
 from grail import notebook
-from grail.answers import pays
 from grail.apps.pool.fairness import warn_of_locked
 from grail.apps.pool.rules import DEFAULT_FEE, LOCKED
 from grail.apps.token.transactions import draft_issue, draft_transfer
@@ -27,7 +26,7 @@ from grail.connection.deposits import PendingDeposit, Terms, check_worthwhile
 from grail.connection.holdings import Holdings
 from grail.connection.keystore import WALLET, AsyncKeystore, Kept
 from grail.connection.merging import Merging
-from grail.contract import kept
+from grail.contract import shipped_cache
 from grail.contract.call import DEPLOY
 from grail.display import Cell, Id, Listed, amount, unit
 from grail.draft.assembled import Assembled
@@ -36,6 +35,7 @@ from grail.draft.escrow import DELAY, draft_take_back
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
 from grail.keystore.authenticator import Authenticator
+from grail.open_payments import pays
 from grail.progress import showing
 from grail.store import WALLETS, DiskStore
 from grail.submission.fate import REPLACED
@@ -610,7 +610,9 @@ class AsyncWallet(Sender):
         session.check_here(first)
         session.check_here(second)
         pool = session.apps.pool
-        about = await to_thread.run_sync(kept.read, session.apps.pool_about, pool.serialize())
+        about = await to_thread.run_sync(
+            shipped_cache.read, session.apps.pool_about, pool.serialize()
+        )
         app = AsyncDeployedApp(session, about, Contract(bytes(32), pool.vk))
         given = {"asset_a": first, "asset_b": second, "fee": fee, "a": a, "b": b}
         arguments = app.reader.read(about.method(DEPLOY), (), given)

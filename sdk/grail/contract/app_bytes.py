@@ -12,9 +12,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail import codec, native
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.fact_list import Fact, FieldRef, Name
 from grail.contract.compiler import CompiledApp, CompiledCircuit, KnownFiles
+from grail.contract.compression import MAX_UNPACKED
 from grail.contract.description import (
     Claim,
     CoinAfter,
@@ -27,7 +28,6 @@ from grail.contract.description import (
     Payout,
     Way,
 )
-from grail.contract.packed import MAX_UNPACKED
 from grail.dataclasses import dataclass
 from grail.errors import DecodeError, GrailError
 from grail.user_input import class_name

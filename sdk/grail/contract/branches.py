@@ -2,7 +2,7 @@
 
 This module runs the method once for each path, with the wires (variables) of a temporary circuit as
 its values. Each run shows which facts of the transaction the path reads, which coins it takes, and
-what it does. `grail.contract.ways` then compiles each path.
+what it does. `grail.contract.pooled_compiler` then compiles each path.
 
 A method may take a list of escrows, here called orders. Its circuit then has a fixed number of
 places (slots) for orders, and a transaction may leave some places empty.
@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 from grail.charms.fact_list import Fact
 from grail.charms.public_inputs import MAX_ROWS
-from grail.contract.advice import advise
+from grail.contract.branch_advice import advise
 from grail.contract.call import DEPLOY, Call, Places, RefusedHere
 from grail.contract.description import DeadEnd, Input
 from grail.contract.escrow import escrows_of

@@ -6,7 +6,7 @@ docs/threats.md).
 
 Circuits and keys are cached on disk, so that later programs start faster. For the project's own
 apps, the cache key is a hash of all source files. Other apps may depend on files that the compiler
-does not know. For those apps, `grail.contract.earlier` hashes the constraints that their methods
+does not know. For those apps, `grail.contract.app_cache` hashes the constraints that their methods
 add.
 """
 
@@ -20,9 +20,9 @@ from pathlib import Path
 
 import grail
 from grail import codec, native
-from grail.charms.descriptor import Bundle, Setup
+from grail.charms.bundle import Bundle, Setup
 from grail.contract.declaration import ActionSpec
-from grail.contract.keys import Cache
+from grail.contract.key_cache import Cache
 from grail.contract.zkapp import TracedAction, ZkApp, program_inputs, trace
 from grail.crypto.schnorr import tagged_hash
 from grail.dataclasses import dataclass, replace

@@ -16,7 +16,7 @@ from functools import cached_property
 from grail import native
 from grail.charms.fact_list import AppRef, Fact, Name
 from grail.contract.compiler import CompiledApp
-from grail.contract.written import as_written
+from grail.contract.formula_text import as_written
 from grail.dataclasses import dataclass, field
 from grail.display import amount
 from grail.errors import InvalidInput, Unsatisfied

@@ -25,7 +25,7 @@ from weakref import WeakKeyDictionary
 
 from grail.charms.fact_list import OWN, FieldRef
 from grail.contract.declaration import Kind
-from grail.contract.several import Several, annotations_of
+from grail.contract.list_fields import Several, annotations_of
 from grail.contract.values import (
     MAX_AMOUNT,
     U64,

@@ -299,9 +299,9 @@ class Transaction:
     def leave_rest_open(self, reason: str) -> None:
         """Declare that all facts without a constraint may have any value.
 
-        This method is only for the actions that `grail.contract.ways` generates, which constrain
-        every guarded output completely. Two kinds of facts then have no constraint: facts that the
-        action does not use, and fields whose new value the user chooses.
+        This method is only for the actions that `grail.contract.pooled_compiler` generates, which
+        constrain every guarded output completely. Two kinds of facts then have no constraint: facts
+        that the action does not use, and fields whose new value the user chooses.
         """
         circuit = self.circuit
         facts = {wire for element in self.elements for wire in element.terms}

@@ -18,13 +18,13 @@ from grail.bitcoin.taproot import Leaf, TaprootOutput
 from grail.bitcoin.tx import Tx
 from grail.charms import rules, spell
 from grail.charms.app import Contract
+from grail.charms.bundle import Bundle
 from grail.charms.case import Verify
-from grail.charms.classify import Prevout
-from grail.charms.consent import check_consents
-from grail.charms.descriptor import Bundle
+from grail.charms.guarded_coins import Prevout
 from grail.charms.roster_record import Record
 from grail.charms.rules import CheckedTx
 from grail.charms.spell import ContractProof, Spell
+from grail.charms.user_signatures import check_consents
 from grail.contract.compiler import CompiledApp, Private
 from grail.dataclasses import dataclass, field, replace
 from grail.errors import InvalidInput

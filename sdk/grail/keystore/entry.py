@@ -15,8 +15,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated, Any, Final, Self
 
+from grail.attestation.cbor import MAX_DOCUMENT
 from grail.attestation.document import PCR_BYTES
-from grail.attestation.form import MAX_DOCUMENT
 from grail.attestation.root import Root
 from grail.attestation.verifier import Measurement, Policy
 from grail.codec import decode, encode

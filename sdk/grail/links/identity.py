@@ -19,9 +19,9 @@ from __future__ import annotations
 from typing import Annotated, Final, Protocol
 
 from grail.attestation.attested import MEASURED, Attested, attested
+from grail.attestation.cbor import MAX_DOCUMENT
 from grail.attestation.cose import Signed
 from grail.attestation.document import Document
-from grail.attestation.form import MAX_DOCUMENT
 from grail.attestation.user_data import Claim
 from grail.attestation.verifier import Policy, answered
 from grail.codec import decode, encode

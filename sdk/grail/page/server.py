@@ -32,7 +32,7 @@ from starlette.routing import BaseRoute, Route
 
 from grail.display import CUT, STYLE, Cell, Shown, page, tag
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.page.gate import Gate
+from grail.page.access_checks import Gate
 from grail.page.site import Action, Sheet, View, Visit, content, failed, framed
 from grail.page.views import ACTIONS, VIEWS
 

@@ -5,7 +5,8 @@ To add a view, write a coroutine function that takes a `Visit` and returns a `Sh
 
 To handle a form or a script's request, write a coroutine function that takes a `Visit`. It returns
 the path of the next view, or a mapping that the script gets as JSON. List it in
-`grail.page.views.ACTIONS`. Host, origin and token are checked before it runs (`grail.page.gate`).
+`grail.page.views.ACTIONS`. Host, origin and token are checked before it runs
+(`grail.page.access_checks`).
 
 Links have no leading slash. So they are relative to the page's address, which contains the token.
 All values that are not `Html` are escaped.

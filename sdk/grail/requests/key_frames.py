@@ -47,7 +47,7 @@ import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, Final
 
-from grail.attestation.form import MAX_DOCUMENT
+from grail.attestation.cbor import MAX_DOCUMENT
 from grail.codec import encode
 from grail.crypto.frost import GroupKey
 from grail.crypto.schnorr import tagged_hash

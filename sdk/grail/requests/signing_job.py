@@ -16,7 +16,7 @@ from grail.bitcoin.script import p2tr
 from grail.bitcoin.taproot import tweak
 from grail.bitcoin.tx import Tx, sighashes
 from grail.charms import spell
-from grail.charms.consent import check_consents
+from grail.charms.user_signatures import check_consents
 from grail.crypto import schnorr
 from grail.dataclasses import dataclass, field, replace
 from grail.errors import Incorrect, InvalidInput, TooLarge

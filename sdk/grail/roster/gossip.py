@@ -18,7 +18,7 @@ from grail.bitcoin.addresses import MAX_MEMBERS
 from grail.codec import decode, encode
 from grail.dataclasses import dataclass
 from grail.roster.heartbeat import Equivocation, Heartbeat
-from grail.roster.pulse import AGE, Pulse
+from grail.roster.liveness import AGE, Pulse
 from grail.roster.state import RosterState
 from grail.roster.texts import RosterTexts
 from grail.rounds.messages import Digest

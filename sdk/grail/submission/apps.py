@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.contract.compiler import CompiledApp
 from grail.dataclasses import dataclass
 

@@ -18,7 +18,7 @@ import secrets
 from collections.abc import Collection, Iterator
 from functools import partial
 
-from grail import answers
+from grail import open_payments
 from grail.errors import CoinsTaken, DecodeError, TooNew, Unavailable
 from grail.network_file import start_time
 from grail.store import CLAIMS, Store
@@ -39,7 +39,7 @@ class Claims:
 
     def claimed(self) -> set[OutPoint]:
         """Return the coins that running calls have claimed. Raises `DecodeError` or `TooNew`."""
-        answers.settle()
+        open_payments.settle()
         before = self._claimed  # avoids parsing outpoints again: a merge claims thousands
         self._claimed = {
             text: before.get(text) or OutPoint.from_text(text) for text in self._read()
@@ -64,7 +64,7 @@ class Claims:
         except BaseException:
             self._release(call)
             raise
-        answers.at_end(partial(self._release, call))
+        open_payments.at_end(partial(self._release, call))
 
     def _release(self, call: str) -> None:
         _CALLS.discard(call)

@@ -15,9 +15,9 @@ from types import MappingProxyType
 import anyio
 
 from grail.bitcoin.tx import Tx
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.spell import vks
-from grail.contract import packed
+from grail.contract import compression
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.quorum.transport import HostTransport
 from grail.requests import apps
@@ -101,7 +101,7 @@ class KnownApps:
             )
         async for raw in _answers(hosts, apps.ask(bundle.vk, "description"), bundle.vk):
             with contextlib.suppress(GrailError):
-                if packed.digest(raw) == bundle.about:
+                if compression.digest(raw) == bundle.about:
                     self.keep(bundle, raw)
                     return raw
         raise Unavailable(

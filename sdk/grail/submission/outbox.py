@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from grail import codec
 from grail.bitcoin.node import Node
-from grail.bitcoin.node_words import least_fee
+from grail.bitcoin.node_errors import least_fee
 from grail.bitcoin.tx import Tx
 from grail.dataclasses import dataclass, field, replace
 from grail.errors import DecodeError, InvalidInput, NodeError

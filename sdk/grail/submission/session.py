@@ -19,13 +19,13 @@ from typing import TypeVar
 import anyio
 import anyio.lowlevel
 
-from grail import answers
+from grail import open_payments
 from grail.bitcoin.node import ALREADY_CONFIRMED
-from grail.bitcoin.node_words import NO_ROOM, least_fee, says
+from grail.bitcoin.node_errors import NO_ROOM, least_fee, says
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx, verify_inputs
 from grail.charms.app import Contract
-from grail.charms.first_format import is_first_format
+from grail.charms.first_release import is_first_format
 from grail.display import amount
 from grail.draft.assembled import Assembled
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
@@ -41,8 +41,8 @@ from grail.errors import (
     Unavailable,
 )
 from grail.quorum.client import Collected, collect, show
+from grail.quorum.pool_queue import Turn, Turns
 from grail.quorum.report import Report
-from grail.quorum.turns import Turn, Turns
 from grail.requests.evidence import MAX_REQUEST, MAX_TRANSACTION, SigningRequest
 from grail.requests.signing_job import SigningJob
 from grail.rounds.messages import Scope
@@ -205,7 +205,7 @@ class Session(NetworkAccess):
         if paid is not None:
             # the program was killed between payment and receipt
             for txid in self.unfinished.of(script, intent):
-                answers.once_heard(str(paid[1].txid), partial(self.unfinished.drop, txid))
+                open_payments.once_heard(str(paid[1].txid), partial(self.unfinished.drop, txid))
             return paid
         for txid in self.unfinished.of(script, intent):
             job = self.unfinished.get(txid)
@@ -405,7 +405,7 @@ class Session(NetworkAccess):
             later = self.reserved.replacement(job)
             if later is not None and not self.ledger.is_live(txid):
                 self.once.keep(job, later.tx)
-                answers.once_heard(str(later.tx.txid), partial(self.unfinished.drop, txid))
+                open_payments.once_heard(str(later.tx.txid), partial(self.unfinished.drop, txid))
                 return self._receipt_of(replace(job, fee=later.fee), later.tx, None)
             if not self.ledger.is_live(txid):
                 if job.signed is None:
@@ -471,7 +471,7 @@ class Session(NetworkAccess):
         Until then, the same call finds the record. Raises `Unavailable` if the disk is full. The
         error says that the payment was made.
         """
-        answers.sent(str(tx.txid))
+        open_payments.sent(str(tx.txid))
         request = b"" if job.signed else job.request
         replaces = self.reserved.replaced_by(tx, job)
         self.outbox.keep(Sent(job.what, tx, job.fee, self.ledger.height, request, replaces))
@@ -479,7 +479,7 @@ class Session(NetworkAccess):
         for txid in self.unfinished.of(job.accounts[0], job.intent) if job.intent else ():
             if txid != tx.txid and self.outbox.replacement(txid) is not None:
                 self.unfinished.drop(txid)  # it was replaced by `tx`, which is the same payment
-        answers.once_heard(str(tx.txid), partial(self.unfinished.drop, tx.txid))
+        open_payments.once_heard(str(tx.txid), partial(self.unfinished.drop, tx.txid))
         receipt = self._receipt_of(job, tx, collected)
         self.receipts.append(receipt)
         return receipt
@@ -512,7 +512,7 @@ class Session(NetworkAccess):
 
         A call that is stopped before the request is stored never pays.
         """
-        with answers.beginning(str(job.psbt.tx.txid), if_stopped(job)):
+        with open_payments.beginning(str(job.psbt.tx.txid), if_stopped(job)):
             await anyio.lowlevel.checkpoint()  # raises if the call was cancelled while it proved
         self.unfinished.keep(job)
         return await self._sign_and_publish(job, step)

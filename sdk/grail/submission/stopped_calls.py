@@ -8,7 +8,7 @@ from __future__ import annotations
 import warnings
 from functools import partial
 
-from grail import answers, notebook
+from grail import notebook, open_payments
 from grail.display import amount
 from grail.draft.assembled import Assembled
 from grail.submission.network_access import NetworkAccess
@@ -51,7 +51,7 @@ def may_complete(unfinished: UnfinishedFolder, script: bytes, intent: bytes | No
     With an `intent`, only transactions with this intent count.
     """
     jobs = map(unfinished.get, unfinished.of(script, intent))
-    answers.begin({str(job.psbt.tx.txid): if_stopped(job) for job in jobs if job is not None})
+    open_payments.begin({str(job.psbt.tx.txid): if_stopped(job) for job in jobs if job is not None})
 
 
 def warn_of_others(

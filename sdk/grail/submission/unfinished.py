@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
-from grail import answers, codec
+from grail import codec, open_payments
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx
 from grail.dataclasses import dataclass, field, replace
@@ -119,7 +119,7 @@ class UnfinishedFolder:
         Raises `DecodeError` for a damaged file. Its payment may have been made, and would be made
         again if the file were ignored.
         """
-        answers.settle()
+        open_payments.settle()
         name = f"{UNFINISHED}/{txid}"
         raw = self._store.read(name)
         if raw is None:
@@ -139,7 +139,7 @@ class UnfinishedFolder:
         return self._read[txid]
 
     def __iter__(self) -> Iterator[Txid]:
-        answers.settle()
+        open_payments.settle()
         for name in self._store.names(UNFINISHED):
             if len(name) == 64:
                 yield Txid.from_hex(name)

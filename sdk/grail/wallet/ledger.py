@@ -11,20 +11,20 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 
 from grail.bitcoin.network import Network
 from grail.bitcoin.node import NOT_FOUND, OUT_OF_RANGE, BlockReader, Node
-from grail.bitcoin.node_words import PRUNED, says
+from grail.bitcoin.node_errors import PRUNED, says
 from grail.bitcoin.spv import COINBASE_MATURITY, Inclusion, prove_inclusion
 from grail.bitcoin.tx import Tx
 from grail.charms import history
 from grail.charms import spell as spells
 from grail.charms.anchor import spent_by_quorum
 from grail.charms.app import TOKEN, App, Contract, Data, script_fe
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.history import NO_CHARMS, HistoryKind, Judged
 from grail.charms.index import CharmIndex
 from grail.charms.roster_record import Record
 from grail.charms.rule import SpellRule
 from grail.errors import InvalidInput, NodeError, NodeUnfit, Unavailable
-from grail.garbage import all_stays
+from grail.gc_pause import all_stays
 from grail.types import BlockHash, OutPoint, Txid, TxOut
 from grail.wallet.coins import Coin
 

@@ -8,10 +8,10 @@ from functools import cache
 from fuzz.target import Target
 from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx
-from grail.charms import foreign
+from grail.charms import format_detection
 from grail.charms import spell as spells
 from grail.charms.app import App, Contract
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.public_inputs import Inputs, read_inputs
 from grail.charms.roster_record import read_state, roster_state
 from grail.charms.upstream import item
@@ -84,7 +84,7 @@ def charms_spell(raw: bytes) -> None:
 
 def charms_cbor(raw: bytes) -> None:
     """The lenient reader ends within the bytes, and finds the proof's first bytes or none."""
-    foreign.proof_prefix(raw, 4)
+    format_detection.proof_prefix(raw, 4)
     reader = Reader(raw, "item")
     found = item.read(reader)
     again = Reader(item.write(found), "again")

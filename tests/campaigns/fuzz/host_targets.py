@@ -28,10 +28,10 @@ from grail_host.finisher import Finisher
 from grail_host.follower import Follower
 from grail_host.openapi import FAILURES
 from grail_host.peers import Peers
+from grail_host.pool_queues import Turns
 from grail_host.prechecks import Prechecks
 from grail_host.quota import Quota
 from grail_host.service import SUMMARIES, HostService
-from grail_host.turns import Turns
 
 PORT, TOKEN_TEXT = 18_999, "0123456789abcdef0123456789abcdef"
 PATHS = ("turn", "turn/done", *SUMMARIES)

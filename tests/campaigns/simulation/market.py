@@ -19,7 +19,7 @@ from grail.apps.token.transactions import draft_issue
 from grail.apps.zkbtc.deposit import Deposit
 from grail.bitcoin.tx import Tx
 from grail.charms.app import App, Contract
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.contract.compiler import CompiledApp
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse

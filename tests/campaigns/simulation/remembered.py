@@ -18,7 +18,7 @@ from grail import native
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx
 from grail.charms import spell
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.crypto import schnorr
 from grail.crypto.frost import GroupKey
 from grail.errors import GrailError

@@ -16,7 +16,8 @@ from grail.types import Txid, TxOut
 from grail_enclave import request_rules
 from grail_enclave.case import RequestCase
 from grail_enclave.enclave import Enclave
-from grail_enclave.established import (
+from grail_enclave.history import History
+from grail_enclave.rule_results import (
     EscrowHeights,
     Extracted,
     ParentHeights,
@@ -24,7 +25,6 @@ from grail_enclave.established import (
     Spent,
     Witnessed,
 )
-from grail_enclave.history import History
 from socket_attacks.registry import Target, attack, instead, patched, rule_out, voted
 from socket_attacks.scene import Heist, Scene
 

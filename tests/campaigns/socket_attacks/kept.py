@@ -5,7 +5,7 @@ from __future__ import annotations
 from enclave_world import ALICE, MALLORY
 
 from grail.bitcoin import addresses
-from grail.charms import kept_rules
+from grail.charms import action_rules
 from grail.charms.spell import Inputs, Row
 from grail.requests.evidence import SigningRequest
 from grail.wallet.coins import Coin
@@ -18,7 +18,7 @@ from socket_attacks.scene import Heist, Scene
     "NotKept",
     "C2",
     gains="Mallory: makes shares of the house by an action that may only change its state",
-    out=spell_rule(kept_rules.not_kept),
+    out=spell_rule(action_rules.not_kept),
 )
 def shares_made_by_the_wrong_action(scene: Scene) -> SigningRequest:
     shares = {scene.house.token: 10**9}
@@ -30,7 +30,7 @@ def shares_made_by_the_wrong_action(scene: Scene) -> SigningRequest:
     "G4",
     "G7",
     gains="Mallory: takes the reserve of a second port, which the circuit does not see",
-    out=spell_rule(kept_rules.port_count),
+    out=spell_rule(action_rules.port_count),
 )
 def a_second_port_beside_the_first(scene: Scene) -> SigningRequest:
     stolen = {scene.zkbtc.token: 200_000}
@@ -44,7 +44,7 @@ def a_second_port_beside_the_first(scene: Scene) -> SigningRequest:
     "NftOutside",
     "C17",
     gains="Mallory: makes a counterfeit state, and moves it to the port later",
-    out=spell_rule(kept_rules.nft_outside),
+    out=spell_rule(action_rules.nft_outside),
 )
 def a_counterfeit_state_in_a_wallet(scene: Scene) -> SigningRequest:
     counterfeit = {scene.house.nft: scene.state(10**9)}
@@ -57,7 +57,7 @@ def a_counterfeit_state_in_a_wallet(scene: Scene) -> SigningRequest:
     "NotFresh",
     "C18",
     gains="Mallory: makes shares after the creation, by an action that spends no port",
-    out=spell_rule(kept_rules.not_fresh),
+    out=spell_rule(action_rules.not_fresh),
 )
 def shares_made_after_the_creation(scene: Scene) -> SigningRequest:
     heist = scene.settle([], [scene.vault_after(), (1_000, MALLORY.script, {scene.house.token: 9})])
@@ -69,7 +69,7 @@ def shares_made_after_the_creation(scene: Scene) -> SigningRequest:
     "GuardUndeclaredCharm",
     "G7",
     gains="Mallory: a token of hers in the port, which every later user must carry along",
-    out=spell_rule(kept_rules.port_token_unnamed),
+    out=spell_rule(action_rules.port_token_unnamed),
 )
 def a_token_that_the_action_does_not_name(scene: Scene) -> SigningRequest:
     held = scene.tokens[0]
@@ -91,7 +91,7 @@ def served(scene: Scene, coin: Coin, row: Row, payee: bytes, **changes: object) 
     "G3",
     "S5",
     gains="Mallory: Alice's deposit is minted to Mallory",
-    out=spell_rule(kept_rules.row_payee),
+    out=spell_rule(action_rules.row_payee),
 )
 def a_deposit_minted_to_the_thief(scene: Scene) -> SigningRequest:
     deposit, coin = scene.paid()
@@ -103,7 +103,7 @@ def a_deposit_minted_to_the_thief(scene: Scene) -> SigningRequest:
     "G7",
     "C9",
     gains="Mallory: takes the token that was in Alice's escrow beside her sats",
-    out=spell_rule(kept_rules.row_charm),
+    out=spell_rule(action_rules.row_charm),
 )
 def a_token_out_of_an_escrow(scene: Scene) -> SigningRequest:
     held, deposit = scene.tokens[1], scene.deposit()
@@ -131,7 +131,7 @@ def a_token_out_of_an_escrow(scene: Scene) -> SigningRequest:
     "PayInvalid",
     "S5",
     gains="Mallory: the house's debt is 'paid' to its own port, out of what it holds anyway",
-    out=spell_rule(kept_rules.pay_invalid),
+    out=spell_rule(action_rules.pay_invalid),
 )
 def a_debt_paid_to_the_house_itself(scene: Scene) -> SigningRequest:
     return scene.house_use("pay", x={scene.house: Inputs(pays=(0,))}).request()
@@ -142,7 +142,7 @@ def a_debt_paid_to_the_house_itself(scene: Scene) -> SigningRequest:
     "S9",
     "Z6",
     gains="Mallory: the row's owner completes it alone, with a consent that no quorum checked",
-    out=spell_rule(kept_rules.signer_invalid),
+    out=spell_rule(action_rules.signer_invalid),
 )
 def a_consent_that_a_row_alone_vouches_for(scene: Scene) -> SigningRequest:
     row = Row(0, 0, MALLORY.script, (3_000,), 1_008, MALLORY.internal_key)

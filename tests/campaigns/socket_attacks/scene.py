@@ -21,7 +21,7 @@ from grail.bitcoin.addresses import Roster
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms import rules
 from grail.charms.app import App, Contract, Data, identity_of
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.rules import CheckedTx
 from grail.charms.spell import ContractProof, Inputs, Spell
 from grail.contract.compiler import CompiledApp

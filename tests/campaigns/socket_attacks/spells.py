@@ -21,7 +21,7 @@ from grail.types import TxOut
 from grail.wallet.coins import Coin
 from grail_enclave import signing_rules
 from grail_enclave.case import RequestCase
-from grail_enclave.established import Charmed, Extracted, Spent
+from grail_enclave.rule_results import Charmed, Extracted, Spent
 from socket_attacks.forged_key import Forgeable, forgeable, forged
 from socket_attacks.hostile_apps import bond, incomplete_bond
 from socket_attacks.registry import (

@@ -16,9 +16,9 @@ from forged_documents import LEVELS, NOW, PCRS, Forger, Level, chain, fields, jo
 from odd_certificates import with_explicit_curve, with_serial
 
 from grail.attestation.attested import EMULATED, Attested, attested
+from grail.attestation.cbor import MAX_DOCUMENT
 from grail.attestation.chain import AWS, Root
 from grail.attestation.cose import ORDER, PROTECTED
-from grail.attestation.form import MAX_DOCUMENT
 from grail.codec import encode
 from grail.errors import AttestationInvalid
 from grail_devnet.nsm.authority import CA_USAGE, LEAF_USAGE, draw_key

@@ -14,9 +14,9 @@ from hypothesis import strategies as st
 
 from grail.attestation import chain as chain_module
 from grail.attestation.attested import Attested, attested
+from grail.attestation.cbor import MAX_DOCUMENT
 from grail.attestation.chain import Chain
 from grail.attestation.document import MAX_OPTIONAL
-from grail.attestation.form import MAX_DOCUMENT
 from grail.attestation.user_data import OPERATOR, Claim
 from grail.attestation.verifier import MAX_NONCES, NONCE_SECONDS, Measurement, Policy, Verifier
 from grail.codec import cs, encode

@@ -12,7 +12,7 @@ from made_pool import MadePool
 from grail.bitcoin.taproot import tweak
 from grail.bitcoin.tx import Tx, sighash
 from grail.charms.app import Contract
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.history import Coin, HistoryKind, Judge, Judged
 from grail.charms.index import CharmIndex
 from grail.charms.roster_record import roster_state

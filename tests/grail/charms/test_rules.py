@@ -10,7 +10,7 @@ import spellbook as book
 from spellbook import POOL, ZKBTC, Draft, guard, person
 
 from grail.charms import rules
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.rules import RULES, SpellRule
 from grail.errors import InvalidInput, ProofInvalid, SpellIncorrect
 from grail.types import TxOut

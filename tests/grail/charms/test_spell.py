@@ -16,7 +16,7 @@ from spellbook import POOL, TOKEN, ZKBTC, label, outpoint, person
 
 from grail.bitcoin import script
 from grail.bitcoin.tx import Tx, TxIn
-from grail.charms import foreign
+from grail.charms import format_detection
 from grail.charms import spell as spells
 from grail.charms.app import App, Contract
 from grail.charms.spell import ContractProof, Inputs, Row, Spell
@@ -407,7 +407,7 @@ def test_C12_a_flipped_byte_is_another_spell_or_none(flip: bytes, at: int) -> No
 
 @given(st.binary(max_size=300))
 def test_the_lenient_look_never_fails(raw: bytes) -> None:
-    found = foreign.proof_prefix(raw, 4)
+    found = format_detection.proof_prefix(raw, 4)
     assert found is None or len(found) <= 4
 
 
@@ -428,7 +428,7 @@ def test_the_lenient_look_never_fails(raw: bytes) -> None:
     ],
 )
 def test_the_lenient_look(raw: str, expected: str | None) -> None:
-    found = foreign.proof_prefix(bytes.fromhex(raw), 4)
+    found = format_detection.proof_prefix(bytes.fromhex(raw), 4)
     assert found == (None if expected is None else bytes.fromhex(expected))
 
 

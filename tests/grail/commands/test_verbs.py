@@ -9,7 +9,7 @@ import pytest
 from typer.testing import CliRunner, Result
 
 from grail.cli import build
-from grail.commands.opening import amounts
+from grail.commands.shared_options import amounts
 from grail.commands.spell import WANTED
 from grail.errors import InvalidInput, Unavailable
 

@@ -23,7 +23,7 @@ from grail.errors import (
     Refused,
     Unsatisfied,
 )
-from grail.quorum.turns import Turn
+from grail.quorum.pool_queue import Turn
 
 pytestmark = pytest.mark.devnet
 

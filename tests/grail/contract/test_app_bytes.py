@@ -9,11 +9,11 @@ import pytest
 
 from grail import codec
 from grail.charms.fact_list import IN, OWN, Fact, Name
-from grail.contract import app_bytes, packed
+from grail.contract import app_bytes, compression
 from grail.contract.description import Description
 from grail.contract.guarded import CARRIER, Guarded, PooledApp, action
+from grail.contract.pooled_compiler import describe
 from grail.contract.values import U64, Owner, Token
-from grail.contract.ways import describe
 from grail.errors import DecodeError, TooLarge, Unsatisfied
 
 
@@ -60,7 +60,7 @@ def facts(jar: Description) -> dict[Fact, int]:
 
 
 def test_a_stranger_computes_the_same_from_the_bytes(jar: Description, raw: bytes) -> None:
-    theirs = app_bytes.parse(packed.unpack(packed.pack(raw)), jar.compiled.bundle)
+    theirs = app_bytes.parse(compression.unpack(compression.pack(raw)), jar.compiled.bundle)
     assert app_bytes.serialize(theirs) == raw
     for described in (jar, theirs):
         outcome = described.method("take").follow(facts(jar), {"amount": 4})
@@ -86,7 +86,7 @@ def test_refusals_travel_without_files_and_lines(jar: Description, raw: bytes) -
 
 def test_another_description_than_the_bundle_names_is_refused(jar: Description, raw: bytes) -> None:
     changed = raw.replace(b"more than one may take", b"send all that you have")
-    assert packed.digest(packed.pack(changed)) != jar.compiled.bundle.about
+    assert compression.digest(compression.pack(changed)) != jar.compiled.bundle.about
     with pytest.raises(DecodeError, match="not the one that its bundle names"):
         app_bytes.parse(changed, jar.compiled.bundle)
 
@@ -95,7 +95,7 @@ def test_another_description_than_the_bundle_names_is_refused(jar: Description, 
 def test_no_app_has_a_name_that_looks_like_anothers(
     jar: Description, raw: bytes, name: str
 ) -> None:
-    version, _, *rest = codec.decode(raw, max_bytes=packed.MAX_UNPACKED)
+    version, _, *rest = codec.decode(raw, max_bytes=compression.MAX_UNPACKED)
     odd = codec.encode([version, name, *rest])
     bundle = dataclasses.replace(jar.compiled.bundle, about=hashlib.sha256(odd).digest())
     with pytest.raises(DecodeError, match="which can look like another app's name"):
@@ -125,14 +125,14 @@ def test_an_author_may_write_nonsense(jar: Description, value: object) -> None:
 
 
 def test_what_is_packed_has_limits(raw: bytes) -> None:
-    whole = packed.pack(raw)
+    whole = compression.pack(raw)
     for odd in (b"", whole[:-1], whole + b"x", b"text"):
         with pytest.raises(DecodeError):
-            packed.unpack(odd)
+            compression.unpack(odd)
     with pytest.raises(TooLarge):
-        packed.unpack(bytes(packed.MAX_PACKED + 1))
+        compression.unpack(bytes(compression.MAX_PACKED + 1))
     with pytest.raises(TooLarge, match="128,000,001 bytes, expected at most 128,000,000"):
-        packed.pack(bytes(packed.MAX_UNPACKED + 1))
-    bomb = packed.lzma.compress(bytes(packed.MAX_UNPACKED + 1), preset=0)
+        compression.pack(bytes(compression.MAX_UNPACKED + 1))
+    bomb = compression.lzma.compress(bytes(compression.MAX_UNPACKED + 1), preset=0)
     with pytest.raises(DecodeError, match="too long"):
-        packed.digest(bomb)
+        compression.digest(bomb)

@@ -15,8 +15,8 @@ from grail.contract import app_bytes
 from grail.contract.call import Call
 from grail.contract.escrow import Escrow
 from grail.contract.guarded import CARRIER, SATS, PooledApp, action
+from grail.contract.pooled_compiler import describe
 from grail.contract.values import U64, Owner, Token, mul_div
-from grail.contract.ways import describe
 from grail.draft.escrow import mark
 from grail.errors import InvalidInput, Unsatisfied
 

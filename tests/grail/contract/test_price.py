@@ -9,6 +9,7 @@ from app_facts import after, before
 
 from grail import U64, Call, OracleKey, PooledApp, action
 from grail.charms.fact_list import Fact, Name
+from grail.contract.pooled_compiler import describe
 from grail.contract.price import (
     AgreedPrice,
     MedianPrice,
@@ -17,7 +18,6 @@ from grail.contract.price import (
     Price,
     SignedPrice,
 )
-from grail.contract.ways import describe
 from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.circuit import Circuit

@@ -14,7 +14,7 @@ from simulation.elders import ROUNDS, Elders, Sight
 from simulation.schedule import alive
 
 from grail.crypto.schnorr import KeyPair
-from grail.roster.pulse import Pulse
+from grail.roster.liveness import Pulse
 from grail_enclave.attested_peers import AttestedPeers
 
 MEMBERS = tuple(key.public for key in KEYS)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import grail
-from grail.contract import ways
+from grail.contract import pooled_compiler
 from grail.contract.guarded import PooledApp, action
 from grail.contract.values import U64, Token
 from grail.errors import InvalidInput
@@ -40,7 +40,7 @@ def stranger(net: LocalConnection) -> LocalConnection:
     shipped = session.apps.bundles
     session.ledger = Ledger(session.node, session.network, session.zkbtc, shipped)
     session.reserved.ledger = session.ledger
-    ways._apps.clear()
+    pooled_compiler._apps.clear()
     return other
 
 

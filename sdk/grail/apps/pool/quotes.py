@@ -13,7 +13,7 @@ from pathlib import Path
 from grail.apps.pool.rules import DEFAULT_FEE, LOCKED, SCALE, STATE
 from grail.charms import state
 from grail.charms.app import TOKEN, App, Contract, Data
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.dataclasses import dataclass, replace
 from grail.display import amount
 from grail.errors import InvalidInput

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from grail.contract import source
 from grail.contract.guarded import PooledApp
-from grail.contract.several import annotations_of
+from grail.contract.list_fields import annotations_of
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
 

@@ -10,7 +10,7 @@ from order_facts import Facts, facts_of, payouts, prove
 from grail.apps.batch.book import Offer, Reserves
 from grail.apps.batch.rules import Exchange
 from grail.contract.guarded import CARRIER
-from grail.contract.ways import describe
+from grail.contract.pooled_compiler import describe
 from grail.errors import Unsatisfied
 
 FIELDS = {"last_block": 0, "shares": 10**6, "opened": 0, "asset_a": 77, "asset_b": 88}

@@ -17,7 +17,7 @@ from grail import U64, Call, MedianPrice
 from grail.apps.lending.bank import DAY, Bank
 from grail.apps.lending.rules import Lending
 from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Done, Quote, Refusal
-from grail.contract.ways import describe
+from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail_enclave.final_rules import HEIGHT_WINDOW
 

@@ -10,8 +10,8 @@ from app_facts import after, altered, as_a_cheat, before, holds
 from grail.apps.lending.bank import ONE, Bank
 from grail.charms.fact_list import Fact, Name
 from grail.contract.description import Description, Way
+from grail.contract.pooled_compiler import describe
 from grail.contract.price import MedianPrice, Oracle, OracleGroup
-from grail.contract.ways import describe
 from grail.errors import Unsatisfied
 
 ORACLE = OracleGroup(*(Oracle(bytes(31) + bytes([i])) for i in (1, 2, 3)))

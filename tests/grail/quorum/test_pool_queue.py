@@ -10,9 +10,9 @@ import pytest
 
 from grail.errors import Refused
 from grail.http_client import HttpClient
-from grail.quorum import asking, turns
+from grail.quorum import asking, pool_queue
+from grail.quorum.pool_queue import Turns
 from grail.quorum.transport import Host, HttpTransport
-from grail.quorum.turns import Turns
 
 POOL = bytes([0, 0, 0, 0, 0, 0, 0, 1]) + bytes(24)
 LAST = "ab" * 32
@@ -101,8 +101,8 @@ def test_an_error_ends_the_turn_and_comes_out_as_it_is() -> None:
 
 def test_a_queue_is_left_while_nobody_uses_the_pool(monkeypatch: pytest.MonkeyPatch) -> None:
     """A dishonest host counts down for ever, or not at all, and keeps nobody waiting for long."""
-    monkeypatch.setattr(turns, "STUCK_SECONDS", 0.05)
-    monkeypatch.setattr(turns, "PAUSE", 0.02)
+    monkeypatch.setattr(pool_queue, "STUCK_SECONDS", 0.05)
+    monkeypatch.setattr(pool_queue, "PAUSE", 0.02)
     for ahead in ([1] * 1_000, list(range(1_000, 0, -1))):
         hosts = Hosts()
         hosts.ahead = ahead
@@ -119,8 +119,8 @@ def test_a_host_whose_turn_never_comes_keeps_a_wallet_waiting_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """For some minutes the next host keeps the queue; then the first one is asked again."""
-    monkeypatch.setattr(turns, "STUCK_SECONDS", 0.05)
-    monkeypatch.setattr(turns, "PAUSE", 0.02)
+    monkeypatch.setattr(pool_queue, "STUCK_SECONDS", 0.05)
+    monkeypatch.setattr(pool_queue, "PAUSE", 0.02)
     monkeypatch.setattr(asking, "SLOW_SECONDS", 0.5)
     hosts = Hosts()
 
@@ -143,9 +143,9 @@ def test_a_host_whose_turn_never_comes_keeps_a_wallet_waiting_once(
 def test_a_queue_is_left_in_the_end_though_others_use_the_pool(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(turns, "STUCK_SECONDS", 0.01)
-    monkeypatch.setattr(turns, "QUEUE_SECONDS", 0.1)
-    monkeypatch.setattr(turns, "PAUSE", 0.02)
+    monkeypatch.setattr(pool_queue, "STUCK_SECONDS", 0.01)
+    monkeypatch.setattr(pool_queue, "QUEUE_SECONDS", 0.1)
+    monkeypatch.setattr(pool_queue, "PAUSE", 0.02)
     hosts = Hosts()
     hosts.ahead, hosts.used = [1] * 1_000, True
 
@@ -187,7 +187,7 @@ def test_a_host_that_lies_about_the_last_one_is_not_believed(last: object) -> No
 
 
 def test_while_the_turn_is_in_use_its_host_hears_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(turns, "STAY_SECONDS", 0.01)
+    monkeypatch.setattr(pool_queue, "STAY_SECONDS", 0.01)
     hosts = Hosts()
 
     async def main() -> None:
@@ -200,7 +200,7 @@ def test_while_the_turn_is_in_use_its_host_hears_so(monkeypatch: pytest.MonkeyPa
 
 
 def test_a_turn_that_is_over_is_not_asked_for_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(turns, "STAY_SECONDS", 0.01)
+    monkeypatch.setattr(pool_queue, "STAY_SECONDS", 0.01)
     hosts = Hosts()
 
     def over(request: httpx.Request) -> httpx.Response:

@@ -1,7 +1,7 @@
 """Rules E1 to E3: what an action may change, which outputs it spends and makes, and whom it pays.
 
-See docs/protocol.md, section 7. `grail.charms.classify` explains ports, plain outputs and rows.
-`grail.charms.public_inputs` explains args, pays and signers.
+See docs/protocol.md, section 7. `grail.charms.guarded_coins` explains ports, plain outputs and
+rows. `grail.charms.public_inputs` explains args, pays and signers.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ from collections.abc import Iterable, Iterator
 from grail.bitcoin.script import classify as script_type
 from grail.charms.app import App, Contract
 from grail.charms.case import SpellCase
-from grail.charms.classify import Classes, Place
-from grail.charms.consent import SIGNER_SCRIPTS
 from grail.charms.fact_list import IN, OUT, Action
+from grail.charms.guarded_coins import Classes, Place
 from grail.charms.public_inputs import NO_INPUTS
 from grail.charms.rule import refuse, rule
 from grail.charms.state import kind_of
+from grail.charms.user_signatures import SIGNER_SCRIPTS
 
 NAMED = "a token that the action names"
 
@@ -217,7 +217,7 @@ def signer_invalid(case: SpellCase) -> None:
 def signer_sighash(case: SpellCase) -> None:
     """Each signer's input is P2TR or P2WPKH, so that a single key unlocks it.
 
-    The quorum checks the signature before it signs (`grail.charms.consent`).
+    The quorum checks the signature before it signs (`grail.charms.user_signatures`).
     """
     for contract in case.contracts:
         for index in case.x(contract).signers:

@@ -6,7 +6,7 @@ The step numbers are those of docs/protocol.md, section 9.
 from __future__ import annotations
 
 from grail.bitcoin.tx import Tx
-from grail.charms.classify import Prevout
+from grail.charms.guarded_coins import Prevout
 from grail.dataclasses import dataclass
 from grail.types import Txid, TxOut
 from grail_enclave.caches import RequestBundles

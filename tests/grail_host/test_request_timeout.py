@@ -14,8 +14,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from grail_host import deadline
-from grail_host.deadline import Deadline
+from grail_host import request_timeout
+from grail_host.request_timeout import Deadline
 
 WHOLE = b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 
@@ -60,7 +60,7 @@ async def closed_after(reader: asyncio.StreamReader) -> float:
 
 @pytest.fixture(autouse=True)
 def short(monkeypatch):
-    monkeypatch.setattr(deadline, "HEAD_SECONDS", 0.2)
+    monkeypatch.setattr(request_timeout, "HEAD_SECONDS", 0.2)
 
 
 @pytest.mark.parametrize("begun", [b"", WHOLE[:-3]])
@@ -77,7 +77,7 @@ def test_S33_half_a_request_is_not_waited_for(begun):
 
 def test_S33_the_line_that_was_silent_for_longest_gives_way(monkeypatch):
     """256 lines that say nothing kept everybody else out of a host."""
-    monkeypatch.setattr(deadline, "HEAD_SECONDS", 60)
+    monkeypatch.setattr(request_timeout, "HEAD_SECONDS", 60)
 
     async def main() -> None:
         async with serving(0, most=4) as port:

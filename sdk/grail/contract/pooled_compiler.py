@@ -16,7 +16,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail.charms.fact_list import IN, OUT, OWN, Fact, FieldRef, Name
-from grail.contract import branches, declaration, earlier, source, syntax
+from grail.contract import app_cache, branches, declaration, source, syntax
 from grail.contract.app_bytes import serialize
 from grail.contract.branches import made
 from grail.contract.call import DEPLOY, STATE, Call, check_asserts
@@ -59,7 +59,7 @@ from grail.contract.values import Condition, Id, Number
 from grail.contract.view import Transaction
 from grail.contract.zkapp import ZkApp
 from grail.errors import InvalidInput
-from grail.garbage import all_stays
+from grail.gc_pause import all_stays
 from grail.user_input import class_name
 from grail.zk import location
 from grail.zk.circuit import Circuit
@@ -74,7 +74,7 @@ class _App:
         self.read = read
         compiling = _Compiling(app)
         self.name = compiling.name()
-        found = earlier.find(self.name, lambda: _Compiling(app).done()[0])
+        found = app_cache.find(self.name, lambda: _Compiling(app).done()[0])
         self.packed = None if found is None else found[1]
         self.description, self.serialized = compiling.done() if found is None else (found[0], b"")
 
@@ -102,7 +102,7 @@ def packed_description(app: type[PooledApp]) -> bytes:
     """Return the app's compressed description. Also caches the app on disk, for other programs."""
     known = _known(app)
     if known.packed is None:
-        known.packed = earlier.keep(known.name, known.description, known.serialized)
+        known.packed = app_cache.keep(known.name, known.description, known.serialized)
         known.serialized = b""
     return known.packed
 
@@ -134,7 +134,7 @@ class _Compiling:
         calls = [call for ways in self.found.values() for call in made(ways)]
         checks = [check for call in calls for check, _ in call.left_out]
         ours = all(check.__module__.startswith("grail.") for check in checks)
-        return earlier.name_of(self._parts()) if ours else ""
+        return app_cache.name_of(self._parts()) if ours else ""
 
     def _parts(self) -> Iterator[object]:
         """Yield everything that the compiler reads from the class, for the cache key."""
@@ -151,7 +151,7 @@ class _Compiling:
                 else:
                     call, tried = way
                     noted = _noted(layout, call, tried.circuit, tried.inputs, name)
-                    yield from earlier.traced(noted, tried.circuit, call)
+                    yield from app_cache.traced(noted, tried.circuit, call)
         for answer in self.answers.values():
             yield answer
             for each in answer.ways:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from grail.commands.opening import Network, WalletName, example, opened, show
+from grail.commands.shared_options import Network, WalletName, example, opened, show
 from grail.commands.terminal import READING, Json, emit, note
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from grail_host.problem import problem
+from grail_host.error_responses import problem
 
 NAMES = ("127.0.0.1", "localhost")
 """The host names under which the API may be called, with or without the port."""

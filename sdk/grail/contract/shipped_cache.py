@@ -10,12 +10,12 @@ from contextlib import suppress
 from functools import lru_cache
 
 from grail import codec
-from grail.charms.descriptor import Bundle
-from grail.contract import app_bytes, packed
+from grail.charms.bundle import Bundle
+from grail.contract import app_bytes, compression
 from grail.contract.compiler import manifest_name
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
-from grail.contract.keys import Cache
+from grail.contract.key_cache import Cache
 from grail.errors import DecodeError, SpellIncorrect
 
 
@@ -23,9 +23,9 @@ def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     """Return the bundle and the compressed description of an app of `grail.apps`."""
     cache, name = Cache(), manifest_name(app)
     with suppress(DecodeError, SpellIncorrect, TypeError, ValueError):
-        bundle, about = codec.decode(cache.load(name) or b"", max_bytes=packed.MAX_PACKED)
+        bundle, about = codec.decode(cache.load(name) or b"", max_bytes=compression.MAX_PACKED)
         return Bundle.parse(bundle), about
-    from grail.contract.ways import describe, packed_description
+    from grail.contract.pooled_compiler import describe, packed_description
 
     about = packed_description(app)
     cache.store(name, codec.encode([describe(app).compiled.bundle.serialize(), about]))
@@ -35,4 +35,4 @@ def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
 @lru_cache(maxsize=32)
 def read(about: bytes, bundle: bytes) -> Description:
     """Parse an app's compressed description and its serialized bundle. Raises `DecodeError`."""
-    return app_bytes.parse(packed.unpack(about), Bundle.parse(bundle))
+    return app_bytes.parse(compression.unpack(about), Bundle.parse(bundle))

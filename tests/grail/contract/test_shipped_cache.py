@@ -7,22 +7,22 @@ from pathlib import Path
 import pytest
 
 from grail.apps.pool.rules import Pool
-from grail.contract import kept
-from grail.contract.keys import Cache
-from grail.contract.ways import describe
+from grail.contract import shipped_cache
+from grail.contract.key_cache import Cache
+from grail.contract.pooled_compiler import describe
 
 
 def test_an_app_that_was_kept_is_the_one_that_is_compiled(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With its circuits and keys; damage on disk is no fault."""
-    monkeypatch.setattr(kept, "Cache", lambda: Cache(tmp_path / "circuits"))
-    made = kept.compiled(Pool)
+    monkeypatch.setattr(shipped_cache, "Cache", lambda: Cache(tmp_path / "circuits"))
+    made = shipped_cache.compiled(Pool)
     [path] = (tmp_path / "circuits").iterdir()
-    assert kept.compiled(Pool) == made
+    assert shipped_cache.compiled(Pool) == made
     path.write_bytes(path.read_bytes()[:-1])
-    assert kept.compiled(Pool) == made
+    assert shipped_cache.compiled(Pool) == made
     bundle, about = made
-    read, traced = kept.read(about, bundle.serialize()).compiled, describe(Pool).compiled
+    read, traced = shipped_cache.read(about, bundle.serialize()).compiled, describe(Pool).compiled
     assert read.vk == traced.vk
     assert read.circuits["swap"].pk == traced.circuits["swap"].pk

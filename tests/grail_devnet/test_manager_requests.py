@@ -9,7 +9,7 @@ import pytest
 
 from grail.errors import InvalidInput, Unavailable
 from grail.private_files import private_folder
-from grail_devnet import requests
+from grail_devnet import manager_requests
 from grail_devnet.state import StateFolder
 
 
@@ -33,7 +33,7 @@ DOES = {"restart": refuse}
 )
 def test_a_request_that_says_nothing_is_answered_or_left(folder: StateFolder, asked: str) -> None:
     (folder.requests / "odd").write_text(asked)
-    requests.serve_requests(folder, DOES)
+    manager_requests.serve_requests(folder, DOES)
     assert "error" in json.loads((folder.requests / "odd").read_text())
 
 
@@ -47,12 +47,12 @@ def test_a_full_disk_under_the_answer_leaves_the_request(
         raise Unavailable("no space left on device")
 
     with monkeypatch.context() as patched:
-        patched.setattr(requests, "write_private", full)
-        requests.serve_requests(folder, DOES)
+        patched.setattr(manager_requests, "write_private", full)
+        manager_requests.serve_requests(folder, DOES)
     assert json.loads(request.read_text()) == {"restart": "bitcoind"}
-    requests.serve_requests(folder, DOES)
+    manager_requests.serve_requests(folder, DOES)
     assert json.loads(request.read_text())["error"] == "InvalidInput"
-    requests.serve_requests(folder, DOES)
+    manager_requests.serve_requests(folder, DOES)
     assert json.loads(request.read_text())["message"] == "bitcoind is running already"
 
 
@@ -60,12 +60,12 @@ def test_what_was_asked_is_done_and_gone(folder: StateFolder) -> None:
     done: list[object] = []
     (folder.requests / "one").write_text(json.dumps({"retire": ["operator-02"]}))
     (folder.requests / "two").write_text(json.dumps({"restart": "bitcoind"}))
-    requests.serve_requests(folder, {**DOES, "retire": done.append})
+    manager_requests.serve_requests(folder, {**DOES, "retire": done.append})
     assert done == [["operator-02"]]
     assert [path.name for path in folder.requests.iterdir()] == ["two"]
 
 
 def test_a_network_of_a_program_is_left_to_that_program(folder: StateFolder) -> None:
     with pytest.raises(Unavailable, match="only the program that runs this network") as caught:
-        requests.ask_manager(folder, "join", 1)
+        manager_requests.ask_manager(folder, "join", 1)
     assert "net.change_roster" in caught.value.hint

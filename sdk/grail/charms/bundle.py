@@ -3,7 +3,7 @@
 A bundle lists an app's kinds of state, its actions with their facts and verifying keys, and the
 trusted setup that made these keys (docs/protocol.md, section 5). The SHA-256 of its canonical bytes
 is the app's vk, so an app's id determines its bundle. A port is a guarded output with one state
-(`grail.charms.classify`). All errors are `SpellIncorrect` with rule DescriptorInvalid.
+(`grail.charms.guarded_coins`). All errors are `SpellIncorrect` with rule DescriptorInvalid.
 """
 
 from __future__ import annotations

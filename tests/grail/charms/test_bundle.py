@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from grail.charms import state
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.fact_list import FieldRef, Name
 from grail.codec import decode, encode
 from grail.errors import InvalidInput, SpellIncorrect

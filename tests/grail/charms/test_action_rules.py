@@ -23,7 +23,7 @@ from spellbook import (
 )
 from spoiled import Cases, Spoiled, needed, refused
 
-from grail.charms import kept_rules
+from grail.charms import action_rules
 from grail.charms.app import App, Contract, Data
 from grail.charms.rule import SpellRule
 from grail.charms.spell import Inputs
@@ -414,6 +414,6 @@ def test_signers_of_both_kinds_pass() -> None:
         _signed(script).check()
 
 
-@pytest.mark.parametrize("rule", case.rules(kept_rules))
+@pytest.mark.parametrize("rule", case.rules(action_rules))
 def test_every_rule_is_needed(rule: SpellRule) -> None:
     needed(case, rule)

@@ -19,10 +19,10 @@ from grail.types import Txid
 from grail.zk import groth16
 from grail.zk.groth16 import Statement
 from grail_enclave import history
-from grail_enclave.batch import ProofBatch
 from grail_enclave.caches import RequestBundles
 from grail_enclave.enclave import Enclave
 from grail_enclave.history import History
+from grail_enclave.proof_batch import ProofBatch
 from grail_enclave.trusted_chain import TrustedState
 
 Told = list[tuple[dict[App, Data], ...]] | str

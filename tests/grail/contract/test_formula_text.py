@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from grail.contract.written import LONGEST, SIGNS, as_written
+from grail.contract.formula_text import LONGEST, SIGNS, as_written
 
 NAMES = st.sampled_from(["a", "b", "price.x", "75", "last_block"])
 EXPRESSIONS = st.recursive(

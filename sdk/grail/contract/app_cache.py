@@ -15,12 +15,12 @@ from functools import cached_property
 from typing import Any
 
 from grail import codec
-from grail.charms.descriptor import Bundle
-from grail.contract import app_bytes, packed
+from grail.charms.bundle import Bundle
+from grail.contract import app_bytes, compression
 from grail.contract.call import Call
 from grail.contract.compiler import CompiledCircuit, KnownFiles, compiler_digest
 from grail.contract.description import Claim, DeadEnd, Description, Method, Way
-from grail.contract.keys import Cache
+from grail.contract.key_cache import Cache
 from grail.errors import DecodeError, SpellIncorrect
 from grail.zk.circuit import Circuit
 
@@ -71,7 +71,7 @@ def name_of(parts: Iterable[object]) -> str:
 
 def keep(name: str, described: Description, serialized: bytes) -> bytes:
     """Store an app in the cache, unless `name` is empty. Returns the compressed description."""
-    raw = packed.pack(serialized)
+    raw = compression.pack(serialized)
     places = [[each.file, each.line] for each in _placed(described.methods.values())]
     free = [[list(pair) for pair in c.free] for c in described.compiled.circuits.values()]
     if not name:
@@ -87,8 +87,8 @@ def find(name: str, again: Again) -> tuple[Description, bytes] | None:
     if kept is None:
         return None
     try:
-        raw, bundle, places, free = codec.decode(kept, max_bytes=packed.MAX_UNPACKED)
-        described = app_bytes.parse(packed.unpack(raw), Bundle.parse(bundle))
+        raw, bundle, places, free = codec.decode(kept, max_bytes=compression.MAX_UNPACKED)
+        described = app_bytes.parse(compression.unpack(raw), Bundle.parse(bundle))
         left = iter(places)
         methods = {
             name: replace(method, ways=tuple(_with_places(way, left) for way in method.ways))

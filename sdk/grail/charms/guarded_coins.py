@@ -19,7 +19,7 @@ from grail.bitcoin import addresses
 from grail.bitcoin.network import Network
 from grail.bitcoin.taproot import TaprootOutput
 from grail.charms.app import App, Contract, Data
-from grail.charms.descriptor import Bundle
+from grail.charms.bundle import Bundle
 from grail.charms.fact_list import IN
 from grail.charms.public_inputs import Row
 from grail.charms.roster_record import Record

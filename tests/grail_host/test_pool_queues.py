@@ -7,8 +7,8 @@ import asyncio
 import pytest
 
 from grail.errors import InvalidInput, Refused
-from grail_host import turns
-from grail_host.turns import TurnAnswer, TurnAsked, TurnDone, Turns
+from grail_host import pool_queues
+from grail_host.pool_queues import TurnAnswer, TurnAsked, TurnDone, Turns
 
 POOL, OTHER = "ab" * 32, "cd" * 32
 TXID = "12" * 32
@@ -26,7 +26,7 @@ class Clock:
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    monkeypatch.setattr(turns, "HOLD", 0.0)
+    monkeypatch.setattr(pool_queues, "HOLD", 0.0)
     return Clock()
 
 
@@ -54,11 +54,11 @@ def test_the_first_goes_at_once_and_the_others_in_their_order(clock: Clock) -> N
 def test_a_turn_that_is_not_ended_passes_on(clock: Clock) -> None:
     queues = Turns(clock)
     first, second = ask(queues), ask(queues)
-    while clock.now < turns.LEASE - turns.UNUSED:
-        clock.now += turns.UNUSED / 2
+    while clock.now < pool_queues.LEASE - pool_queues.UNUSED:
+        clock.now += pool_queues.UNUSED / 2
         assert stay(queues, first.ticket).ahead == 0  # slow, and alive
         assert ask(queues, second.ticket).ahead == 1
-    clock.now = turns.LEASE + 0.1
+    clock.now = pool_queues.LEASE + 0.1
     assert ask(queues, second.ticket).ahead == 0
     assert ask(queues, first.ticket).ahead == 1  # it queues up again, behind
 
@@ -67,9 +67,9 @@ def test_a_turn_whose_owner_died_passes_on_sooner(clock: Clock) -> None:
     queues = Turns(clock)
     first, second = ask(queues), ask(queues)
     stay(queues, first.ticket)
-    clock.now = turns.SILENCE - 0.1
+    clock.now = pool_queues.SILENCE - 0.1
     assert ask(queues, second.ticket).ahead == 1
-    clock.now = turns.SILENCE + 0.1
+    clock.now = pool_queues.SILENCE + 0.1
     assert ask(queues, second.ticket).ahead == 0
 
 
@@ -77,9 +77,9 @@ def test_S33_a_turn_that_nobody_uses_passes_on_soon(clock: Clock) -> None:
     """Asking for it again and again is no use of it."""
     queues = Turns(clock)
     first, second = ask(queues), ask(queues)
-    clock.now = turns.UNUSED - 0.1
+    clock.now = pool_queues.UNUSED - 0.1
     assert (ask(queues, first.ticket).ahead, ask(queues, second.ticket).ahead) == (0, 1)
-    clock.now = turns.UNUSED + 0.1
+    clock.now = pool_queues.UNUSED + 0.1
     assert ask(queues, second.ticket).ahead == 0
 
 
@@ -98,7 +98,7 @@ def test_S33_one_users_tickets_share_a_place_in_the_round(clock: Clock) -> None:
 
 def test_S33_places_of_one_requester_are_limited(clock: Clock) -> None:
     queues = Turns(clock)
-    for _ in range(turns.MAX_OWN):
+    for _ in range(pool_queues.MAX_OWN):
         ask(queues, who="mallory")
     with pytest.raises(Refused, match="QueueFull"):
         ask(queues, who="mallory")
@@ -108,11 +108,11 @@ def test_S33_places_of_one_requester_are_limited(clock: Clock) -> None:
 def test_who_stays_over_his_time_gets_no_place_behind(clock: Clock) -> None:
     queues = Turns(clock)
     first, second = ask(queues), ask(queues)
-    while clock.now < turns.LEASE - turns.UNUSED:
-        clock.now += turns.UNUSED / 2
+    while clock.now < pool_queues.LEASE - pool_queues.UNUSED:
+        clock.now += pool_queues.UNUSED / 2
         assert stay(queues, first.ticket).ticket == first.ticket
         ask(queues, second.ticket)
-    clock.now = turns.LEASE + 0.1
+    clock.now = pool_queues.LEASE + 0.1
     assert stay(queues, first.ticket) == TurnAnswer("", 0)
     assert ask(queues, second.ticket).ahead == 0
     queues.done(TurnDone(POOL, second.ticket))
@@ -123,10 +123,10 @@ def test_who_asks_no_more_gives_up_his_place(clock: Clock) -> None:
     queues = Turns(clock)
     first, _second, third = (ask(queues) for _ in range(3))
     stay(queues, first.ticket)
-    clock.now = turns.SILENCE - 0.1
+    clock.now = pool_queues.SILENCE - 0.1
     stay(queues, first.ticket)
     assert ask(queues, third.ticket).ahead == 2
-    clock.now = turns.SILENCE + 0.1
+    clock.now = pool_queues.SILENCE + 0.1
     assert ask(queues, third.ticket).ahead == 1  # the first one's turn lasts; the second left
 
 
@@ -139,8 +139,8 @@ def test_only_the_one_whose_turn_it_was_says_what_came_of_it(clock: Clock) -> No
 
 
 def test_S33_queues_and_places_are_bounded(clock: Clock, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(turns, "MAX_PLACES", 3)
-    monkeypatch.setattr(turns, "MAX_QUEUES", 2)
+    monkeypatch.setattr(pool_queues, "MAX_PLACES", 3)
+    monkeypatch.setattr(pool_queues, "MAX_QUEUES", 2)
     queues = Turns(clock)
     for _ in range(3):
         ask(queues)
@@ -163,7 +163,7 @@ def test_an_answer_is_held_until_the_turn_comes() -> None:
         await asyncio.sleep(0.05)
         assert not waiting.done()
         queues.done(TurnDone(POOL, first.ticket))
-        assert (await asyncio.wait_for(waiting, turns.HOLD / 2)).ahead == 0
+        assert (await asyncio.wait_for(waiting, pool_queues.HOLD / 2)).ahead == 0
 
     asyncio.run(main())
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from grail.charms.fact_list import IN, OWN, Fact, Name
-from grail.contract import app_bytes, earlier, ways
+from grail.contract import app_bytes, app_cache, pooled_compiler
 from grail.contract.description import Description
 from grail.contract.guarded import CARRIER, PooledApp, action
 from grail.contract.price import Price
@@ -60,8 +60,10 @@ def _empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
 def compiled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The apps that are compiled from here on."""
     names = list[str]()
-    real = ways.compile_app
-    monkeypatch.setattr(ways, "compile_app", lambda app: names.append(app.__name__) or real(app))
+    real = pooled_compiler.compile_app
+    monkeypatch.setattr(
+        pooled_compiler, "compile_app", lambda app: names.append(app.__name__) or real(app)
+    )
     return names
 
 
@@ -75,12 +77,12 @@ def refusal(described: Description) -> str:
 
 def test_it_is_compiled_once_and_is_the_same_afterwards(compiled: list[str]) -> None:
     first = jar()
-    made = ways.describe(first)
-    travels = ways.packed_description(first)
+    made = pooled_compiler.describe(first)
+    travels = pooled_compiler.packed_description(first)
     second = jar()
-    found = ways.describe(second)
+    found = pooled_compiler.describe(second)
     assert compiled == ["Jar"]
-    assert ways.packed_description(second) == travels
+    assert pooled_compiler.packed_description(second) == travels
     assert found.compiled.vk == made.compiled.vk
     assert found.compiled.report() == made.compiled.report()
     assert app_bytes.serialize(found) == app_bytes.serialize(made)
@@ -95,9 +97,9 @@ def test_it_is_compiled_once_and_is_the_same_afterwards(compiled: list[str]) -> 
 def test_what_comes_from_elsewhere_makes_another_app(
     compiled: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ways.packed_description(jar())
+    pooled_compiler.packed_description(jar())
     monkeypatch.setitem(globals(), "MOST", 6)
-    found = ways.describe(jar())
+    found = pooled_compiler.describe(jar())
     assert compiled == ["Jar", "Jar"]
     assert "expected at most 6" in refusal(found)
 
@@ -119,9 +121,11 @@ def test_a_price_by_another_key_makes_another_app() -> None:
 
         return Stall
 
-    names = {ways._Compiling(sold(*how)).name() for how in ((6, False), (6, True), (7, False))}
+    names = {
+        pooled_compiler._Compiling(sold(*how)).name() for how in ((6, False), (6, True), (7, False))
+    }
     assert len(names) == 3
-    assert ways._Compiling(sold(6, other=False)).name() in names
+    assert pooled_compiler._Compiling(sold(6, other=False)).name() in names
 
 
 def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
@@ -140,12 +144,12 @@ def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
 
         return Shop
 
-    assert ways._Compiling(shop()).name() == ""
+    assert pooled_compiler._Compiling(shop()).name() == ""
 
 
 def test_a_damaged_file_is_as_good_as_none(compiled: list[str]) -> None:
-    ways.packed_description(jar())
-    [kept] = Path(earlier.Cache().folder).glob("*.described")
+    pooled_compiler.packed_description(jar())
+    [kept] = Path(app_cache.Cache().folder).glob("*.described")
     kept.write_bytes(kept.read_bytes()[:-1])
-    ways.describe(jar())
+    pooled_compiler.describe(jar())
     assert compiled == ["Jar", "Jar"]
