@@ -5,9 +5,10 @@ The last line says that the network is ready, or reports an error. After that, t
 its log.
 
 On SIGTERM and SIGINT, the manager shuts its processes down. After SIGKILL, the kernel ends them.
-The network's folder is not deleted: a machine that shuts down sends SIGTERM to every process, and a
-shutdown must not delete wallets. `--again` continues the network from its folder. SIGUSR1 does the
-same as SIGTERM, and also marks the network as stopped, so that no new network replaces it.
+In all three cases, the network's folder stays: a machine that shuts down sends SIGTERM to every
+process, and a shutdown must not delete wallets. `--again` continues the network from its folder.
+SIGUSR1 does the same as SIGTERM, and also marks the network as stopped, so that no new network
+replaces it.
 """
 
 from __future__ import annotations
@@ -45,9 +46,7 @@ def main() -> int:
     parser.add_argument("--containers", action="store_true", help="operators are containers")
     parser.add_argument("--salvage", action="store_true", help="bring back a dead network's chain")
     parser.add_argument("--again", action="store_true", help="continue a stopped network")
-    parser.add_argument(
-        "--upgrade", action="store_true", help="then move the network to the installed version"
-    )
+    parser.add_argument("--upgrade", action="store_true", help="upgrade enclaves after the start")
     given = vars(parser.parse_args())
     name, folder = given.pop("name"), given.pop("folder")
     salvage, again, upgrade = (given.pop(each) for each in ("salvage", "again", "upgrade"))

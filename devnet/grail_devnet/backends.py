@@ -1,6 +1,6 @@
 """Chooses whether a network runs in processes or in containers, and records the choice.
 
-Containers need the Docker SDK for Python, so `containers` is imported only for them.
+Containers need the Docker SDK for Python, so the module `containers` is imported only on demand.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ def choose(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBacke
     """Choose the backend of a new network, and record the choice for other processes.
 
     With several `replicas`, an operator has several hosts, and the active host listens at the
-    operator's one address. No container engine gives the same address to two containers, so all
-    containers then use this machine's network. Raises `Unavailable` if containers cannot run on
-    this machine.
+    operator's one address. No container engine gives the same address to two containers, so with
+    several replicas all containers share this machine's IP addresses. Raises `Unavailable` if
+    containers cannot run on this machine.
     """
     if containers:
         from grail_devnet.containers import check

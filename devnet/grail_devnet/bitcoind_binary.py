@@ -118,7 +118,7 @@ def _check_version(path: Path) -> None:
 
 @contextmanager
 def alone(path: Path, what: str, progress: Progress) -> Iterator[None]:
-    """Hold a file's lock during the `with` block. Waits while another process makes `what`."""
+    """Hold a file's lock during the `with` block. `what` is used in the message while waiting."""
     with path.open("a") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

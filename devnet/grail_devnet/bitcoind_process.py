@@ -78,10 +78,7 @@ def command(binary: Path, folder: Path, port: int, *, again: bool = False) -> li
 
 
 def cookie(folder: Path) -> Path:
-    """Return the path of the node's cookie (mode 0600).
-
-    The node writes a new cookie whenever it starts.
-    """
+    """Return the path of the node's cookie (mode 0600), which is new after each start."""
     return folder / "regtest" / ".cookie"
 
 
@@ -148,7 +145,7 @@ async def wait_until_up(node: Node, backend: ProcessBackend) -> None:
 
 
 async def wait_until_whole(node: Node, log: Callable[[], str]) -> None:
-    """Return when a node that was started `again` has its chain and its transaction index.
+    """Return when a restarted node has read its blocks again, and indexed their transactions.
 
     `log` returns the node's log since its start. Raises `Unavailable` if this takes too long.
     """
@@ -175,7 +172,7 @@ def _reason(log: str) -> str:
 
 
 def explain(error: GrailError, log: str) -> None:
-    """If `error` says that the node does not answer, set its hint to the last error in the log."""
+    """If `error` is about an unreachable node, set `error.hint` to the last error in `log`."""
     errors = [line for line in log.splitlines() if "rror" in line]
     if isinstance(error, Unavailable) and str(error).startswith("node ") and errors:
         error.hint = f"its log says: {errors[-1].strip()}"

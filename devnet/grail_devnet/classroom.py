@@ -90,7 +90,7 @@ class Student:
 
 @dataclass
 class Classroom:
-    """The part of a network that students can use. They join with `code`.
+    """The server through which students use a network. They join with `code`.
 
     The code and the students' tokens are derived from the network's own token. So they stay valid
     when the network is shared again.
@@ -200,7 +200,7 @@ class Classroom:
     async def _node(self, request: Request) -> Response:
         """Forward calls to the Bitcoin node.
 
-        Raises `InvalidInput` for calls that a wallet does not make.
+        Raises `InvalidInput` for calls that students may not make.
         """
         raw = await _body(request)
         self._student(request, len(raw))
@@ -215,7 +215,6 @@ class Classroom:
         return await self._passed(self.network.node_url, raw, request, auth=(user, password))
 
     async def _host(self, request: Request) -> Response:
-        """Forward a request to an operator's host."""
         raw = await _body(request)
         self._student(request, len(raw))
         operator = self.network.operator(request.path_params["name"])
@@ -262,7 +261,7 @@ def _check_call(asked: object) -> None:
 
 
 async def _body(request: Request) -> bytes:
-    """Return the body of a request. Raises `InvalidInput` if a host would not accept its size."""
+    """Return the body of a request. Raises `InvalidInput` if it is larger than `MAX_FRAME`."""
     raw = bytearray()
     async for part in request.stream():
         raw += part
@@ -285,7 +284,7 @@ async def _object(request: Request) -> dict[str, Any]:
 def serve(
     devnet: Devnet, address: str | None, port: int, told: Callable[[list[str]], object]
 ) -> None:
-    """Share a devnet at a port, until Ctrl-C. `told` is called with the addresses for students.
+    """Share a devnet at a port, until Ctrl-C. `told` gets the URLs with which students join.
 
     Raises `Unavailable` if the port is taken.
     """

@@ -69,7 +69,7 @@ def up(
         int, typer.Option(metavar="N", help="How many zones the enclaves are in.")
     ] = 4,
     shared: Annotated[
-        bool, typer.Option("--share", help="Then let a class use the network, until Ctrl-C.")
+        bool, typer.Option("--share", help="After the start, run `grail devnet share`.")
     ] = False,
     containers: Annotated[
         bool, typer.Option("--containers", help="Run node, hosts and enclaves as containers.")
@@ -78,9 +78,10 @@ def up(
 ) -> None:
     """Start a network in the background, and return when it is ready.
 
-    `up` always makes a new network. To continue a dead network, use `grail devnet start`. If a dead
-    network with the same name has wallets, `up` keeps it as a saved state. With several replicas,
-    an operator has enclaves in several zones, and survives the loss of a zone.
+    `up` always makes a new network. To continue one whose processes have ended, use
+    `grail devnet start`. If a network of the same name died and has wallets, `up` saves it for
+    `grail devnet load`. With several replicas, an operator has enclaves in several zones, and
+    survives the loss of a zone.
     """
     from grail.network_file import folder_of
     from grail_devnet import saved_states
@@ -125,7 +126,8 @@ def page(
     """Show the network on a page in the browser, until Ctrl-C.
 
     The page shows chain, apps, operators, requests and wallets as they change. Only this machine
-    can open it, by its full address. The page stays open while the network restarts.
+    can reach the page. Use the whole printed address: it contains a secret token. The page stays
+    open while the network restarts.
     """
     from grail.page.reconnect import Follower
     from grail.page.server import Page
@@ -256,7 +258,7 @@ def kill_zone(
 
 @devnet.command(epilog=example("devnet restart bitcoind", READING))
 def restart(node: Node, *, name: Name = None, as_json: Json = False) -> None:
-    """Start a killed operator, zone, node or security module (nsm) again, with its key or chain."""
+    """Start a killed operator, zone, bitcoind or nsm (security modules) again, with its data."""
     with _attach(name) as running:
         running.restart(node)
     emit({"restarted": node}, as_json=as_json, text=f"restarted {node}")
@@ -280,8 +282,8 @@ def start(
 ) -> None:
     """Continue a network that was stopped, or that died.
 
-    The network has the same operators, keys, votes, chain, wallets and apps as before. An
-    interrupted call completes when you make it again.
+    The network has the same operators, keys, votes, chain, wallets and apps as before. If a
+    wallet's command was interrupted, run it again to complete it.
     """
     _begin(name, "--again", steps=2, as_json=as_json)
 
@@ -332,11 +334,11 @@ def upgrade(
     name: Annotated[str, typer.Option(metavar="NAME", help="Which devnet.")] = "default",
     as_json: Json = False,
 ) -> None:
-    """Move a network to the installed version. Its operators keep their keys and seats.
+    """Move a network to the installed version of Grail Pro. Operators keep keys and seats.
 
     `start` keeps the enclaves with which the network was made, even if a newer version is
     installed. This command starts the network with the installed version. First, the quorum accepts
-    the new enclave. Then the operators move to it, a few at a time, while the network signs.
+    the new enclave. Then the operators move to it, a few at a time, while the others keep signing.
     """
     from grail.errors import Unavailable
 
@@ -353,8 +355,8 @@ def salvage(
 ) -> None:
     """Bring back a dead network's chain, without its operators.
 
-    Without operators, you can move plain coins and tokens, and take back deposits after their delay
-    (grail recover).
+    You can still pay with a wallet's own sats and tokens. `grail recover` takes back a deposit once
+    its timelock has expired.
     """
     _run_manager(name, "--salvage", steps=1, as_json=as_json)
     with _attach(name) as running:
@@ -441,7 +443,7 @@ def equivocate(
     name: Name = None,
     as_json: Json = False,
 ) -> None:
-    """Let an operator tell the others two different rosters. They expel it for that.
+    """Have an operator sign two conflicting rosters. The other operators then expel it.
 
     Only a faulty build of the enclave does this, so start the network with one: grail devnet up
     --rogue operator-04. `grail roster` shows the result.
@@ -465,11 +467,11 @@ def change_roster(
     name: Name = None,
     as_json: Json = False,
 ) -> None:
-    """Replace operators, and pass the key on to the next roster.
+    """Replace operators, and pass the group key on to the next roster.
 
     New operators start, and the old quorum signs the spell that names the next roster. When the
     spell is deep enough in the chain, the next roster gets new shares of the same key. All
-    addresses stay valid. Operators that left can no longer sign. `retire` ends them.
+    addresses stay valid. Operators that left can no longer sign. `retire` ends their processes.
     """
     progress = None if sys.stderr.isatty() or as_json else _say
     with _attach(name) as running:
@@ -488,9 +490,9 @@ def retire(
     name: Name = None,
     as_json: Json = False,
 ) -> None:
-    """End operators that are no longer in the roster.
+    """End the processes of operators that are no longer in the roster.
 
-    They have no valid share of the key, so nobody needs them.
+    They have no valid share of the group key, so nobody needs them.
     """
     with _attach(name) as running:
         running.retire(*operators)
@@ -533,7 +535,7 @@ def drop_build(
     """Have the quorum reject a build of the enclave that it accepted before.
 
     Within seconds, the other operators disconnect every operator that still runs this build. So
-    replace those operators first: a quorum has to run another build.
+    replace those operators first: at least a quorum of operators must run other builds.
     """
     with _attach(name) as running:
         _show_builds(running.drop_build(build), as_json=as_json)
@@ -573,9 +575,7 @@ def export(
     ] = "",
     seccomp: Annotated[
         str,
-        typer.Option(
-            metavar="FILE", help="Kubernetes: the enclaves' seccomp profile on the nodes."
-        ),
+        typer.Option(metavar="FILE", help="Kubernetes: the enclaves' seccomp file on the cluster."),
     ] = "",
     name: Annotated[str, typer.Option(metavar="NAME", help="Which devnet.")] = "default",
     as_json: Json = False,
@@ -618,7 +618,6 @@ def down(*, name: Name = None, as_json: Json = False) -> None:
 
 
 def _begin(name: str, *options: str, steps: int, as_json: bool) -> None:
-    """Start a manager in the background, and show its network when it is ready."""
     _run_manager(name, *options, steps=steps, as_json=as_json)
     with _attach(name) as running:
         _show(running.status(), as_json=as_json)
@@ -682,7 +681,7 @@ def _say(step: str) -> None:
 
 
 def _follow(manager: subprocess.Popen[str], bar: Callable[[str], None]) -> None:
-    """Show the manager's progress until its network is ready. Raises the error that it reports."""
+    """Show the manager's progress until its network is ready. Raises the manager's error."""
     import json
 
     from grail.errors import InvalidInput, NodeUnfit, TooNew, Unavailable

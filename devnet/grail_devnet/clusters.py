@@ -1,4 +1,4 @@
-"""Finds an operator's active enclave. Its enclaves in other zones stand by."""
+"""Finds the active one among an operator's enclaves, so that the devnet can send frames to it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from grail_host.record_store import open_store
 
 
 def working(operator: Operator) -> tuple[str, str]:
-    """Return the zone and the node of the operator's active enclave, or of the last active one."""
+    """Return the zone and the node's name of the operator's most recently active enclave."""
     nodes = nodes_of(operator.name, operator.zones)
     first = next(iter(nodes))
     if len(nodes) == 1:

@@ -1,17 +1,18 @@
-"""The container backend: runs a network's node, hosts, security modules and enclaves in containers.
+"""The container backend: runs the Bitcoin node, hosts, security modules and enclaves in containers.
 
 It has the same interface as the process backend. It tracks each container's command by the process
 id that the command has outside the container. So signals, memory and status work as for ordinary
 processes. This requires a container engine that runs on this machine.
 
 The container of an enclave has only the enclave's measured image, which is mounted read-only. It
-has no network and no capabilities. Its system calls (`syscalls`), its memory and its number of
-processes are limited. All other containers run this project's image, can access the state folder,
-and reach each other through their relays (`relay`).
+has no network and no capabilities. Its system calls (`seccomp_filter`), its memory and its number
+of processes are limited. All other containers run this project's image, can access the state
+folder, and reach each other through port forwarders (`relay`).
 
 No container is left behind. This process holds the standard input of each container open. When this
 process ends, in whatever way, the engine closes that input, and the container ends. A second
-process (`container_remover`) then removes paused containers, ended containers, and their network.
+process (`container_remover`) then removes paused containers, ended containers, and the Docker
+network.
 """
 
 from __future__ import annotations
@@ -41,10 +42,10 @@ from grail_devnet.processes import KILL_SECONDS, Process, ProcessBackend, append
 from grail_devnet.sandbox import Confined
 
 LABEL: Final = "grail.network"
-"""Label with the path of the state folder. Every container and every network of a devnet has it."""
+"""Label with the path of the state folder. A devnet's containers and its Docker network have it."""
 
 EMPTY: Final = "grail-empty"
-"""Name of the image of enclaves' containers. The image has no files."""
+"""Name of an empty Docker image. An enclave's container mounts the measured files into it."""
 
 ENGINE_SECONDS: Final = 300
 """Timeout in seconds for an answer of the engine, which starts dozens of containers at once."""
@@ -96,7 +97,7 @@ def check(image: str) -> None:
 
 
 def cleared(client: Any, folder: Path, names: Iterable[str] | None = None) -> None:
-    """Remove the named containers, or with None all containers of a devnet and their network.
+    """Remove the named containers, or with None a devnet's containers and Docker network.
 
     The engine deletes an enclave's output together with the container. So the output is appended to
     the enclave's log first.
@@ -179,14 +180,14 @@ class ContainerBackend(ProcessBackend):
 
     @property
     def prefix(self) -> str:
-        """The name of the containers' network. The names of the containers begin with it."""
+        """The name of the Docker network. The names of the containers begin with it."""
         mark = hashlib.sha256(os.fsencode(self.folder)).hexdigest()[:4]
         return f"grail-{self.folder.name}-{mark}"
 
     # --- starting containers ---
 
     def node_binary(self, progress: Progress) -> Path:  # noqa: ARG002 -- nothing is built
-        """Return the path of the image's own bitcoind."""
+        """Return the name of the bitcoind in the project's Docker image."""
         return Path(bitcoind_process.NAME)
 
     def prepare_hosts(self) -> None:
@@ -324,13 +325,11 @@ class ContainerBackend(ProcessBackend):
         return container
 
     def _make_network(self) -> None:
-        """Make the containers' network, unless it exists."""
         if not self._has_network:
             self.client.networks.create(self.prefix, labels={LABEL: str(self.folder)})
             self._has_network = True
 
     def _empty(self) -> str:
-        """Return the name of the empty image. The image is made if it is missing."""
         if not self.client.images.list(EMPTY):
             self.client.api.import_image_from_data(bytes(1_024), repository=EMPTY, tag="latest")
         return EMPTY
@@ -347,7 +346,7 @@ class ContainerBackend(ProcessBackend):
     # --- running containers ---
 
     def processes(self) -> list[Process]:
-        """Return all started processes. A relay's command is listed instead of the relay."""
+        """Return all started processes. For a relay, this lists the command that the relay runs."""
         for name in list(self._unlearned):
             self._learn_command(name)
         return super().processes()
@@ -379,7 +378,7 @@ class ContainerBackend(ProcessBackend):
                 self._children[process.name].wait(KILL_SECONDS)
 
     def _written(self, process: Process, lines: int) -> str:
-        """Return a process's last lines of output. The engine has those of a running enclave."""
+        """Return a process's last lines. An enclave's newest lines come from the engine."""
         before = super()._written(process, lines)
         if not process.name.endswith("/enclave"):
             return before
@@ -391,7 +390,7 @@ class ContainerBackend(ProcessBackend):
     def stop(self, names: Iterable[str] | None = None) -> None:
         """End these nodes, and remove their containers.
 
-        Without `names`, end all nodes, and remove the network, too.
+        Without `names`, end all nodes, and remove the Docker network, too.
         """
         chosen = None if names is None else [each.name for n in names for each in self.named(n)]
         super().stop(chosen)

@@ -64,13 +64,13 @@ from grail_devnet.upgrade import Upgrade, installed
 from grail_devnet.zones import ZONES
 
 LINE = b"# another build\n"
-"""`accept_build()` appends copies of this line to a file, one more for each new build."""
+"""`accept_build()` makes a build differ by appending this line: once, then twice, and so on."""
 
 STOP_SECONDS = 30.0
-"""Timeout in seconds for a manager to stop its network."""
+"""Seconds for which `stop()` waits for the manager to end."""
 
 DOWN_SECONDS = 10.0
-"""Seconds that a manager may take to end its network. After that, the manager is killed."""
+"""Seconds for which `down()` waits for the manager to end. After that, the manager is killed."""
 
 
 class Devnet(Shown):
@@ -105,16 +105,16 @@ class Devnet(Shown):
 
         - `name`: the network's name. The default is a random name.
         - `folder`: the network's folder, in place of the default state folder.
-        - `rogue`: the name of an operator that runs a faulty build, which this network accepts
-          (`equivocate()`).
+        - `rogue`: the name of an operator that runs a faulty build, for `equivocate()`. The network
+          accepts that build.
         - `replicas`, `zones`: each operator has `replicas` enclaves in different zones. The
           operator works as long as one of them works.
         - `containers`: run the node, the hosts and the enclaves in containers on this machine.
-        - `daemon`: this process has no other task than to run the network, so `down()` may end it.
+        - `daemon`: this process only runs the network, so `down()` may end the process, too.
         - `successor_vk`: has no effect any more.
 
-        Running a notebook cell again first ends the network that the cell started before. If a dead
-        network with the same name has wallets, that network becomes a saved state.
+        Running a notebook cell again first ends the network that the cell started before. If a
+        network of the same name died and has wallets, it is saved for `Devnet.load()`.
 
         Raises `InvalidInput` if a network with this name runs, and `NodeUnfit` or `Unavailable` if
         a part cannot start. In these cases, nothing is left behind.
@@ -153,7 +153,7 @@ class Devnet(Shown):
             self._end()
             raise
         self._open(file, backend)
-        # A daemon also ends when the machine shuts down. So keep its folder, with the wallets.
+        # Keep a daemon's folder when it ends: a shutdown of the machine must not delete wallets.
         self._claim.kept = self._stays = daemon
         notebook.started(self)
 
@@ -177,9 +177,10 @@ class Devnet(Shown):
     ) -> Self:
         """Bring back the chain of a network whose manager died, without its operators.
 
-        Plain coins and charms can be moved as before, and depositors can take back a deposit after
-        its delay. Coins that only the operators can spend stay where they are, and calls that need
-        operators raise `QuorumNotReached`. `close()` keeps the folder, and `down()` removes it.
+        Wallets can move their own sats and charms as before, and take back a deposit once its
+        timelock has expired. Coins that only the operators can spend stay where they are, and calls
+        that need operators raise `QuorumNotReached`. `close()` keeps the folder, and `down()`
+        removes it.
 
         Raises `Unavailable` if there is no such network, `InvalidInput` if the network runs, and
         `DecodeError` if its files are damaged.
@@ -203,9 +204,9 @@ class Devnet(Shown):
         """Continue a network that was stopped or whose manager died, and return when it is ready.
 
         The network has the same operators, keys, votes, chain, wallets and apps as before.
-        Transactions that were in the node's mempool are sent again. An interrupted call completes
-        when you make it again. If the folder is a copy of another network's folder, the copy runs
-        beside the original, with other ports.
+        Transactions that were in the node's mempool are sent again. If a wallet's call was
+        interrupted, make it again to complete it. If the folder is a copy of another network's
+        folder, the copy runs beside the original, with other ports.
 
         When this process ends, or when you call `close()`, the network is stopped again. `down()`
         deletes it.
@@ -301,10 +302,10 @@ class Devnet(Shown):
         )
 
     def policy(self) -> Policy:
-        """Return the attestation policy of this devnet: its own root, and the accepted builds.
+        """Return this devnet's attestation policy: its root certificate and accepted builds.
 
-        The policy does not accept the faulty build of a `rogue`, which only the operators accept.
-        Raises `DecodeError` if the devnet's files are damaged.
+        The operators accept the faulty build of a `rogue`, but this policy does not. Raises
+        `DecodeError` if the devnet's files are damaged.
         """
         return policy(self.folder)
 
@@ -346,8 +347,7 @@ class Devnet(Shown):
         """End all enclaves and hosts in a zone at once, as when a data centre fails.
 
         Operators with enclaves in other zones continue there after some seconds. `restart(zone)`
-        starts the zone's enclaves again, which then stand by. Raises `InvalidInput` for an unknown
-        zone.
+        starts the zone's enclaves again, as spares. Raises `InvalidInput` for an unknown zone.
         """
         zones = clusters.zones_in(self.file.operators)
         if zone not in zones:
@@ -360,10 +360,11 @@ class Devnet(Shown):
         return clusters.expanded(name, self.file.operators)
 
     def restart(self, name: str) -> None:
-        """Start a killed operator, zone, Bitcoin node or `nsm` again, and wait until it answers.
+        """Start a killed operator, zone or Bitcoin node again, and wait until it answers.
 
-        An operator has the same key as before, and the node has its old chain. Transactions in the
-        node's mempool are lost. Raises `InvalidInput` if everything with this name runs already.
+        The name `nsm` restarts the security modules. An operator has the same key as before, and
+        the node has its old chain. Transactions in the node's mempool are lost. Raises
+        `InvalidInput` if everything with this name runs already.
         """
         if self._managed_here:
             self._portal.call(restart, self.backend, self.file, self._expanded(name))
@@ -371,7 +372,7 @@ class Devnet(Shown):
             self._ask_manager("restart", name)
 
     def serve_requests(self) -> None:
-        """Perform the actions that other processes requested from this network's manager."""
+        """Perform the actions that other processes have requested. The manager calls this."""
         does = {
             "restart": lambda name: self.restart(str(name)),
             "join": lambda count: self._join(int(count), lambda _: None),
@@ -482,13 +483,13 @@ class Devnet(Shown):
         """Change the roster: `add` new operators join, and the operators in `remove` leave.
 
         The old quorum signs a spell that names the next roster. When the spell is deep enough in
-        the chain, the operators' hosts pass the key on to the next roster. All addresses stay
+        the chain, the operators' hosts pass the group key on to the next roster. All addresses stay
         valid. Operators that left keep running without a share of the key, until `retire()` ends
         them. If an earlier change is not finished, this method waits for that change first. Raises
         `InvalidInput`, `Unavailable` and `QuorumNotReached`.
         """
-        # The progress bar has a step for the announcement. If this process starts the new
-        # operators, it also has a step for each operator, and one for their links.
+        # The progress bar has a step for the message "operators to join". If this process starts
+        # the new operators, it also has a step for each operator, and one for their links.
         joining = (add + 2 if self._managed_here else 1) if add else 0
         with showing("roster", joining + 4, shown=progress is None) as bar:
             say = progress or bar
@@ -524,9 +525,9 @@ class Devnet(Shown):
         """Change to a roster that accepts another build of the enclave, besides the current ones.
 
         The new build is the network's first build with lines added to the file `changed`. Operators
-        that join from now on run the new build. With `file`, the new build is one that runs
-        elsewhere, such as dist/grail-enclave.eif on AWS Nitro (`grail attest measure`). No operator
-        of this network runs it.
+        that join from now on run the new build. With `file`, the new build is instead the one in
+        that file, such as dist/grail-enclave.eif for AWS Nitro. No operator of this network runs
+        it.
 
         Returns the new roster. Raises `InvalidInput` for an unsuitable file, and `Unavailable` if
         no quorum agrees.
@@ -557,9 +558,8 @@ class Devnet(Shown):
         build's PCR0 in hex, as `grail roster` shows them. From then on, `policy()` rejects the
         build, too. Returns the new roster.
 
-        Raises `InvalidInput` if the build is not accepted, if it is the newest one, which new
-        operators run, or if too few operators would remain. Raises `Unavailable` if no quorum
-        agrees.
+        Raises `InvalidInput` if the build is not accepted, if it is the newest build (new operators
+        need it), or if too few operators would remain. Raises `Unavailable` if no quorum agrees.
         """
         if measure(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
             raise InvalidInput(
@@ -575,7 +575,7 @@ class Devnet(Shown):
         return state
 
     def upgrade(self, progress: Progress | None = None) -> RosterState:
-        """Move all operators to the installed version's enclave. The network keeps signing.
+        """Move all operators to the enclave of the installed Grail Pro, while signing goes on.
 
         Without an upgrade, a network keeps the enclaves with which it was made, even if a newer
         version of Grail Pro starts the network again. First, the quorum accepts the new build. Then
@@ -640,7 +640,7 @@ class Devnet(Shown):
         self._portal.call(self._roster_change().leave, operator, leaving=leaving)
 
     def retire(self, *names: str) -> None:
-        """End operators that are no longer in the newest roster, and remove their addresses.
+        """End operators that are no longer in the newest roster, and forget their URLs.
 
         Raises `InvalidInput` for an unknown operator, and for a member of the roster.
         """
@@ -690,8 +690,9 @@ class Devnet(Shown):
     def stop(self) -> None:
         """End all processes, and keep all files. `Devnet.start()` continues the network.
 
-        This also works for an attached network if a manager in the background runs it. Raises
-        `Unavailable` if another program runs the network, or if a process could not be ended.
+        After `attach()`, this works only if the manager is a daemon, as with `grail devnet up`.
+        Raises `Unavailable` if the manager is any other program, or if a process could not be
+        ended.
         """
         if self._managed_here:
             self._claim.kept = self._claim.stopped = True
@@ -709,7 +710,7 @@ class Devnet(Shown):
             raise Unavailable(f"the manager (process {manager.pid}) did not end")
 
     def down(self) -> None:
-        """End the network, and delete its files. Any process may end an attached network.
+        """End the network, and delete its files. This also works after `attach()`.
 
         Raises `Unavailable` with the names of processes that could not be ended.
         """
@@ -734,11 +735,11 @@ class Devnet(Shown):
 
 
 def end_network(folder: StateFolder) -> None:
-    """End the network in a folder from outside its manager, and remove its files.
+    """End the network in a folder, and remove its files. For processes other than the manager.
 
-    If the manager is a user's program, such as a notebook or a test, the program continues, and
-    only its network ends. Raises `Unavailable` if a process could not be ended, and `TooNew` if a
-    newer version made the network.
+    If the manager is a user's program, such as a notebook or a test, the program continues, and its
+    network's folder stays until the program closes the network. Raises `Unavailable` if a process
+    could not be ended, and `TooNew` if a newer version made the network.
     """
     folder.check_known()
     known = folder.manager()
@@ -769,7 +770,7 @@ def _gone(process: Process, seconds: float) -> bool:
 
 
 def _end(claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
-    """End a network of this process. This is also called when the object is deleted."""
+    """End a network of this process. This also runs when its `Devnet` is garbage collected."""
     try:
         _disconnect(portal, nodes)  # first, so that an interrupted start starts nothing more
         backend.stop()

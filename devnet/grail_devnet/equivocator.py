@@ -69,7 +69,7 @@ def build(image: Path, target: Path) -> Image:
 
 @dataclass(frozen=True, slots=True)
 class Equivocated:
-    """Two rosters of the same epoch. An operator signed both of them in one heartbeat."""
+    """The digests (`states`) of two rosters that an operator signed for one epoch (`number`)."""
 
     operator: str
     key: XOnlyKey

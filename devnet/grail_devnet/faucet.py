@@ -37,8 +37,8 @@ COINS = 20
 """Number of mature coins with which the faucet starts. Each has 50 BTC."""
 
 GRAIL_COIN = 100_000
-"""Sats at the grail outpoint, the coin that the deploy of zkBTC spends. They pay for the output
-with the Grail NFT, the deploy's fee, and change."""
+"""Sats at the grail outpoint, the coin that the deploy of zkBTC spends. They cover the deploy's fee
+and the output that holds the Grail NFT. The rest is change."""
 
 FEE_RATE = 2
 """Fee rate in sat/vB. It is above the relay minimum, and nobody competes for space in blocks."""
@@ -167,8 +167,7 @@ class Faucet:
         inputs = tuple(TxIn(coin.outpoint) for coin in coins)
         held = [coin.output for coin in coins]
         total = sum(output.sats for output in held) - sum(output.sats for output in outputs)
-        # Sign a draft to learn the size, and so the fee. The change's amount does not affect the
-        # size.
+        # Sign a draft to learn the size, which does not depend on the change's amount.
         draft = self._signed(inputs, (*outputs, TxOut(total, self.account.script)), held)
         change = TxOut(total - FEE_RATE * draft.vsize, self.account.script)
         return self._signed(inputs, (*outputs, change), held)

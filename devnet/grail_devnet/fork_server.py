@@ -7,8 +7,8 @@ socket for messages in JSON:
     request   {"module": NAME, "arguments": [...], "log": PATH}   what to run, and where it writes
     replies   {"started": PID}, later {"ended": PID, "code": -9}
 
-After a SIGTERM, the fork server ends together with its last child. When the process that runs the
-devnet (the manager) ends, the fork server ends at once, and the kernel kills the fork server's
+After a SIGTERM, the fork server waits until its last child has ended. When the process that runs
+the devnet (the manager) ends, the fork server ends at once, and the kernel kills the fork server's
 children. Enclaves are not started here, because each enclave runs from a measured image.
 """
 
@@ -38,11 +38,10 @@ NAME = "fork-server"
 """Name of the fork server in the list of processes and in the status."""
 
 NSM = "grail_devnet.nsm"
-"""The module that emulates the enclaves' security modules."""
+"""The Python module that emulates the enclaves' security modules."""
 
 START_SECONDS = 60.0
-"""Timeout in seconds for a new process. The first process has to wait until all code is imported.
-"""
+"""Timeout in seconds for the start of a child, including the fork server's own imports."""
 
 _MESSAGE = 65_536
 
@@ -109,7 +108,7 @@ class ForkServer:
     def code(self, pid: int) -> int | None:
         """Return the exit code of a child, or None while it runs.
 
-        If the fork server has ended, the kernel has killed its children.
+        If the fork server ended before the child, the code is that of SIGKILL.
         """
         with self._lock:
             while self._hear(0) is not None:
@@ -136,7 +135,7 @@ class ForkServer:
     def close(self) -> None:
         """Close the connection, which ends the fork server and its children.
 
-        Their exit codes stay known.
+        `code()` still returns the children's exit codes.
         """
         with self._lock:
             while self._hear(0) is not None:

@@ -56,7 +56,7 @@ FEE_RATE = 2
 
 
 def seat(name: str, key: XOnlyKey, zones: Sequence[str]) -> Seat:
-    """Return the seat of a devnet's operator. Each operator has its own owner and account."""
+    """Return the seat of a devnet's operator. No two operators share an owner or an account."""
     return Seat(key, name, f"account-{name}", zone_text(zones))
 
 
@@ -70,8 +70,8 @@ async def until_shown(
 ) -> None:
     """Return when `done` is true for every operator's view of the roster.
 
-    This asks only one operator until `done` is true for it, and then all operators. Each request
-    takes processor time, which the operators on this machine need themselves. Raises `Unavailable`.
+    Polling takes processor time from the operators. So this polls only one operator until `done` is
+    true for it, and only then all operators. Raises `Unavailable`.
     """
     deadline, asked = anyio.current_time() + AGREE_SECONDS, 1
     while True:
@@ -100,7 +100,7 @@ async def ask_all(transport: Transport, operators: int, frame: Frame) -> list[ob
 async def ask_each(transport: Transport, asked: Sequence[Frame]) -> list[object]:
     """Send each operator its own frame, and return the answers.
 
-    If operators fail, raises `Unavailable` with the name and the error of the first one.
+    Raises `Unavailable` with the name and the error of the lowest-numbered operator that failed.
     """
     answers: list[object] = [None] * len(asked)
     errors: dict[int, GrailError] = {}
@@ -194,7 +194,7 @@ async def _group_key(
 async def configure(
     faucet: Faucet, app: CompiledApp, operators: int, quorum: int, attesting: Attesting | None
 ) -> Configuration:
-    """Return the configuration of a network. Its first block header is that of the current tip.
+    """Return the configuration of a new network, which pins the header of the current tip.
 
     With such a recent header, the hosts have few headers to send. Enclaves can check only
     transactions in blocks after this header, and they have to check the coin that the deploy

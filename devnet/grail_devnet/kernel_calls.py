@@ -1,7 +1,7 @@
 """System calls of Linux that Python's module `os` lacks on some systems.
 
 Python from conda-forge lacks these calls, because it is built for an old C library. So this module
-makes these calls by ctypes on all systems.
+always makes them through ctypes.
 """
 
 from __future__ import annotations

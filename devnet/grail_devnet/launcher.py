@@ -44,9 +44,9 @@ sockets."""
 
 @dataclass(frozen=True, slots=True)
 class Launcher:
-    """Prepares a network's enclaves, which run `image`.
+    """Prepares a network's enclaves. A *node* is an operator's machine, with one enclave.
 
-    `others` has the exceptions: other images, by the name of the operator or node that runs them.
+    An enclave runs `image`, unless `others` has an image under its node's or operator's name.
     """
 
     folder: StateFolder
@@ -74,7 +74,7 @@ class Launcher:
 
     @classmethod
     def resume(cls, folder: StateFolder) -> Self:
-        """Return the launcher for new operators of a running network, which run its newest build.
+        """Return a launcher that starts new operators of a running network from the newest build.
 
         Raises `InvalidInput` if files are damaged.
         """
@@ -84,7 +84,7 @@ class Launcher:
 
     @classmethod
     def again(cls, folder: StateFolder, nodes: Sequence[str]) -> Self:
-        """Return the launcher that restarts the enclaves of these nodes from their previous builds.
+        """Return the launcher that restarts the enclaves of these nodes from the builds they ran.
 
         Raises `InvalidInput` if files are damaged.
         """
@@ -145,7 +145,7 @@ class Launcher:
         return self.modules_again(nodes, keys=port is not None)
 
     def modules_again(self, nodes: Sequence[str], *, keys: bool) -> Hosted:
-        """Return the command that serves existing modules.
+        """Return the command that serves existing security modules.
 
         With `keys`, the command also serves the key service.
         """
@@ -189,7 +189,6 @@ class Launcher:
 
 
 def _sandbox(folder: StateFolder) -> Sandbox:
-    """Return the sandbox for this network's enclaves."""
     return sandbox.CONTAINERS if folder.containers.exists() else sandbox.find()
 
 
@@ -200,7 +199,7 @@ def _command(image: Image, root: Path, socket: Path, config: Path, module: Path)
 
 
 def policy(folder: StateFolder) -> Policy:
-    """Return the attestation policy of a devnet: its own root, and the builds that it measured.
+    """Return a devnet's attestation policy: its root certificate and its accepted builds.
 
     Raises `DecodeError` if the devnet's files are damaged.
     """
@@ -218,7 +217,7 @@ def policy(folder: StateFolder) -> Policy:
 
 
 def believe(file: Path, build: Measurement) -> None:
-    """Add a build to the policy. `file` is one of the files in `StateFolder.measurements`."""
+    """Add a build to `policy()`. `file` must be a path that `StateFolder.measurements` finds."""
     listed = {str(index): pcr.hex() for index, pcr in build.pcrs.items()}
     write_private(file, json.dumps(listed, indent=1).encode())
 

@@ -25,7 +25,7 @@ SECONDS = 60.0
 
 
 def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = SECONDS) -> None:
-    """Ask the manager in the background for an action, and return when the action is done.
+    """Ask the manager, which must be a daemon, for an action. Returns when the action is done.
 
     Raises the error of a failed action, as `InvalidInput` or `Unavailable`.
     """

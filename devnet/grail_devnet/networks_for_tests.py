@@ -16,8 +16,7 @@ from grail_devnet.local.connection import FUNDS, LocalConnection, local
 from grail_devnet.local.network import LocalNetwork
 
 OPERATORS, QUORUM = 4, 3
-"""Size of the smallest network that tolerates a faulty operator. `grail.local(16, 12)` is larger.
-"""
+"""Size of the smallest network that tolerates a faulty operator."""
 
 LINES = 10
 """Number of lines of each operator's log in the report of a failed test."""
@@ -86,7 +85,7 @@ class OnDevnet:
     def fresh(self) -> Iterator[Connection]:
         """Yield a connection with new wallets.
 
-        If an earlier test damaged the network, a new network is started.
+        If an earlier test left a process dead or paused, a new network is started.
         """
         if self._devnet is None or not self._whole(self._devnet):
             self.close()
@@ -106,7 +105,6 @@ class OnDevnet:
 
     @staticmethod
     def _whole(devnet: Devnet) -> bool:
-        """Return whether all processes run. A test may have killed or paused some of them."""
         return all(process.alive and not process.paused for process in devnet.processes())
 
     def logs(self) -> str:

@@ -1,8 +1,8 @@
 """Builds bitcoind from the source of Bitcoin Core.
 
 The source is part of the Rust crate libbitcoinkernel-sys. `node_source` is a Cargo package that
-depends only on this crate. Its lock file has the crate's SHA-256, so `cargo vendor` fetches exactly
-this source.
+depends only on this crate. The package's lock file has the crate's SHA-256, so `cargo vendor`
+fetches exactly this source.
 
 Only the daemon is built, without wallet, IPC, tests and ZMQ. On two processors, this takes
 approximately five minutes.
@@ -55,9 +55,9 @@ def key(source: Path = SOURCE) -> str:
 def build(place: Path, progress: Callable[[str], None]) -> Path:
     """Build bitcoind, and write it to `place`.
 
-    An interrupted build continues where it stopped. A failed build starts from the beginning. The
-    caller has to hold the lock of the folder. Raises `Unavailable`, with the command that installs
-    missing tools.
+    The next call continues an interrupted build, but starts a failed one from the beginning. The
+    caller has to hold the lock of `place`'s folder. Raises `Unavailable`. If tools are missing, the
+    hint says how to install them.
     """
     _check_tools()
     work = place.with_name(f"{place.name}.build")

@@ -28,7 +28,7 @@ MAX_BINARY = 200_000_000
 
 
 def target() -> str:
-    """Return the name of this machine's platform in the names of archives."""
+    """Return this machine's platform as the archives name it, such as `x86_64-linux-gnu`."""
     return f"{platform.machine()}-{platform.system().lower()}-gnu"
 
 

@@ -1,8 +1,8 @@
 """The process backend: runs a network's nodes as child processes, which end with this process.
 
-A node has a name and one or more processes: `bitcoind`, or `operator-03` with its `enclave` and its
-`host`. Callers use names instead of process ids. `kill("operator-03")` ends all processes of the
-node, and `kill("operator-03/host")` ends one.
+Here a *node* is a named group of one or more processes: `bitcoind`, or `operator-03` with its
+`enclave` and its `host`. Callers use names instead of process ids. `kill("operator-03")` ends all
+processes of the node, and `kill("operator-03/host")` ends one.
 
 The fork server starts hosts and security modules, because it has already imported their code.
 
@@ -14,15 +14,17 @@ No process is left behind:
 - The state folder has a list of all processes. So another process, such as `grail devnet down`, can
   end the processes that are left when the *manager*, the process that runs the network, has died.
 
-A confined command is a child of bubblewrap, the program that makes its sandbox (`sandbox`). When
-bubblewrap has reported the child's id, the command's name refers to the child. So pausing, killing
-and memory apply to the command itself. If one of the two processes ends, the other one ends, too.
+A *confined* command, such as an enclave, runs in a sandbox as a child of bubblewrap (`sandbox`).
+When bubblewrap has reported the child's id, the command's name refers to the child. So signals
+reach the command itself, and its own memory is measured. If one of the two processes ends, the
+other one ends, too.
 
 At its start, the child waits for a message from bubblewrap. If bubblewrap were killed before that
 message, the child would wait forever. So bubblewrap must not be killed before the command runs.
-Bubblewrap's standard input is a pipe, and only this process holds the other end. Once the command
-runs, this process sets F_SETSIG, so that the kernel kills bubblewrap when the pipe closes. If this
-process ends before that, the command reads end-of-file from the pipe, and ends by itself.
+Bubblewrap's standard input is a pipe, and only this process holds the other end. Only when the
+command runs does this process set F_SETSIG, so that the kernel kills bubblewrap when the pipe
+closes. If this process ends before setting F_SETSIG, the command reads end-of-file from the pipe,
+and ends by itself.
 """
 
 from __future__ import annotations
@@ -63,9 +65,9 @@ KILL_SECONDS = 5.0
 """Timeout in seconds for the kernel to remove a killed process."""
 
 # This shell code starts every child. It forbids core files, because they would contain keys. It
-# limits files to 1 GiB (in blocks of 512 bytes), so that a faulty log does not fill the disk. The
-# command runs only if this process is still the shell's parent, because this process may have died
-# before PR_SET_PDEATHSIG was set.
+# limits files to 1 GiB (in blocks of 512 bytes), so that a faulty log does not fill the disk. It
+# also checks that this process is still the shell's parent: if this process died before
+# PR_SET_PDEATHSIG was set, nothing would kill the command.
 LEASH = 'ulimit -c 0; ulimit -f 2097152; [ "$PPID" = "$0" ] && exec "$@"'
 
 # Children get only these environment variables. The others may contain secrets of the user.
@@ -121,8 +123,8 @@ class Process:
     def signal(self, number: signal.Signals) -> bool:
         """Send a signal to the process. Returns False if the process has ended.
 
-        The descriptor (pidfd) holds on to the process while its start time is compared. So the
-        signal cannot reach another process with the same id.
+        This opens a pidfd, checks the start time, and then signals through the pidfd. So the signal
+        cannot reach a later process with the same id.
         """
         try:
             handle = pidfd_open(self.pid)
@@ -162,9 +164,10 @@ class ProcessBackend:
     def attach(cls, folder: Path) -> ProcessBackend:
         """Return a backend with the processes that are listed in a state folder.
 
-        If the folder is a copy, the processes of the original network are left out, because their
-        logs are in another folder. If the list is damaged, the backend has no processes. That does
-        no harm: the manager knows its children, and the kernel ends them with the manager.
+        A copied folder still lists the original network's processes. They are recognised by the
+        paths of their logs, and left out. If the list is damaged, the backend has no processes.
+        That does no harm: the manager knows its children, and the kernel ends them with the
+        manager.
         """
         backend = cls(folder)
         try:
@@ -223,7 +226,7 @@ class ProcessBackend:
         self._untold[name] = told, leash
 
     def prepare_hosts(self) -> None:
-        """Start the fork server, so that it can import the hosts' code in the meantime."""
+        """Start the fork server early, so that its imports are done when a host is needed."""
         if self._fork_server is not None:
             if self._fork_server.process.poll() is None:
                 return
@@ -246,7 +249,7 @@ class ProcessBackend:
     def start_again(self, name: str, *more: str) -> None:
         """Start an ended process again, with its old command and the arguments `more`.
 
-        Raises `InvalidInput` if the process runs, or if this process did not start it.
+        Raises `InvalidInput` if the process runs, or if this backend did not start it.
         """
         if name not in self._commands:
             raise InvalidInput(
@@ -273,8 +276,8 @@ class ProcessBackend:
     ) -> Started:
         """Start a process that the kernel kills when this process ends.
 
-        `later` is a descriptor for the standard input. With `later`, the kernel does not kill the
-        process yet: `_learn()` arranges that once the confined command runs.
+        `later` is a descriptor for the standard input. With `later`, the child is not yet set to
+        die with this process: `_learn()` sets that once the confined command runs.
         """
         self._check_free(name)
         setpriv = shutil.which("setpriv")
@@ -317,7 +320,6 @@ class ProcessBackend:
         child: Started,
         log: Path,
     ) -> None:
-        """Register a process under its name."""
         started = start_time(child.pid)
         self._commands.setdefault(name, command)
         if name in self._children:

@@ -11,9 +11,9 @@
     devnet       real processes and a real Bitcoin node
     containers   like devnet, in containers
 
-`operators` are the operators of `net`, for example `operators.kill("operator-01")`. `devnet` is a
-running devnet of 16 operators, which all tests of a session share. A test that damages its network
-should use `fresh_devnet`.
+The fixture `operators` controls the operators of `net`: `operators.kill("operator-01")`. The
+fixture `devnet` is a running devnet of 16 operators, which all tests of a session share. A test
+that would damage this devnet should use `fresh_devnet` instead.
 """
 
 from __future__ import annotations
@@ -100,16 +100,16 @@ def _logs(network: NetworkForTests) -> str:
 
 
 def _before_asking(call: pytest.CallInfo[None]) -> bool:
-    """Return whether a test failed before it sent anything to an operator."""
+    """Return whether a test's error is of a kind that is raised before operators are asked."""
     from grail.errors import InvalidInput, Unsatisfied
 
     return call.excinfo is not None and isinstance(call.excinfo.value, InvalidInput | Unsatisfied)
 
 
 def _end_at_the_call(error: BaseException, project: Path) -> None:
-    """Cut the traceback of a refusal after the line that called the SDK.
+    """Cut the traceback of a `GrailError` after the line that called the SDK.
 
-    The refusal's message explains the rest. Tests of the SDK itself keep the whole traceback.
+    The error's message explains the rest. Tests of the SDK itself keep the whole traceback.
     """
     import grail
 

@@ -1,4 +1,4 @@
-"""The first process of a container. It runs a command, and connects it to other containers.
+"""The first process of a container. It runs a command, and forwards that command's connections.
 
     python -m grail_devnet.relay --port 8101 [--peers FILE] [--log FILE] [--while-open] -- COMMAND
 
@@ -10,8 +10,8 @@ Hosts, the node and the key service listen only on 127.0.0.1 (threat D4), and ca
 - The command connects to 127.0.0.1:PORT. The relay forwards this connection to the container whose
   command listens at PORT. That container's name in the network is `port-PORT`.
 
-FILE has the settings of a host, which contain the ports of the other containers. The relay reads
-FILE repeatedly, because operators may join.
+`--peers` names a file that mentions the other containers' ports, such as a host's settings. The
+relay reads this file repeatedly, because operators may join.
 
 `--seed FOLDER COPY` copies a folder at the first start. FOLDER is part of the container's image.
 COPY is in a volume, and the command works on it.

@@ -73,7 +73,7 @@ def _serving(
 ) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return a service and a StatefulSet of one pod with these containers.
 
-    Other pods call the container `face` by the service's name.
+    `face` is the container that other pods reach under the service's name.
     """
     assert face.port is not None
     labels = {NETWORK: plan.name, ROLE: role, "app.kubernetes.io/name": face.name}

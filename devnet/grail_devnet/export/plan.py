@@ -32,11 +32,11 @@ from grail_devnet.launcher import Launcher
 from grail_devnet.state import CALLS, StateFolder
 
 OWN: Final = "/state/own"
-"""The folder in which a container keeps its copy of its seed."""
+"""The folder in which a container keeps its working copy of seed/NAME."""
 
 SHARED: Final = "/shared"
-"""The folder that an operator's three containers share. Its subfolders `e` and `m` contain the
-sockets."""
+"""The folder that an operator's three containers share. The enclave's sockets are in its subfolder
+`e`, and the security module's socket is in `m`."""
 
 SOCKET, MODULE = f"{SHARED}/e/s", f"{SHARED}/m/s"
 
@@ -89,7 +89,8 @@ class Container:
     - `image`: `enclave` or `network`.
     - `command`: the complete command line.
     - `check`: a command that tests whether the container is ready. It runs every few seconds, so it
-      does not start Python. It is empty for an enclave, whose container has no program for a check.
+      avoids Python's slow start. It is empty for an enclave, whose container has no program for a
+      check.
     - `port`: other containers call this container at this port of 127.0.0.1, through a relay.
     - `keeps`: whether the container's files outlive the container.
     """
@@ -259,10 +260,9 @@ NODE_USER = "grail"
 
 
 def _node_files(folder: StateFolder, seed: Path) -> str:
-    """Copy the node's data.
+    """Copy the Bitcoin node's data, and return a new RPC password.
 
-    Returns a new RPC password. A cookie cannot be used, because it changes whenever the node
-    starts.
+    Other containers cannot use the node's cookie, because it changes at each start.
     """
     shutil.copytree(folder.node, seed, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*"))
     return secrets.token_urlsafe(32)
@@ -313,7 +313,7 @@ def _host_files(folder: StateFolder, name: str, seed: Path, password: str) -> No
 
 
 def _client_files(folder: StateFolder, seed: Path, password: str) -> None:
-    """Write the files that a client needs, and the wallets, for `network_file.load()`."""
+    """Write the wallets, and the files with which a client connects to the network."""
     for source in (folder.configuration, folder.root, folder.bundle, *folder.measurements):
         shutil.copy(source, seed / source.name)
     shutil.copy(folder.path / "faucet.json", seed / "faucet.json")

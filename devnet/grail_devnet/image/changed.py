@@ -1,4 +1,4 @@
-"""Copies an enclave's image and appends lines to one of its files.
+"""Makes test builds of the enclave: copies an image, and appends lines to one of its files.
 
 All other files of the copy are hard links to the original image's files.
 """
@@ -19,8 +19,9 @@ def copied(image: Path, target: Path, file: str, more: bytes) -> Image:
     `file` is the file's path in the image. The file's bytecode is deleted, because Python would run
     the old bytecode and ignore the changed source.
 
-    Hard links change the metadata of the original image's files. So measure the original image
-    again before you start an enclave from it. Raises `InvalidInput` if the image has no such file.
+    A new hard link changes the original file's ctime, which `Image.check()` refuses. So measure the
+    original again before you start an enclave from it. Raises `InvalidInput` if the image has no
+    such file.
     """
     if ".." in Path(file).parts or not (image / file).is_file():
         raise InvalidInput(

@@ -44,8 +44,8 @@ class Closure:
     - `standard`: modules of the standard library, by their paths in the image's library folder.
     - `application`: all other Python modules, by their paths in the image's folder `app`.
     - `libraries`: the shared libraries that are not Python modules, including the loader.
-    - `loaded`: the files of modules that were imported. The other modules are included because the
-      enclave may import them later.
+    - `loaded`: the files of modules that were imported. The image also has modules that were not,
+      because they may be imported later.
     """
 
     interpreter: Path
@@ -102,8 +102,8 @@ def _loaded() -> dict[Path, str]:
 def _found(name: str) -> str | None:
     """Return the file that an import of this module runs, or None if the module has no file.
 
-    A module may replace itself in `sys.modules` during the import. Then the replacement names
-    another file, but the import also needs the file that is returned here.
+    A module may replace itself in `sys.modules` during the import. Its `__file__` is then the
+    replacement's file, but the image needs the original file, too.
     """
     parent = name.rpartition(".")[0]
     path = getattr(sys.modules.get(parent), "__path__", None)

@@ -1,6 +1,6 @@
-"""Fetches the Debian packages that a lock file names, checks their hashes, and unpacks them.
+"""Fetches, checks and unpacks the Debian packages from which the image for AWS Nitro is built.
 
-A lock file has one package on each line, and `#` begins a comment:
+A lock file names the packages, one on each line, and `#` begins a comment:
 
     name version SHA-256 path
 

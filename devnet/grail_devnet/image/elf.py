@@ -1,6 +1,6 @@
 """Reads the name under which programs look for a shared library, from the library's ELF file.
 
-The name is the file's entry DT_SONAME. Only 64-bit files can be read.
+An image stores each library under this name (DT_SONAME). Only 64-bit files can be read.
 """
 
 from __future__ import annotations

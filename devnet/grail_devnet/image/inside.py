@@ -1,6 +1,6 @@
 """Runs a command in a sandbox whose file system is a folder of unpacked Debian packages.
 
-The sandbox is made by bubblewrap, and has no network.
+The image for AWS Nitro is built there. The sandbox is made by bubblewrap, and has no network.
 """
 
 from __future__ import annotations

@@ -19,9 +19,8 @@ from grail_devnet.image.debian import Progress
 from grail_devnet.image.inside import Inside
 
 CHANGES: Final = (
-    # AWS's own kernel has this change. Linux stops receiving from a vsock while much data waits to
-    # be sent. On Nitro, both ends of a connection run this driver. If both ends stop receiving,
-    # they deadlock.
+    # Linux stops receiving from a vsock while much data waits to be sent. On Nitro, both ends of a
+    # connection do that, and can deadlock. So always receive, as AWS's own kernel does.
     (
         "net/vmw_vsock/virtio_transport.c",
         b"return val < virtqueue_get_vring_size(vq);",
@@ -47,8 +46,7 @@ ENVIRONMENT: Final = {
     "LC_ALL": "C",
     "PATH": "/usr/bin:/bin",
 }
-"""Environment variables that make the kernel's description of its build the same on every machine.
-"""
+"""The build's environment. The kernel embeds a host name, user and date, so these are fixed."""
 
 UNPACK: Final = """
 for folder in drivers/gpu drivers/media drivers/net/ethernet drivers/net/wireless sound; do

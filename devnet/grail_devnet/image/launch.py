@@ -25,7 +25,7 @@ CACHED = BUILD.replace("main()", "main(cached=True)")
 """The same code, but with bytecode from the user's cache. Only devnets use it."""
 
 LEASH = ("setpriv", "--pdeathsig", "KILL")
-"""Prefix of the build's command. It ends the build if the thread that waits for the build ends."""
+"""Prefix of the build's command. The kernel then kills the build if the calling thread ends."""
 
 SECONDS = 60.0
 """Timeout of a build in seconds. A build usually takes approximately one second."""

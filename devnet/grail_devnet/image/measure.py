@@ -58,7 +58,7 @@ class Image:
 
     @cached_property
     def pcrs(self) -> Mapping[int, bytes]:
-        """PCR0, PCR1 and PCR2, by index. Each measures a manifest of files."""
+        """PCR0, PCR1 and PCR2, by index. Each is a hash over a `manifest()` of files."""
         platform = [each for each in self.entries if not each.path.startswith(APPLICATION)]
         application = [each for each in self.entries if each.path.startswith(APPLICATION)]
         parts = (self.entries, platform, application)
@@ -127,7 +127,7 @@ _KNOWN: dict[Path, Image] = {}
 
 
 def measured_before(folder: Path) -> Image:
-    """Return the same as `measure()`, but read the files only if they changed meanwhile."""
+    """Return the same as `measure()`, but reuse the last result if no file has changed."""
     known = _KNOWN.get(folder)
     if known is None or known.seen != look(folder):
         known = _KNOWN[folder] = measure(folder)

@@ -53,7 +53,7 @@ FOLDER, LINK, DEVICE = stat.S_IFDIR, stat.S_IFLNK, stat.S_IFCHR
 
 
 def build(root: Path, work: Path, progress: Progress) -> bytes:
-    """Return the image file of a checkout.
+    """Build the image file from the checkout at `root`, and return its bytes.
 
     `work` keeps files that the next build can use again. Raises `Unavailable` if this machine lacks
     something. The error's hint then says what to do.

@@ -1,4 +1,4 @@
-"""Writes CMS EnvelopedData as AWS KMS does: BER with indefinite lengths (RFC 5652)."""
+"""Encrypts a data key for an enclave as AWS KMS does: CMS EnvelopedData (RFC 5652) in BER."""
 
 from __future__ import annotations
 

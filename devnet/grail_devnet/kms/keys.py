@@ -1,8 +1,9 @@
 """The keys of the devnet's key service, and its answers to calls of AWS KMS.
 
-Each operator has a key in an account of its own. As on AWS, the key's policy lets only accepted
-builds of the enclave use the key, and an attestation document proves the build. But the key is a
-file of the user who runs the devnet, and this user can read it.
+Each operator has a key, which protects its enclave's stored records, in its own AWS account. As on
+AWS, the key's policy lets only accepted builds of the enclave use the key, and an attestation
+document proves the build. Unlike on AWS, the key is a file, which the user who runs the devnet can
+read.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ MAX_CONTEXT: Final = 8_192
 NAME: Final = re.compile(r"[a-z0-9-]{1,64}")
 """Pattern of a key's name, which is also the name of the key's file."""
 NUMBERED: Final = re.compile(r"(operator-\d+)-(\d+)")
-"""Pattern of the name of an operator's second key and of all later keys."""
+"""Pattern of the names of an operator's keys after its first, such as `operator-01-2`."""
 
 
 class Complaint(Exception):
@@ -48,7 +49,7 @@ class Complaint(Exception):
 def policy(account: str, images: list[str]) -> str:
     """Return a policy that lets only enclaves with one of these PCR0s use a key.
 
-    Nobody can change the policy.
+    The policy gives nobody the right to change it.
     """
     owner = {"AWS": f"arn:aws:iam::{account}:root"}
     enclaves = {"StringEqualsIgnoreCase": {"kms:RecipientAttestation:PCR0": images}}

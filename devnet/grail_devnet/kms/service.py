@@ -37,7 +37,7 @@ SIGNED: Final = re.compile(r"AWS4-HMAC-SHA256 Credential=([^/]+)/.*SignedHeaders
 
 
 def make(folder: Path, authority: Authority, port: int) -> None:
-    """Generate a service's key and certificate, and write them into the folder with the port."""
+    """Write a new TLS key, its certificate and the port into the service's folder."""
     holder = issue_server(authority.zone, now())
     body = {"port": port, **holder.to_dict()}
     write_private(private_folder(folder) / SERVER, json.dumps(body).encode())

@@ -1,4 +1,4 @@
-"""Records the checks of each operator in this process: their results, and how long they took."""
+"""Records the result and the duration of each check by a local operator, for `net.trace()`."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ class Traces:
         self._at(digest).steps.append(step)
 
     def of(self, txid: Txid | None) -> RequestTrace:
-        """Return all checks of a transaction, or of the newest one. Raises `InvalidInput`."""
+        """Return the checks of `txid`, or of the newest transaction. Raises `InvalidInput`."""
         found: list[Checked] = []
         for request in reversed(self._requests.values()):
             if request.steps and request.raw:

@@ -57,7 +57,7 @@ class LocalConnection(Connection):
     # ---- back in time
 
     def snapshot(self) -> Snapshot:
-        """Save the state of the network: its chain, mempool and operators, and the users' files."""
+        """Save the state of the network: chain, mempool, operators and wallets."""
         receipts = {each: tuple(each.session.receipts) for each in self.network.connections}
         moment = self.network.snapshot()
         return Snapshot(moment.bitcoin.chain.tip.height, moment, receipts)
@@ -87,7 +87,7 @@ class LocalConnection(Connection):
             self.revert(before)
 
     def read_again(self) -> None:
-        """Read the users' files again, and discard cached data that a revert made outdated."""
+        """Read the wallets' data again, and discard cached data that a revert made outdated."""
         self.labels.read()
         self.session.outbox.read()
         with contextlib.suppress(Unavailable):  # the node may be off in this snapshot
@@ -114,9 +114,9 @@ class LocalConnection(Connection):
             with net.undo(), net.without("ProofInvalid"):
                 mallory.steal(pool)
 
-        A rule has the same name as its refusal. Transactions that were signed in the `with` block
-        stay valid after it, so put an `undo()` around it. Raises `InvalidInput` for a rule that
-        cannot be switched off.
+        Name a rule by the error with which operators refuse when it fails. Transactions that were
+        signed in the `with` block stay valid after it, so put an `undo()` around it. Raises
+        `InvalidInput` for a rule that cannot be switched off.
         """
         self.network.switch_off(rules)
         try:
@@ -146,7 +146,10 @@ class LocalConnection(Connection):
     # ---- blocks
 
     def travel(self, blocks: int) -> int:
-        """Mine this many blocks, with ten minutes between them. Returns the new height."""
+        """Mine this many blocks at once. Returns the new height.
+
+        Their timestamps are ten minutes apart. With `attested` operators, they are the real time.
+        """
         blocks = whole(blocks, "blocks")
         if not 0 <= blocks <= FURTHEST:
             raise InvalidInput(
@@ -190,7 +193,7 @@ def local(
 
     With `proofs=False`, constraints are still checked, but proofs are simulated from the secrets of
     the Groth16 setup, which a test network knows. Such proofs are valid, and take a hundredth of
-    the time. The proof of the network's own first transaction is always made in this way.
+    the time. The proof for the deploy of zkBTC is always simulated.
 
     Running a notebook cell again first ends the network that the cell started before. Raises
     `InvalidInput` for an impossible quorum or an unknown `history`.

@@ -1,4 +1,4 @@
-"""A network in this process: a Bitcoin node, operators, and the files of their users.
+"""A network in this process: a Bitcoin node, operators, and the wallets' files, all in memory.
 
 The network starts in the same steps as a devnet of processes (`grail_devnet.startup`), but in one
 event loop.
@@ -65,7 +65,7 @@ BLOCK_SECONDS = 600
 """Bitcoin's target time between two blocks."""
 
 NOBODY = op_return()
-"""Script for rewards of 0 sats, so that no wallet gets a worthless coin with each block."""
+"""Script that gets a block's reward if that is 0 sats, so that no wallet gets worthless coins."""
 
 
 @dataclass(frozen=True)
@@ -85,7 +85,7 @@ class Moment:
 
 
 class LocalNetwork:
-    """The node, the operators and their users' files, all as objects of this process."""
+    """The node, the operators and the wallets' files, all as objects of this process."""
 
     def __init__(
         self, operators: int, quorum: int, *, attested: bool = False, simulated: bool = False
@@ -181,7 +181,7 @@ class LocalNetwork:
 
     def snapshot(self) -> Moment:
         """Return the current state of the network."""
-        settle()  # closes the records of finished payments, which would stay open in the snapshot
+        settle()  # or else the snapshot would record finished payments as unfinished
         return self.portal.call(self._snapshot)
 
     def keys(self) -> dict[str, bytes]:
@@ -224,7 +224,7 @@ class LocalNetwork:
     async def _revert(self, to: Moment) -> None:
         await self.operators.aclose()  # new hosts continue from the journals, as after a restart
         self.line.restore(to.bitcoin)
-        if self.line.up != to.node_up:  # switching off clears the mempool, as in the snapshot
+        if self.line.up != to.node_up:  # a node that was off had an empty mempool anyway
             self.line.up = to.node_up
         self._ahead = to.ahead
         self._shown.clear()
@@ -250,10 +250,9 @@ class LocalNetwork:
         return time.time() + self._ahead
 
     def travel(self, blocks: int, script: bytes) -> None:
-        """Mine blocks, with ten minutes between them.
+        """Mine blocks, and move the node's clock ten minutes forward for each block.
 
-        With attested enclaves, the clock is not moved, and the blocks have the current time, as
-        with `mine()`.
+        With attested enclaves, the clock is not moved, and the blocks have the current time.
         """
         self.portal.call(self._travel, blocks, script)
 
@@ -275,7 +274,7 @@ class LocalNetwork:
     # ---- rules
 
     def switch_off(self, rules: Sequence[str]) -> None:
-        """Switch these rules off, and all others on, everywhere. Raises `InvalidInput`."""
+        """Have all enclaves and wallets skip exactly these rules. Raises `InvalidInput`."""
         self.portal.call(self._follow, shared_rules(rules), rules)
 
     async def _follow(self, shared: tuple[RequestRule, ...], off: Sequence[str]) -> None:
@@ -301,7 +300,7 @@ class LocalNetwork:
     # ---- faults
 
     def kill(self, name: str) -> None:
-        """End an operator, only its `/host` or its `/enclave`, or the node (`bitcoind`)."""
+        """End an operator (`NAME`), a part of it (`NAME/host`, `NAME/enclave`), or `bitcoind`."""
         self.portal.call(self._kill, name)
 
     async def _kill(self, name: str) -> None:

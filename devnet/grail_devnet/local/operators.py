@@ -175,7 +175,7 @@ class HostsHere:
 
     @property
     def hosts(self) -> tuple[Host, ...]:
-        """The hosts, in the order of their numbers in `ask()`."""
+        """The hosts. The argument `operator` of `ask()` is an index into them."""
         return self._hosts
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
@@ -189,7 +189,7 @@ class HostsHere:
     async def tell(
         self, operator: int, path: str, body: Mapping[str, str | bool]
     ) -> dict[str, Any]:
-        """Send a message to the host itself instead of its enclave.
+        """Ask a host for a turn to use a pool, or report that the turn is over (`pool_queues`).
 
         Raises the same errors as `ask()`.
         """

@@ -2,8 +2,8 @@
 
 To save time, the enclaves share the result of the most expensive check, that of the spell. In a
 real network, each operator makes this check on its own machine. An enclave uses another enclave's
-result only if all inputs are equal. Refusals are never shared, and an enclave with other rules
-shares no results.
+result only if both have the same data to check. Refusals are never shared, and an enclave with
+other rules shares no results.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def _shared(rule: RequestRule) -> RequestRule:
     passed: OrderedDict[bytes, tuple[object, object]] = OrderedDict()
 
     def check(case: RequestCase) -> object:
-        """Check the spell, or return another enclave's result for equal inputs."""
+        """Check the spell, or return another enclave's result for the same data."""
         tx, bundles, trusted = case.got(Witnessed).tx, case.got(Spent).bundles, case.trusted
         if not all(each.vk in bundles for each in case.got(Spell).contracts):
             return rule.check(case)

@@ -1,4 +1,4 @@
-"""An enclave in this process that reuses the headers that another enclave has checked.
+"""A local enclave. To save time, it accepts block headers that another enclave has checked.
 
 In a real network, each operator checks everything on its own machine.
 """
@@ -39,11 +39,11 @@ class SharingEnclave(Enclave):
     """Whether this enclave votes for every transaction, even if two spend the same coin."""
 
     def copy(self, *shared: object) -> Self:
-        """Do the same as `Enclave.copy()`. The copy shares its headers with the others, too."""
+        """Do the same as `Enclave.copy()`. The copy uses the same object `shown`."""
         return super().copy(self.shown, *shared)
 
     def share(self, rules: tuple[RequestRule, ...], *, lies: bool = False) -> None:
-        """Check requests by these rules. The other enclaves of the network get the same rules."""
+        """Check requests by these rules, whose cache of results other enclaves may use, too."""
         self._rules, self.lies = rules, lies
 
     def _vote(self, raw: Request) -> Message:

@@ -4,8 +4,8 @@ Repeat both options for more security modules. `--kms FOLDER` serves the devnet'
 or without security modules.
 
 Each socket serves one enclave, in a thread of its own. Requests and answers have the same format as
-on the real device. A little-endian u32 with the length precedes each of them. The process prints
-"ready <module id>" for each socket once the socket listens, and "all ready" at the end.
+on the real device. On the socket, each begins with its length, a little-endian u32. The process
+prints "ready <module id>" for each socket once the socket listens, and "all ready" at the end.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The devnet's certificate authority. Its chains of certificates have the same form as AWS's.
 
-A chain has a root, a region, a zone, an instance, and the key that signs documents. Each devnet
-generates its own root (threat A17), and the certificates' names say that they belong to a devnet.
-Keys, extensions and path lengths are the same as AWS's, so the same code verifies both. AWS renews
-the certificates below the root within days. Here they are valid for a year.
+A chain certifies a root, a region, a zone, an EC2 instance, and a key that signs attestations. Each
+devnet generates its own root (threat A17), and the certificates' names say that they belong to a
+devnet. Keys, extensions and path lengths are the same as AWS's, so the same code verifies both. AWS
+renews the certificates below the root within days. Here they are valid for a year.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ def draw_key() -> ec.EllipticCurvePrivateKey:
 
 
 def subject(common_name: str) -> x509.Name:
-    """Return a name with the same fields as AWS's names, for a devnet."""
+    """Return the X.509 name for a devnet's certificate, with the same fields as AWS uses."""
     return x509.Name(
         [
             x509.NameAttribute(NameOID.COUNTRY_NAME, "XX"),

@@ -71,7 +71,7 @@ class EmulatedModule:
     def draw(
         cls, authority: Authority, measured: Mapping[int, bytes], *, clock: Clock = now
     ) -> Self:
-        """Return the module of a new instance.
+        """Return the security module of a new emulated EC2 instance.
 
         `measured` has the values of PCRs by index. These PCRs are locked. All other PCRs are zero.
         Raises `InvalidInput`.
@@ -218,7 +218,7 @@ class EmulatedModule:
 
 
 def indefinite(payload: bytes) -> bytes:
-    """Change a short CBOR map to indefinite length. AWS's modules do this since 2026."""
+    """Give a CBOR map (at most 23 keys) an indefinite length, as AWS's modules do since 2026."""
     return b"\xbf" + payload[1:] + b"\xff"
 
 

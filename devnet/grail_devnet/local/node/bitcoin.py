@@ -55,7 +55,7 @@ class Bitcoin:
 
     @property
     def now(self) -> int:
-        """The clock's time in seconds, or the time at which the clock was stopped."""
+        """The clock's time in seconds, or the fixed time that `setmocktime` has set."""
         return self.stopped_at or int(self.clock())
 
     @property
@@ -107,7 +107,7 @@ class Bitcoin:
         txs: list[Tx] = []
         left_out: set[Txid] = set()
         for part in self.mempool.best_first():
-            if part.fee * 4_000 < part.weight:  # below 1 sat/kvB: only undone blocks add these
+            if part.fee * 4_000 < part.weight:  # below 1 sat/kvB; possible only after a reorg
                 break
             if part.weight >= room or part.txids & left_out:
                 left_out |= self.mempool.cluster(part.txids)
@@ -157,7 +157,7 @@ class Bitcoin:
             self.chain.put_back(block)
             self._mined(block, self.now)
             if undone and (block.height > old.height or block is branch[-1]):
-                # If a later block of the branch has one of these, `_mined()` removes it again.
+                # If a later block has one of these transactions, `_mined()` removes it again.
                 mined = self.chain.holds
                 self._wait_again([t for t in undone if not mined(self.chain.places[t.txid][1])])
                 undone = []
@@ -181,7 +181,7 @@ class Bitcoin:
         self.mempool.tidy(self.now)
 
     def _fits(self, txid: Txid) -> bool:
-        """Return whether a transaction's lock times and coinbase maturity allow the next block."""
+        """Return whether lock times and coinbase maturity let a transaction be mined next."""
         tx, tip = self.mempool.entries[txid].tx, self.chain.tip
         waiting = self.mempool.entries
         coins = [

@@ -49,8 +49,8 @@ class Block:
     - `times`: the times of up to ten blocks before this block, and its own time.
     - `number`: blocks are numbered in their order of arrival. Of two equally long branches, the
       chain follows the older one.
-    - `spent`: the coins that each transaction spends, except the coinbase. They are needed to undo
-      the block.
+    - `spent`: for each transaction after the coinbase, the coins that it spends. They are needed to
+      undo the block.
     """
 
     header: bytes = field(repr=False)
@@ -99,12 +99,11 @@ def subsidy(height: int) -> int:
 def coinbase(height: int, sats: int, script: bytes, txs: Sequence[Tx]) -> Tx:
     """Return the transaction that pays a block's reward, and commits to the witnesses of `txs`."""
     outputs, written = _outputs(sats, script, *map(wtxid, txs))
-    # The height makes the transaction unique (BIP 34). A coinbase's script needs at least two
-    # bytes.
+    # The height makes the transaction unique (BIP 34). OP_0 pads the script to its 2-byte minimum.
     tag = number(height) + (bytes([Op.OP_0]) if height <= 16 else b"")
     locktime = height - 1
     raw = b"".join((_BEGINNING, cs(tag), written, locktime.to_bytes(4, "little")))
-    # `Tx(...)` checks all numbers, and takes twice as long. Test networks mine years of blocks.
+    # Skip the checks of `Tx(...)`, which double the time: test networks mine years of blocks.
     reward = Tx.__new__(Tx)
     inputs = (TxIn(NULL, tag, 0xFFFFFFFE, _RESERVED),)
     vars(reward).update(

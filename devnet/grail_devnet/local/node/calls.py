@@ -36,7 +36,7 @@ def answer(calls: Calls, request: object) -> dict[str, object]:
 
 
 class Calls:
-    """The RPC calls by name. `MemoryLine` does the waiting for `waitfornewblock`."""
+    """Has one method for each RPC call, with the call's name."""
 
     def __init__(self, bitcoin: Bitcoin, started: int) -> None:
         self._state = bitcoin
@@ -69,7 +69,7 @@ class Calls:
         return str(self._chain.tip.hash)
 
     def waitfornewblock(self, _timeout: int = 0, _current_tip: str = "") -> object:
-        """Return the current tip, even if it is not new."""
+        """Return the current tip at once. `MemoryLine` has already done the waiting."""
         return {"hash": str(self._chain.tip.hash), "height": self._chain.tip.height}
 
     def getblockhash(self, height: int) -> object:
@@ -140,7 +140,7 @@ class Calls:
     def getrawtransaction(
         self, txid: str, verbosity: int = 0, blockhash: str | None = None
     ) -> object:
-        """Return a transaction from the mempool or from a block. `blockhash` names the block."""
+        """Return a transaction from the mempool or any block, or only from block `blockhash`."""
         name = Txid(read_hash(txid))
         entry = self._mempool.entries.get(name)
         found: tuple[Tx, Block | None] | None = self._chain.places.get(name)

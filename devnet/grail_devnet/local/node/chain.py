@@ -76,7 +76,7 @@ class Chain:
     def extend(self, script: bytes, txs: Sequence[Tx], fees: int, now: int) -> Block:
         """Mine a block with these valid transactions, parents first. `script` gets the reward.
 
-        Raises `Rejected` if exactly this block was invalidated before.
+        Raises `Rejected` if the new block is identical to one that was invalidated before.
         """
         tip = self.tip
         height, time = tip.height + 1, max(now, tip.median + 1)

@@ -1,6 +1,6 @@
-"""Connects clients to a Bitcoin node in this process, by JSON-RPC requests and decoded answers.
+"""Connects clients to a Bitcoin node in this process. JSON-RPC messages stay Python objects.
 
-`Node.over(MemoryLine(Bitcoin()))` is a client like any other.
+`Node.over(MemoryLine(Bitcoin()))` has the same calls as a client of a real bitcoind.
 """
 
 from __future__ import annotations

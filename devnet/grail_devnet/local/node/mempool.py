@@ -22,7 +22,7 @@ connected by unconfirmed outputs."""
 MAX_CLUSTER_WEIGHT = 404_000
 """Maximum weight of a cluster."""
 HALF_LIFE = 12 * 60 * 60
-"""Seconds in which the minimum fee rate halves after the mempool was full."""
+"""A full mempool raises its minimum fee rate. Afterwards, the rate halves in this many seconds."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -165,7 +165,7 @@ class Mempool:
     def _split(self, cluster: Iterable[Txid]) -> list[Chunk]:
         """Split a cluster into chunks, in the order in which they are mined.
 
-        The next chunk is the transaction that pays best together with its ancestors.
+        Each step takes a transaction and its remaining ancestors: the set with the best fee rate.
         """
         found: list[Chunk] = []
         left = {txid: frozenset(self.ancestors([txid])) for txid in cluster}
