@@ -2,7 +2,7 @@
 
 A restarted enclave has the same key as before, because its host has stored the sealed key. Only the
 network's manager starts processes, so that all of them end with the manager. Other processes ask
-the manager (`requests`).
+the manager (`manager_requests`).
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ machine."""
 
 
 async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[str]) -> None:
-    """Restart the dead processes of these nodes, and return when the nodes answer.
+    """Restart the dead processes of these nodes (operators' or Bitcoin's), and wait for them.
 
     Raises `InvalidInput` if a node is unknown or no process is dead, and `Unavailable` if a process
     does not start.
@@ -99,10 +99,7 @@ def _log(backend: ProcessBackend, name: str) -> Path:
 
 
 async def _start_enclave_again(backend: ProcessBackend, file: NetworkFile, name: str) -> None:
-    """Start a node's enclave from its previous build. Returns when the enclave has its key.
-
-    Raises `Unavailable`.
-    """
+    """Start a node's enclave from the same build as before, and wait until it has its key."""
     operator = file.operator(operator_of(name))
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), [name])
     backend.start(name, {ENCLAVE[1:]: launcher.enclave(name)}, behind=True)
@@ -195,8 +192,8 @@ async def resume(
 ) -> NetworkFile:
     """Restart a network that was stopped or whose manager died, with everything that it had.
 
-    All processes have the same ports as before. If another program uses a port now, a new port
-    replaces it. When this returns, each operator has its key. Raises `Unavailable`.
+    The Bitcoin node and the hosts keep their ports, unless another program has taken one. When this
+    returns, each operator has its key. Raises `Unavailable`.
     """
     urls = [old.node_url, *(operator.url for operator in old.operators)]
     taken = [url for url in urls if bitcoind_process.is_taken(int(url.rpartition(":")[2]))]

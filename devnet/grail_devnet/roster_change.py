@@ -1,7 +1,6 @@
 """Changes the roster of a running network: operators join, and others may leave.
 
-1. New operators start in the same way as the first ones, and learn the roster record from the
-   chain.
+1. New operators start in the same way as the first ones, and read all rosters from the chain.
 2. The new operators sign the next roster, and the old operators agree to it.
 3. The old quorum signs the spell that names the next roster.
 4. When the spell is final (k blocks deep), the next roster gets new shares of the group key. All
@@ -70,7 +69,7 @@ LATE_SECONDS = 20.0
 """Seconds to wait for the last operators when a quorum is ready. They may be down or cut off."""
 
 JOIN_SECONDS = 150.0
-"""Timeout in seconds for new operators to start, to learn the record from the chain, and to link
+"""Timeout in seconds for new operators to start, to read the rosters from the chain, and to link
 with all others."""
 
 PAYER = "roster-change.json"
@@ -81,7 +80,7 @@ PAUSE = 0.2
 Read = TypeVar("Read")
 
 COIN = 250_000
-"""Sats for the spell of a roster change. This is far above any fee."""
+"""Sats of the coin that pays the fee of a roster change. This is far above any fee."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -217,7 +216,7 @@ class RosterChange:
             )
 
     async def join(self, count: int) -> NetworkFile:
-        """Start new operators. When this returns, they have the record from the chain."""
+        """Start new operators. When this returns, they have read the rosters from the chain."""
         with bitcoind_process.free_ports(count) as ports:
             found = await self._begun(ports)
         self.file = self._with((*self.file.operators, *found))
@@ -232,12 +231,12 @@ class RosterChange:
         taken = sorted(self.file.operators, key=lambda operator: operator.name)
         numbers = [int(operator.name.rpartition("-")[2]) for operator in taken]
         first, count = max(numbers), len(ports)
-        # A retired operator's sealed records are still there, and a newcomer could not open them.
+        # Skip the names of removed operators: a newcomer could not open the records that they left.
         while self.folder.credentials(genesis.operator_name(first)).exists():
             first += 1
         urls = {number: o.url for number, o in zip(numbers, taken, strict=True)}
         urls |= {first + 1 + at: f"http://127.0.0.1:{port}" for at, port in enumerate(ports)}
-        # Retired operators leave gaps in the numbers. Each gap gets an address without a host.
+        # Removed operators leave gaps in the numbers. Each gap gets an address without a host.
         hosts = [
             Host(urls.get(number, NOBODY.url), self.file.token)
             for number in range(1, first + count + 1)
@@ -393,10 +392,7 @@ class RosterChange:
         return await self._asked(alive, Frame(ROSTER_VIEW), RosterShown.from_fields)
 
     async def _known(self) -> tuple[RosterState, frozenset[XOnlyKey]]:
-        """Return the same as `_newest()`, but wait for enclaves that have just started.
-
-        Raises `Unavailable`.
-        """
+        """Like `_newest()`, but wait for enclaves that have just started. Raises `Unavailable`."""
         deadline = time.monotonic() + FOLLOW_SECONDS
         while True:
             try:

@@ -2,8 +2,8 @@
 
 The sandbox is made by bubblewrap, or by the container engine if operators are containers. The
 enclave has no network, no capabilities, and no access to other processes, or to the machine's files
-and environment. A seccomp filter limits its system calls (`syscalls`). But the machine's owner can
-still read the enclave's memory (threat D16).
+and environment. A seccomp filter limits its system calls (`seccomp_filter`). But the machine's
+owner can still read the enclave's memory (threat D16).
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ ALONE = (
 additional process.
 
 `--die-with-parent` is not used. It could kill bubblewrap while the child still waits for a message
-from bubblewrap, and the child would wait forever. Instead, once the command runs, `processes` tells
-the kernel to kill bubblewrap when the devnet's process ends."""
+from bubblewrap, and the child would wait forever. Instead, once the command runs, the module
+`processes` tells the kernel to kill bubblewrap when the devnet's process ends."""
 
 TRY_SECONDS = 10.0
 

@@ -64,10 +64,11 @@ def check(name: str) -> Path:
 
 
 def set_aside(network: Path) -> str:
-    """Keep a dead network as a saved state if it has wallets. A new network would delete these.
+    """Keep a dead network as a saved state if it has wallets, which a new network would delete.
 
-    Returns a message for the user, or an empty string if nothing was kept. Raises `InvalidInput` if
-    the network was stopped, and `TooNew` if a newer version made the network.
+    A network is dead if its manager ended without `grail devnet stop` or `down`. Returns a message
+    for the user, or an empty string if nothing was kept. Raises `InvalidInput` if the network was
+    stopped, and `TooNew` if a newer version made the network.
     """
     folder = StateFolder(network)
     folder.check_not_stopped()

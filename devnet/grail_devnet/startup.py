@@ -101,8 +101,8 @@ class Started:
     backend: ProcessBackend
     progress: Progress
     token: str = field(default_factory=lambda: secrets.token_urlsafe(32), repr=False)
-    """The token that wallets send to hosts. Hosts use another token for each other, so that wallets
-    cannot use up the hosts' quota."""
+    """The token that wallets send to hosts. Hosts call each other with another token, so that
+    wallets cannot use up the quota for those calls."""
     key_port: int = 0
     """The port of the key service."""
 
@@ -202,7 +202,7 @@ class Started:
             for index in range(len(hosts)):
                 found.append(await self.wait_for(transport, index, deadline))
                 self.progress(f"{len(found)} of {len(hosts)} operators")
-        self.backend.processes()  # saves the enclaves' ids, which bubblewrap has reported by now
+        self.backend.processes()  # saves the enclaves' process ids, which are known by now
         return found
 
     async def start_operators(
@@ -284,7 +284,7 @@ class Started:
 
 
 async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: Launcher) -> None:
-    """Start the hosts of these nodes, and their enclaves when the security modules listen.
+    """Start the hosts of these nodes. Start their enclaves once the security modules listen.
 
     Raises `Unavailable`.
     """

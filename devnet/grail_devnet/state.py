@@ -18,9 +18,9 @@
 
 When the manager dies, the kernel kills the manager's children and frees its locks. Each file is
 written completely before it gets its name, so no file is half written. `grail devnet start`
-continues the whole network. `salvage` continues only the node and the wallets, so that users can
-move coins and charms, and take back deposits. If the folder has wallets, the next `up` of the same
-name keeps the folder as a saved state.
+continues the whole network. `grail devnet salvage` starts only the Bitcoin node, so that wallets
+can move coins and charms, and take back deposits. If the folder has wallets, the next `up` of the
+same name keeps the folder as a saved state.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ MAX_SOCKET_PATH = 107
 class Manager:
     """The process that owns a network.
 
-    `started` is its start time. `daemon` says that the process has no other task.
+    `started` is its start time. `daemon` says that the process does nothing but run the network.
     """
 
     pid: int
@@ -90,7 +90,7 @@ class StateFolder:
 
     @property
     def node(self) -> Path:
-        """The folder with the node's data."""
+        """The folder with the Bitcoin node's data."""
         return self.path / "node"
 
     def socket(self, operator: str) -> Path:
@@ -143,7 +143,7 @@ class StateFolder:
 
     @property
     def measurements(self) -> list[Path]:
-        """The files with the PCRs of all accepted builds. Dropped builds have no such file."""
+        """The files with the PCRs of the builds that the operators still accept."""
         first = [self.measurement] if self.measurement.exists() else []
         return [*first, *sorted(self.path.glob("image-*.json"))]
 

@@ -97,7 +97,7 @@ class Status(Table):
     - `unconfined`: the reasons why enclaves are not fully confined to their sandbox.
     - `rogues`: the operators that run a faulty build, which the network accepts.
     - `processes`, `memory`: the number of running processes, and the sum of their memory in bytes.
-    - `modules_down`: dead processes of security modules. Their enclaves lose their links.
+    - `modules_down`: dead processes of security modules. Without one, an enclave loses its links.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Attacks that operators must refuse: requests that a thief could send, made with the SDK.
+"""Requests that a thief could send. The demo and the tests show that operators refuse them.
 
 Each attack is a frame for the operators, and the name of the rule by which they must refuse it. The
 SDK's own checks are left out, because a thief would not use them. A *row* is the part of a spell
@@ -151,7 +151,7 @@ def _paying(honest: Assembled, thief: Account) -> Assembled:
 
 
 async def unproven_move(session: Session, thief: Account, pool: Contract) -> Attack:
-    """Return a transaction that moves the pool's state and tokens to a thief, unchanged.
+    """Return a transaction that gives a thief the pool's coin, with its charms unchanged.
 
     The rules of Charms alone would allow this as a simple transfer.
     """
@@ -166,7 +166,7 @@ async def unproven_move(session: Session, thief: Account, pool: Contract) -> Att
 
 
 async def undecided(session: Session, request: bytes, transport: Transport) -> Attack:
-    """Return a request for signatures with one vote too few. The transaction itself is honest.
+    """Return a request for signatures that has one vote too few. The transaction itself is honest.
 
     To make this attack, all operators are asked to vote for the transaction. These votes block
     conflicting transactions, so the caller should complete the transaction afterwards.

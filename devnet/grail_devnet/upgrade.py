@@ -35,7 +35,7 @@ from grail_enclave.signing_rules import RULES, rule_names
 
 
 def installed(folder: StateFolder, configuration: Configuration) -> Image:
-    """Return the installed version's build. A new build is written into the network's folder.
+    """Return the build of the installed Grail Pro. If it is new, add it to the network's folder.
 
     Raises `InvalidInput` if the installed version's signing rules differ from the network's rules.
     """
@@ -57,7 +57,7 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
 
 @dataclass(frozen=True)
 class Upgrade:
-    """Moves the operators of a network, which this process must manage, to the build `image`."""
+    """Moves a network's operators to the build `image`. This process must be the manager."""
 
     file: NetworkFile
     backend: ProcessBackend

@@ -5,9 +5,9 @@ passed in arguments or environment variables, and are never written unencrypted.
 is `/dev/nsm`, or the socket of a devnet's module. Its attestation documents prove to other enclaves
 which code runs here.
 
-With `--host`, the operator's host stores the enclave's key and the other records that must survive
-a restart, encrypted. The host also tells the enclave when to start work. Without `--host`, the key
-is lost when the process ends.
+With `--host`, the enclave encrypts its key and all other records that must survive a restart, and
+the operator's host stores them. The host also tells the enclave when to start work. Without
+`--host`, the key is lost when the process ends.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Hosts carry all messages, and could change or delay them. So the `Switchboard`, which manages the
 links, identifies each sender by the link on which its message arrives. The chain says which keys
-have a seat. The `Pulse` measures how long ago each member was alive, by this enclave's own clock.
+have a seat. The `Pulse` measures the age of each member's last heartbeat, by this enclave's clock.
 
 Before the enclave votes for a spell that names a new roster, this module checks whether the new
 roster may replace the newest one.
@@ -105,10 +105,9 @@ class AttestedPeers:
         images = set(self._attesting.images if state is None else state.images)
         if self._texts.lacking:
             # The current roster text, which lists the accepted builds, is missing. Only a member
-            # can send it, over a link. The members may have moved to a build that this enclave does
-            # not know as accepted. An operator normally starts the build that the members run, so
-            # accept this enclave's own build, too. When the roster text arrives, it is checked
-            # against the chain.
+            # can send it, over a link. But the members may run a build that only the missing text
+            # lists. An operator normally starts the build that the members run, so accept this
+            # enclave's own build, too. When the text arrives, it is checked against the chain.
             images.add(self._own_image)
         return images
 
@@ -155,10 +154,7 @@ class AttestedPeers:
             raise Refused("NotMember", "this peer has no seat in the roster", got=str(key))
 
     def expect(self, keys: Keys) -> None:
-        """Let these keys have links before they have a seat.
-
-        Each call replaces the keys of the previous call.
-        """
+        """Let these keys have links before they have a seat. Replaces the keys of earlier calls."""
         self._expected = frozenset(keys)
 
     @property
@@ -238,7 +234,10 @@ class AttestedPeers:
         return self._board.fetch(number) if self._board.has(number) else []
 
     def tick(self, talks: int, instance: int, best: BestHeader) -> Tick:
-        """Make a heartbeat, and begin to exchange heartbeats with some of the peers."""
+        """Make a heartbeat, and begin to exchange heartbeats with about `talks` of the peers.
+
+        `instance` is the number of this operator's starts, and `best` is the tip of its chain.
+        """
         self._board.sweep()
         self.dates.renew()
         if self._key.public in self._pulse.members:
@@ -324,8 +323,8 @@ class AttestedPeers:
         """Raise `Refused` unless this roster may replace the newest one.
 
         This is checked before the enclave votes for the roster's spell, because nobody can undo a
-        spell on the chain (threats R2, R15). The new roster must accept the build of each member
-        whose build this enclave knows (threat A16). A quorum of the new roster must be reachable.
+        spell on the chain (threats R2, R15). If this enclave knows which build a member runs, the
+        new roster must accept it (threat A16). A quorum of the new roster must be reachable.
         """
         state, newest = self._texts.of(roster), self._texts.newest
         if newest is None or self._texts.lacking:
@@ -361,10 +360,7 @@ class AttestedPeers:
             )
 
     def check_newcomers(self, roster: Roster) -> None:
-        """Raise `Refused` unless this roster passes `check_next()`.
-
-        New members must also have an attested link to this enclave.
-        """
+        """Like `check_next()`, but new members must also have an attested link to this enclave."""
         newest = self._texts.newest
         self.require(key for key in roster.keys if newest is None or key not in newest.keys)
         self.check_next(roster)
@@ -385,7 +381,7 @@ class AttestedPeers:
 
     @property
     def expelled(self) -> frozenset[XOnlyKey]:
-        """The members that were proven to have lied.
+        """The members that provably signed two messages that contradict each other.
 
         Their votes do not count, and the next roster must not contain them (threat R18).
         """

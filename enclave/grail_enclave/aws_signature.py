@@ -1,4 +1,4 @@
-"""Signs a call to AWS with the account's credentials (Signature Version 4).
+"""Signs an enclave's call to AWS KMS with the account's credentials (Signature Version 4).
 
 Only `POST /` is supported.
 """

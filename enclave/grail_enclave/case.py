@@ -32,7 +32,7 @@ class RequestCase:
         self._established: dict[type, object] = {}
 
     def renew(self, trusted: TrustedState) -> None:
-        """Prepare another check of the same request.
+        """Prepare to run the rules on the same request again.
 
         The chain's tip and the rosters must be unchanged, because earlier results are reused.
         """

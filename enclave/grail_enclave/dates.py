@@ -1,4 +1,7 @@
-"""Estimates the time in an enclave, from its own and its peers' security modules (docs/time.md)."""
+"""Estimates the present time, with which an enclave checks headers and attestation documents.
+
+The sources are the security modules of the enclave and of its peers (docs/time.md).
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,7 @@ class Dates:
         self._clock.note(self._own.keys.public, Reading(found.timestamp / 1_000, asked, answer))
 
     def take(self, key: XOnlyKey, reading: Reading) -> None:
-        """Record a reading: the time that an admitted peer's security module stated.
+        """Record a reading: the time that the security module of a peer stated.
 
         Raises `AttestationInvalid` TimeBehind or TimeAhead if the time cannot be the present. The
         reading is recorded even then, so that a quorum of such readings can correct this enclave's
@@ -81,10 +84,7 @@ class Dates:
             self._clock.check(reading)
 
     def check_made(self, time: float, within: float) -> None:
-        """Raise `AttestationInvalid` if a document's `time` is too old, or in the future.
-
-        Too old means more than `within` seconds ago.
-        """
+        """Raise `AttestationInvalid` unless a document's `time` is in the last `within` seconds."""
         self.renew()
         now = self._monotonic()
         self._clock.check(Reading(time, now - within, now))

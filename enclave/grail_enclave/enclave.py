@@ -141,7 +141,7 @@ class Enclave:
         - `module`: the security module. It is required if the configuration asks for attestation.
         - `records`: the records of an earlier process. New records are stored there, too. With
           None, nothing is stored.
-        - `restored`: whether an earlier process generated the key, and had a seat.
+        - `restored`: whether the key comes from an earlier process that had a seat.
         - `clock`: returns monotonic seconds.
 
         Raises `InvalidInput` if the configuration was made for other rules than this code has
@@ -245,13 +245,11 @@ class Enclave:
         return self._keys.shares(terms_of(self._members.newest()))
 
     def copy(self, *shared: object) -> Self:
-        """Return an independent copy, for the snapshots of `grail.local()`.
+        """Return a copy, for the snapshots of `grail.local()`. No request can call this.
 
-        No request can call this.
-
-        Both enclaves use the same caches, the same attested peers, and the objects in `shared`. The
-        peers are shared because the encryption keys of a link must not be copied. The copy has no
-        nonces, because a nonce must never exist twice (threat F2).
+        The copy and the original share the caches, the attested peers, and the objects in `shared`.
+        The peers are shared because the encryption keys of a link must not be copied. The copy has
+        no nonces, because a nonce must never exist twice (threat F2).
         """
         records = self._records.copy()
         dates = None if self._peers is None else self._peers.dates
@@ -276,7 +274,7 @@ class Enclave:
         return self.reply(raw).serialize()
 
     def reply(self, raw: bytes) -> Reply:
-        """Return the reply to a frame before it is serialized. Never raises."""
+        """Like `answer()`, but return the reply as an object. Never raises."""
         try:
             frame = Frame.parse(raw)
             answer = answered(self._handler(frame.kind), frame.body, frame.kind)
@@ -379,7 +377,7 @@ class Enclave:
         return self._shared.follow([tips[key] for key in members], epoch.roster.quorum)
 
     def _follow_others(self) -> None:
-        """Check again which transactions can no longer confirm, if the peers' chains changed."""
+        """If the peers' chains have changed, check again which transactions can still confirm."""
         if self._compare_chains():
             for acceptor in self._epochs:
                 acceptor.recheck_chain()
@@ -431,20 +429,14 @@ class Enclave:
         self._epochs.resume()
 
     def _show_rosters(self) -> None:
-        """Pass the rosters on the chain to `AttestedPeers`.
-
-        Before the deploy, pass the first roster.
-        """
+        """Give `AttestedPeers` the rosters on the chain, or the first roster before the deploy."""
         if self._peers is not None:
             accepted = self._members.accepted
             first = () if accepted is None else (accepted,)
             self._peers.settle(self._members.record.rosters or first)
 
     def _require_record(self) -> None:
-        """Raise `Refused` ViewStale before the deploy.
-
-        Without a roster, no history can be checked.
-        """
+        """Raise `Refused` ViewStale before the deploy: no history can be checked until then."""
         self._members.scope(0)
 
     def trusted_state(self) -> TrustedState:
@@ -583,7 +575,7 @@ class Enclave:
         return self._epochs.close(ended, *held, self._best())
 
     def _spent(self, raw: bytes, inclusion: Inclusion, path: frames.Path) -> None:
-        """Record a confirmed spend, which settles all transactions that spend the same outputs."""
+        """Record a confirmed spend. No other transaction can then spend the same outputs."""
         self._require_record()
         spend = shown_spend(self.network_id, self._headers, raw, inclusion, path)
         self._confirmed([spend], *self._epochs)
@@ -622,7 +614,7 @@ class Enclave:
         return Acceptor(scopes, self._key, log, self._expelled)
 
     def _shared_depth(self, block: BlockHash) -> int:
-        """Return how deep a block is on the chain that a quorum has (threat G10).
+        """Return a block's depth in the part of the chain that a quorum has reported (threat G10).
 
         An enclave that has left the roster no longer learns the members' best blocks. Such an
         enclave counts a block once it is k blocks deep on its own chain (docs/protocol.md, section
@@ -677,10 +669,9 @@ class Enclave:
             ) from exc
 
     def _admitted_or_begun(self, raw: bytes, shown: Evidence = NOTHING_SHOWN) -> _AdmittedRequest:
-        """Check a request like `_admitted()`, but more leniently if it has votes already.
+        """Like `_admitted()`, but a request that has votes may fail the rules that depend on time.
 
-        Such a request may now fail the rules that depend on the time. It must still be finished,
-        because its votes may block other requests.
+        Such a request must still be finished, because its votes may block other requests.
         """
         try:
             return self._admitted(raw, Stage.ADMIT)
@@ -727,7 +718,7 @@ class Enclave:
         return answer
 
     def _hear(self, scope: Scope, messages: Sequence[Message]) -> None:
-        """Store the best headers in members' messages, which have been verified."""
+        """Remember the best header that each of these verified messages reports."""
         for message in messages:
             best, sender = message.head.best, scope.keys[message.head.sender]
             if sender not in self._heard or self._heard[sender].work < best.work:

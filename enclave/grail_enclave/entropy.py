@@ -2,13 +2,13 @@
 
     key = HKDF-SHA512(cs(module) || cs(kernel) || cs(processor), info "grail/enclave/key/1")
 
-`cs` puts a length in front of its bytes. The security module and the kernel give random bytes, and
+`cs(x)` is x with its length in front. The security module and the kernel give random bytes, and
 the processor gives the jitter of its timing. The key is as strong as the best of the three sources.
 An attacker who controls two sources learns nothing about the key (threat A12).
 
 The bytes of the module and the kernel must first pass the health tests of NIST SP 800-90B, section
-4.4. The tests cover 1,024 samples, as section 4.3 requires at a start. The jitter is an additional
-source, so it is not tested.
+4.4. The tests cover 1,024 samples, as section 4.3 requires at a start. The jitter is only an extra
+source, and is not tested.
 
 All later random numbers come from the kernel alone. They are used for the nonces of signatures,
 links and documents. The nonce of a signature is a hash of random bytes, the key and the message

@@ -44,10 +44,7 @@ class Epochs:
         *,
         records: Records,
     ) -> None:
-        """`make` creates a voting state.
-
-        Its argument has the scopes of all epochs up to the new one.
-        """
+        """`make` creates an epoch's voting state, from the scopes of all epochs up to that one."""
         self._key = key
         self._members = members
         self._keys = keys
@@ -101,10 +98,10 @@ class Epochs:
     ) -> Closing:
         """End an epoch, and return the closing message.
 
-        The closing message lists this enclave's locks, which the next roster inherits. In `held`, a
-        quorum of the next roster must have signed that they have shares of the group key. Raises
-        `Refused`. The rule is EpochBegins if the epoch never began in this enclave, because the
-        closing message would then lack the locks of earlier epochs.
+        The closing message lists this enclave's locks, which the next roster inherits. `held` must
+        have signatures by which a quorum of the newest roster confirms its shares of the group key.
+        Raises `Refused`. An enclave in which the epoch never began refuses with EpochBegins,
+        because its closing message would lack the locks of earlier epochs.
         """
         epoch, newest = self._number(ended), self._members.newest()
         if epoch == newest.epoch:
@@ -118,9 +115,7 @@ class Epochs:
         return closing
 
     def take(self, closing: Closing) -> None:
-        """Take a member's closing message.
-
-        When a quorum has sent such messages, the next epoch begins.
+        """Take a member's closing message. With those of a quorum, the next epoch begins.
 
         Later messages may show that an inherited lock is no longer binding. Raises `Refused`.
         """
@@ -169,9 +164,9 @@ class Epochs:
         return self._closings[scope]
 
     def told(self, operator: U16, roster: OutPoint) -> Closing | None:
-        """Return a stored closing message, for a member that was offline.
+        """Return an operator's stored closing message, or None.
 
-        Returns None if no message of this operator is stored.
+        A member that was offline needs these messages to begin the next epoch.
         """
         kept = self._records.get(_end(roster, operator))
         if kept is not None and (roster, operator) not in self._ends:
@@ -219,10 +214,7 @@ class Epochs:
         return self._make(tuple(map(self._members.scope, range(epoch + 1))))
 
     def _begin(self, scope: Scope, state: Acceptor) -> None:
-        """Begin to vote in an epoch.
-
-        If an earlier process stored a voting state, continue from it.
-        """
+        """Begin to vote in an epoch. Continue from the stored voting state, if there is one."""
         roster = scope.roster.serialize()
         if kept := self._records.items(VOTES + roster):
             prefix = len(VOTES + roster)

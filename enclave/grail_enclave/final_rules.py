@@ -55,10 +55,10 @@ def deposit_depth(case: RequestCase) -> EscrowHeights:
 
 
 def _check_mint(case: RequestCase, checked: CheckedTx) -> None:
-    """Require depth if a backed token, such as zkBTC, is minted beyond the sats in the escrows.
+    """Check a transaction that mints more of a backed token (zkBTC) than its escrows have sats.
 
-    The remaining sats then come from inputs that the quorum does not sign. So each of these inputs
-    needs k confirmations, too.
+    The other sats come from inputs that the quorum does not sign. So each of these inputs needs k
+    confirmations, as a deposit does.
     """
     heights, k = case.got(ParentHeights).heights, case.trusted.configuration.network.k
     signed = {spend.index for spend in checked.quorum_inputs}
@@ -111,7 +111,7 @@ def output_forbidden(case: RequestCase) -> Passed:
 
 @rule("FeeOutOfRange", 14, "S22", "S26")
 def fee_out_of_range(case: RequestCase) -> Passed:
-    """Step 14: the fee and the fee rate are within policy. The rate uses the final size."""
+    """Step 14: the fee and the fee rate are allowed. The rate is for the signed size."""
     checked, policy = case.got(CheckedTx), case.trusted.configuration
     weight = signed_weight(checked.tx, checked.quorum_inputs)
     if weight > MAX_STANDARD_WEIGHT:
@@ -141,7 +141,7 @@ def _fee_refused(got: str, expected: str) -> Refused:
 
 @rule("HeightStale", 15, "S26", "G12", stages=FIRST)
 def height_stale(case: RequestCase) -> Passed:
-    """Step 15: the next block may include the transaction, and an app gets a recent height."""
+    """Step 15: nLockTime allows the next block, and is recent if an app reads it as the height."""
     checked, tip = case.got(CheckedTx), case.trusted.tip.height
     locktime = checked.tx.locktime
     shown = any(

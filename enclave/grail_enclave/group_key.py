@@ -63,7 +63,7 @@ class _Ceremony:
 
 @dataclass(slots=True)
 class _Joining:
-    """A handover of the key to this enclave. The host of one member carries the messages.
+    """A handover of a share to this enclave. The host of one member carries the messages.
 
     `taken` is the number of shares that this enclave has received through that host.
     """
@@ -114,10 +114,7 @@ class GroupKeys:
         self._records.put(_record_of(terms), encode([terms.fields(), rows]))
 
     def settle(self, key: XOnlyKey) -> None:
-        """Store the network's group key.
-
-        The first roster names it, and all later rosters keep it.
-        """
+        """Store the network's group key. The first roster names it, and all later ones keep it."""
         self._settled = key
         self._records.put(SETTLED, bytes(key))
 
@@ -135,7 +132,7 @@ class GroupKeys:
         return next(reversed(self.shares(terms)), None)
 
     def held(self, terms: KeyTerms, epoch: int) -> list[tuple[GroupKey, bytes]]:
-        """Sign a confirmation for each share that this enclave has in the roster with `terms`.
+        """Sign that this enclave has its share in the roster with `terms`, once for each dealing.
 
         `epoch` is the epoch of the newest known roster.
         """
@@ -177,9 +174,9 @@ class GroupKeys:
     def deal(self, firsts: Firsts) -> list[bytes]:
         """Return a signed part for each other member, encrypted so that only its receiver reads it.
 
-        The part at this enclave's own seat is empty. Each first message must be signed by its
-        member for this key generation (threats F7, F9). Raises `Refused` KeyInvalid, which names a
-        member with a bad message.
+        The list is in the order of the seats, with empty bytes for this enclave. Each first message
+        must be signed by its member for this key generation (threats F7, F9). Raises `Refused`
+        KeyInvalid, which names a member with a bad message.
         """
         self._require_unsettled()
         ceremony = self._under_way(dealt=False)
@@ -340,9 +337,9 @@ class GroupKeys:
         Returns the group key, and a signature which says that this enclave has its share. `epoch`
         is the epoch of the newest known roster.
 
-        Each dealer also signs which earlier dealing it is dividing. The dealers are a quorum, so at
-        least one of them is honest, and signs only for a real dealing. So liars cannot pass on a
-        wrong key.
+        Each dealer's signature also covers the dealing from which its own share comes. The dealers
+        are a quorum, so at least one of them is honest, and signs only for a real dealing. So liars
+        cannot pass on a wrong key.
 
         Raises `Refused`: KeyInvalid, which names a dealer with a bad message, or Busy.
         """
@@ -420,12 +417,12 @@ class GroupKeys:
             )
 
     def vouch(self, terms: KeyTerms, receivers: Sequence[XOnlyKey]) -> list[bytes]:
-        """Sign a permission for this enclave's host to send handover frames to each receiver."""
+        """For each receiver, sign that this enclave's host may send it the frames of a handover."""
         digests = (terms.carrier_digest(self._network, key) for key in receivers)
         return [self._key.sign(digest) for digest in digests]
 
     def carrier_digest(self, terms: KeyTerms) -> bytes:
-        """Return the digest that a member signs to let its host send handover frames here."""
+        """Return the digest that another member's `vouch()` signs with this enclave as receiver."""
         return terms.carrier_digest(self._network, self._key.public)
 
     def _joined(self, terms: KeyTerms, firsts: Sequence[SignedFirst]) -> dict[int, bytes]:

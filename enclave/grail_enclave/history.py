@@ -254,8 +254,8 @@ class History:
     def _contradicts(self, txid: Txid, verdict: Verdict) -> bool:
         """Return whether a quorum signed the transaction although a full check found it incorrect.
 
-        A host could hide the quorum's signature by leaving out the witness. So the result is also
-        compared with a cached result, which may have been taken on trust from that signature.
+        A host could hide the quorum's signature by leaving out the witness. So `verdict` is also
+        compared with the cached result of an earlier request, which may have shown the signature.
         """
         item = self._items.get(txid)
         if self._anchored or item is None or not verdict.whole:

@@ -6,7 +6,7 @@
     kind           body                                   ok body
     turn           null                                   null, once the enclave may start work
     configuration  null                                   text of the configuration, on Nitro
-    stay           opening                                never ok; `taken` after a takeover
+    stay           opening                                none; `taken` once another enclave works
     open           null                                   number of this opening of the store
     read           name                                   the next [[name, value]..]; [] at the end
     write          [opening, [[name, value or null]..]]   null
@@ -14,10 +14,9 @@
     tunnel         ARN                                    null; then bytes of its key service
     ended          why this enclave ends, on Nitro        null
 
-An `opening` is the number that `open` returned. Only the latest opening may write. An ARN is the
-name of a key at AWS. A working enclave keeps one connection open: first that of its `turn` call,
-and then that of its `stay` call. If there is no such connection, the host considers the enclave
-dead.
+Each `open` of the store returns a new number, the `opening`. Only the enclave with the latest
+opening may write. An ARN is the name of a key at AWS. The host considers an enclave alive as long
+as the connection of its `turn` call or of its `stay` call is open.
 
 The enclave need not trust the answers. Attestation documents name its configuration, its records
 are encrypted, and it uses TLS with the key service.

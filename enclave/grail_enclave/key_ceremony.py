@@ -34,7 +34,7 @@ from grail_enclave.membership import Membership, terms_of
 
 
 class KeyCeremony:
-    """Handles the key frames. If enclaves are attested, only attested enclaves get shares."""
+    """Handles the key frames. In a network with attestation, only attested enclaves get shares."""
 
     def __init__(self, keys: GroupKeys, members: Membership, peers: AttestedPeers | None) -> None:
         self._keys = keys
@@ -66,9 +66,9 @@ class KeyCeremony:
     def _carried(
         self, carrier: XOnlyKey, signature: Signature, kind: frames.Kind, body: Any
     ) -> object:
-        """Handle a frame from another member's host, if that member's enclave permits it.
+        """Handle a frame from another member's host, if that member's enclave signed a permission.
 
-        Resharing uses memory, so only the hosts of members may start it (threat F17).
+        A handover uses memory, so only the hosts of members may start one (threat F17).
         """
         if kind not in CARRIED:
             raise DecodeError(f"key/carried: got {kind!r}, expected one of {CARRIED}")

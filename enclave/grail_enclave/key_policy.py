@@ -1,8 +1,8 @@
 """Decides whether a key of the key service may encrypt an operator's records.
 
-Only accepted builds of the enclave may be able to use the key, and nobody may be able to change
-that later. That includes the key's owner, because the owner's credentials can be stolen.
-Besides the use by enclaves, the key's policy may allow only the actions in `HARMLESS`.
+The key's policy must let only accepted builds of the enclave use the key. It must let nobody change
+the policy, not even the key's owner, because the owner's credentials can be stolen. So it may allow
+only the actions in `USE`, for those builds, and the actions in `HARMLESS`.
 """
 
 from __future__ import annotations

@@ -34,12 +34,10 @@ ARN: Final = re.compile(r"arn:aws:kms:([a-z0-9-]{1,32}):[0-9]{12}:key/[0-9a-zA-Z
 
 
 def new_recipient() -> RSAPrivateKey:
-    """Return a new RSA key.
+    """Return a new RSA key, for which the service encrypts its answers to this process.
 
-    The service encrypts its answers for this key, so only this process can read them.
-
-    Create the key before you connect to the service. This takes seconds on a slow machine, and the
-    service would close the connection.
+    Call this before you connect. It takes seconds on a slow machine, and the service would close an
+    idle connection meanwhile.
     """
     return generate_private_key(65_537, 2_048)
 
@@ -60,8 +58,7 @@ class KeyService:
         """Connect to the service. Raises `InvalidInput` or `Unavailable`.
 
         - `root`: the trusted root of attestation documents, either AWS's or a devnet's.
-        - `tunnel`: returns a connection to the service that has a key. Its arguments are the key's
-          ARN and a timeout in seconds.
+        - `tunnel`: takes the ARN of a key and a timeout in seconds, and connects to the service.
         - `recipient`: the key from `new_recipient()`.
         """
         found = ARN.fullmatch(access.arn)
@@ -103,9 +100,9 @@ class KeyService:
             raise DecodeError(f"key service: an answer lacks {exc}") from exc
 
     def new(self, module: Attestor, context: Mapping[str, str]) -> tuple[bytes, bytes]:
-        """Return a new key for the records twice: in plain, and wrapped (encrypted) by the service.
+        """Return a new *data key*, which encrypts the records, and a wrapped copy of it.
 
-        `opened()` unwraps this data key, if it is called with the same `context`.
+        The service has encrypted the copy. `opened()` unwraps it, given the same `context`.
         """
         fields = {"KeySpec": "AES_256", "EncryptionContext": dict(context)}
         return self._data_key(module, "GenerateDataKey", fields)

@@ -86,7 +86,7 @@ class Entries:
         return None if kept is None else kept.entry
 
     def after(self, owner: XOnlyKey) -> list[tuple[XOnlyKey, int]]:
-        """Return the next owners in sorted order, with the versions of their entries."""
+        """Return up to `LISTED` owners that sort after `owner`, with their entries' versions."""
         first = bisect_right(self._owners, owner)
         later = self._owners[first : first + LISTED]
         return [(key, self._kept[key].entry.version) for key in later]
@@ -133,11 +133,10 @@ class Entries:
         self._records.put(ENTRIES + entry.owner, raw)
 
     def counted(self, owner: XOnlyKey, counter: int) -> int:
-        """Return the new counter of a passkey.
+        """Return a passkey's signature `counter`. Raises `PasskeyInvalid` unless it has risen.
 
-        Raises `PasskeyInvalid` unless the counter is higher than before. A counter that has not
-        risen suggests that somebody has copied the passkey (threat W8). A passkey without a counter
-        always reports 0, which is accepted.
+        A counter that has not risen suggests that somebody has copied the passkey (threat W8). A
+        passkey without a counter always reports 0, which is accepted.
         """
         known = 0 if owner not in self._kept else self._kept[owner].counter
         if (counter or known) and counter <= known:
@@ -152,7 +151,7 @@ class Entries:
     def draw(self) -> bytes:
         """Return the public part of a new one-time key."""
         now = self._clock()
-        secret = secrets.token_bytes(KEY_BYTES)  # ten times smaller than a `ReceivingKey`
+        secret = secrets.token_bytes(KEY_BYTES)  # a `ReceivingKey` takes ten times the memory
         public = ReceivingKey(secret).public
         while self._keys and (
             len(self._keys) >= MAX_KEYS or next(iter(self._keys.values()))[1] <= now

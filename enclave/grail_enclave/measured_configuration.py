@@ -16,9 +16,7 @@ from grail_enclave.nsm import Module
 
 
 def bind(module: Module, configuration: bytes) -> None:
-    """Extend PCR16 with this configuration, and lock the PCR.
-
-    If a launcher has locked it already, only check its value.
+    """Extend PCR16 with this configuration, and lock the PCR. A locked PCR is only checked.
 
     Raises `InvalidInput` if PCR16 has the hash of another configuration, and `Unavailable` if the
     module does not answer.

@@ -1,15 +1,15 @@
 """The rosters that an enclave knows, and the height from which each one decides.
 
 See docs/protocol.md, section 11. The enclave signs one first roster, and accepts it once every
-member has signed it. The deploy transaction puts this roster on the chain, and its block determines
-from which height the roster decides. The enclave checks the transaction in full.
+member has signed it. The deploy transaction puts this roster on the chain. The deploy's block
+determines from which height the roster decides. The enclave checks the deploy in full.
 
 The roster is held by a charm, the Grail NFT. Each later spend of the Grail NFT names a new roster.
 The enclave checks the spend in the same way, once it is k blocks deep.
 
 An enclave that is not in the first roster learns all rosters from the chain. The configuration
 names the outpoint that the deploy spends, so the enclave can recognise the deploy. If a
-reorganisation removes one of these transactions, its roster and all later rosters are removed, too.
+reorganisation removes the transaction of a roster, the enclave drops that and all later rosters.
 """
 
 from __future__ import annotations
@@ -123,15 +123,12 @@ class Membership:
 
     @property
     def agreed(self) -> tuple[Roster, ...]:
-        """The rosters that the operator has chosen as successors of the newest roster.
-
-        The present choice is last.
-        """
+        """The operator's choices for the next roster. The present choice is last."""
         return self._agreed
 
     @property
     def _steps_on_chain(self) -> list[Deployed]:
-        """The states of the record that are on the heaviest chain, from the deploy on."""
+        """One `Deployed` for each transaction of the Grail NFT that is on the heaviest chain."""
         for count, step in enumerate(self._steps):
             if self._headers.height_of(step.block) is None:
                 return self._steps[:count]
@@ -139,7 +136,7 @@ class Membership:
 
     @property
     def deployed(self) -> Deployed | None:
-        """The newest state of the record on the heaviest chain, or None before the deploy."""
+        """The rosters as of the heaviest chain's tip, or None before the deploy."""
         steps = self._steps_on_chain
         return steps[-1] if steps else None
 
@@ -253,7 +250,7 @@ class Membership:
         """
         before, policy = self._check_next(roster), self._configuration
         self._check_own_seat(roster)
-        # After a restart, an enclave keeps its key only if it has stored a share or a roster.
+        # Store the roster: a restarted enclave keeps its key only if it finds a share or a roster.
         self._record(NEXT, roster)
         return self._key.sign(next_roster_digest(policy.network.id, policy.digest, before, roster))
 
@@ -302,7 +299,7 @@ class Membership:
         return deployed.nft
 
     def _check_new(self, roster: Roster, record: Record) -> None:
-        """Raise `Refused` for a key that has left an earlier roster (threat R7).
+        """Raise `Refused` if the roster has the key of a former member (threat R7).
 
         Without this check, an expelled member could return with its old key, after the enclaves
         have forgotten what it promised.

@@ -110,10 +110,7 @@ async def _asked(host: Address, kind: str, body: str | None = None) -> object:
 
 
 def explained(error: BaseException) -> str:
-    """Return the text of an error for the host.
-
-    If the error is not a `GrailError`, the text is only the type of the error.
-    """
+    """Return an error's text for the host: only the error's type, unless it is a `GrailError`."""
     if not isinstance(error, GrailError):
         return type(error).__name__
     return (f"{error} ({error.hint})" if error.hint else str(error))[:1_000]

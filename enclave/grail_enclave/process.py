@@ -1,4 +1,4 @@
-"""Runs an enclave after its standby: loads its key and records, and answers on its socket."""
+"""Runs an enclave once its host lets it work: loads its key and records, and answers frames."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ async def _serve(
 
 
 def serve(options: argparse.Namespace) -> None:
-    """Serve with the options of the command, until told to stop. Raises `GrailError`."""
+    """Serve with the command line's options, until told to stop. Raises `GrailError`."""
     configuration = Configuration.from_file(options.config)
     module = None
     if options.module is not None:

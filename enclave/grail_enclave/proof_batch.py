@@ -28,7 +28,7 @@ class ProofBatch:
     def verify(self, vk: bytes, publics: Sequence[int], proof: bytes) -> None:
         """Add a proof to the batch.
 
-        If the batch has failed, check this proof alone instead. Raises the same errors as
+        Once `settle()` has failed, check the proof alone instead, and raise the same errors as
         `groth16.verify()`.
         """
         statement = Statement(vk, tuple(publics), proof)

@@ -25,7 +25,7 @@ class Keeper:
     """Sends the changes of `records` to the host for storage.
 
     - `opening`: the number that the host gave to this process when it opened the store.
-    - `unsealed`: records that are stored unencrypted, together with the first changes.
+    - `unsealed`: rows to write without encryption, in the first write. None deletes a row.
     - `lost`: a future that raises `StoreTaken` if another enclave of the operator has opened the
       store. This enclave can then promise nothing more, and must end.
     """

@@ -1,8 +1,7 @@
 """The data that an enclave needs again after a restart.
 
-The data are in memory, unencrypted. Writing them does not wait for the disk. After each frame, the
-server takes the changes and encrypts them. The host stores them before the answer is sent
-(`keeper`).
+The data are in memory, unencrypted. Writing them does not wait for the disk. After each frame,
+`record_writer` encrypts the changes, and has the host store them before the answer is sent.
 """
 
 from __future__ import annotations

@@ -116,11 +116,10 @@ def _mismatched(index: int, got: str, expected: str) -> Refused:
 def witness_invalid(case: RequestCase) -> Witnessed:
     """Step 3: every witness is a valid signature by the owner of its input.
 
-    So all users have signed this transaction before the quorum signs it. The quorum votes for a
-    family: all versions of a transaction that differ only in witnesses and in the amount of change.
-    Without this check, an attacker could get a version with less change signed first. The quorum
-    could then no longer sign the user's version (threat S9). Step 9 finds inputs without a witness
-    (UnknownGuard and TxShape).
+    The quorum votes for a family: all versions of a transaction that differ only in witnesses and
+    in the amount of change. Without this check, an attacker could get a version with less change
+    signed first, which the user never signed. The quorum could then no longer sign the user's
+    version (threat S9). Inputs without a witness are checked in step 9 (UnknownGuard and TxShape).
     """
     tx, prevouts = case.got(Extracted).tx, case.got(Spent).prevouts
     signed = [index for index, txin in enumerate(tx.inputs) if txin.witness]
@@ -154,7 +153,7 @@ def parent_unsafe(case: RequestCase) -> Passed:
 
     All users of an app share its coin, and nodes accept only approximately 25 unconfirmed
     transactions in a chain. A user whose coins have many unconfirmed ancestors could use up this
-    limit in one call. So the user's coins may add at most a third of the limit
+    limit in one transaction. So the user's coins may add at most a third of the limit
     (`Configuration.places()`).
     """
     spent, tx, policy = case.got(Spent), case.got(Extracted).tx, case.trusted.configuration
@@ -174,7 +173,7 @@ def parent_unsafe(case: RequestCase) -> Passed:
 
 @rule("ViewStale", 5, "S11", "R8", stages=FIRST)
 def view_stale(case: RequestCase) -> Passed:
-    """Step 5: a roster decides, a quorum of it is alive, and no other chain is far ahead."""
+    """Step 5: a roster is in charge, a quorum is alive, and this enclave is not far behind."""
     trusted = case.trusted
     epoch, policy = trusted.deciding(), trusted.configuration
     if epoch is None:

@@ -3,8 +3,8 @@
 The order of these steps matters:
 
 - This process takes over the store, so that no earlier process can write to it any more.
-- It decrypts the records, with the key of the key service (KMS key) that protects them.
-- It checks the KMS key that the host names now. Only accepted builds may be able to use this key.
+- It decrypts the records, with the help of the KMS key (a key at the key service) that they name.
+- It asks the host which KMS key to use now, and checks that only accepted builds can use that key.
 - If the two KMS keys differ, it encrypts all records again, under the new key.
 
 So an operator can move to the next build with a new KMS key, whose policy names both builds.
@@ -47,7 +47,7 @@ MAX_STORED: Final = 1 << 30
 class Start:
     """What an enclave starts with.
 
-    - `restored`: whether an earlier process had this key, and a seat.
+    - `restored`: whether the key comes from an earlier process that had a seat.
     - `opening`: the number that the store gave to this process. Processes with other numbers cannot
       write to the store.
     """
@@ -109,8 +109,8 @@ async def started(
 def _accepted(records: Records, attesting: Attesting) -> set[str]:
     """Return PCR0 of each build that the newest stored roster accepts.
 
-    No other build may get the key: neither a build that only this operator chose, nor a build that
-    the quorum no longer accepts (threats K6 and K12).
+    Only these builds and the running build may use the KMS key. This shuts out other builds that
+    only this operator chose, or that the quorum no longer accepts (threats K6 and K12).
     """
     text = records.get(TEXT)
     images = attesting.images if text is None else RosterState.parse(text).images

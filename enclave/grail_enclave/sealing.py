@@ -3,13 +3,13 @@
     name stored    HMAC-SHA256(key for names, name)
     value stored   nonce (12) || AES-256-GCM-SIV(key, nonce, [name, value],
                                                  [format, network, operator, name stored])
-    b"state"       sealed likewise: how often the records changed, and the sum of their marks
+    b"state"       sealed likewise: how often the records changed, and a checksum of all records
     b"key"         in clear: [format, operator, the data key as the key service sealed it, and the
                              ARN of the key there]
 
-The mark of a record is HMAC-SHA256(key for marks, name stored || value stored). The sum is the XOR
-of all marks. It is stored in the same database transaction as the records. So when an enclave opens
-the store, it detects each record that the host swapped, deleted, or replaced by an older version.
+Each record has a *mark*: HMAC-SHA256(key for marks, name stored || value stored). The checksum is
+the XOR of all marks, and is written in the same database transaction as the records. So an enclave
+that opens the store notices if the host swapped or deleted a record, or put back an older version.
 
 An enclave cannot detect that the host has restored the whole store of an earlier moment. The voting
 protocol tolerates a few operators whose stores were rolled back (docs/protocol.md, section 10).
@@ -122,7 +122,7 @@ class Sealing:
         return found
 
     def _mark(self, stored: bytes, raw: bytes | None) -> None:
-        """Update the sum of marks for a record that is new, changed or deleted (None)."""
+        """Update the checksum for a record that is new, changed or deleted (None)."""
         self._sum ^= self._marks.pop(stored, 0)
         if raw is not None:
             mark = int.from_bytes(hmac.digest(self._marking, stored + raw, "sha256"), "big")

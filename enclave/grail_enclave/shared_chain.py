@@ -2,10 +2,10 @@
 
 A decided transaction keeps its outpoints locked, until a conflicting transaction is in a block. But
 a host can show its enclave a block that it hides from all others. Suppose that each enclave trusted
-its own chain alone. Then eight such hosts could make their enclaves release the locks. With four
-operators that never saw the decided transaction, they would be a quorum of twelve, and could sign a
-conflicting transaction. So a block frees outpoints only once a quorum of the deciding roster has it
-(docs/protocol.md, section 10, rule 6).
+its own chain alone, and that 12 of 16 operators have locked a transaction. Eight such hosts could
+then make their enclaves release the locks. Together with the four operators that have no lock, the
+eight would be a quorum, and could sign a conflicting transaction. So a block frees outpoints only
+once a quorum of the deciding roster has it (docs/protocol.md, section 10, rule 6).
 """
 
 from __future__ import annotations
@@ -24,9 +24,7 @@ class SharedChain:
         self._end: BlockHash | None = None
 
     def follow(self, tips: Iterable[BlockHash], quorum: int) -> bool:
-        """Update the shared part from each member's best block.
-
-        Returns whether the part has changed.
+        """Update the shared part from each member's best block. Returns whether it has changed.
 
         A member does not count while its best block is on another branch, or unknown to this
         enclave. During that time, a transaction that can no longer confirm may keep its locks.

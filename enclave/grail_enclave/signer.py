@@ -38,8 +38,8 @@ gets the same answer."""
 def require_decided(checked: CheckedTx, proposal: Proposal, decision: Decision) -> None:
     """Raise `Refused` NotDecided unless a quorum decided this very transaction.
 
-    Nobody can submit a digest for signing. The digest is computed from the checked transaction and
-    the outputs that it spends (threat S1). The types prove all other conditions: only the rules
+    The enclave never signs a sighash that it is given: it computes the sighash from `checked`
+    (threat S1). The types of the arguments show that all other checks have passed: only the rules
     make a `CheckedTx`, and only the check of a quorum's votes makes a `Decision`.
     """
     if (decision.family, decision.outpoints) != (proposal.family, proposal.outpoints):
@@ -67,8 +67,8 @@ class GroupSigner:
         offers = self._offers.setdefault(family, OrderedDict())
         self._offers.move_to_end(family)
         offers[offered] = share, nonces
-        # Each share has its own limit. A request gets commitments for all shares, so with a common
-        # limit it could evict its own commitments.
+        # The limit is for each key share, because one request gets commitments for all key shares.
+        # With one limit for all, the last of these commitments could evict the first.
         of_share = [each for each, (of, _) in offers.items() if of is share]
         if len(of_share) > MAX_OFFERS:
             del offers[of_share[0]]

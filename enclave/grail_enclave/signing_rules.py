@@ -138,7 +138,10 @@ def _check_roster(case: RequestCase, named: Roster | None) -> None:
 
 
 def _check_setups(case: RequestCase, checked: CheckedTx) -> None:
-    """Raise `Refused` SingleParty for keys from a one-party setup, unless these are allowed."""
+    """Raise `Refused` SingleParty if one party alone made an app's Groth16 keys.
+
+    That party could forge proofs. The configuration may allow such keys.
+    """
     if case.trusted.configuration.single_party:
         return
     for contract in checked.contracts:
@@ -151,8 +154,8 @@ def _check_setups(case: RequestCase, checked: CheckedTx) -> None:
 def _check_bundles(case: RequestCase) -> None:
     """Raise `Refused` BundleMismatch for a bundle that no transaction of the request names.
 
-    This enclave would ignore the bundle. But other programs that read the request may fail on the
-    bundle. The request would then have locked its inputs, and nobody could finish it (threat S34).
+    Such a bundle does not harm this enclave, but other programs that read the request may fail on
+    it. The request would then have locked its inputs, and nobody could finish it (threat S34).
     """
     own = {contract.vk for contract in case.got(Spell).contracts}
     unnamed = set(case.got(Spent).bundles) - own
@@ -173,10 +176,10 @@ def _check_bundles(case: RequestCase) -> None:
 def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
     """Check that an order names its owner, and has no tokens that the app overlooks.
 
-    If an app has a description, the first term of an order is its owner's mark. The app identifies
-    the owner by this mark. An order may have tokens of the app itself only if the app's `rows` fact
-    counts them. Uncounted tokens would go to the user who settles the order. Raises `Refused`
-    RowPayee or RowCharm.
+    This applies to apps that have a description. Such an app identifies an order's owner by the
+    order's first term (see `MARK`). An order may hold the app's own token only if the action's
+    `rows` fact counts that token. Uncounted tokens would go to the user who settles the order.
+    Raises `Refused` RowPayee or RowCharm.
     """
     for entry in checked.contracts:
         bundle = case.got(Spent).bundles.get(entry.contract.vk)
@@ -196,7 +199,7 @@ def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
 
 
 def _check_unsigned(checked: CheckedTx) -> None:
-    """Raise `Refused` TxShape if the quorum must sign too many inputs, or one with a witness."""
+    """Raise `Refused` TxShape if the quorum's inputs are too many, or one has a witness."""
     count = len(checked.quorum_inputs)
     if count > MAX_OUTPOINTS:
         expected = f"at most {MAX_OUTPOINTS}"

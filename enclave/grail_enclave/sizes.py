@@ -1,4 +1,4 @@
-"""Computes a transaction's signed weight, and checks that nodes relay its outputs."""
+"""For signing rules 13 and 14: whether nodes relay an output, and a transaction's signed weight."""
 
 from __future__ import annotations
 

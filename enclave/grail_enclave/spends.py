@@ -1,8 +1,8 @@
 """Reads confirmed spends from signing requests and from `spent` frames.
 
 A confirmed spend releases the locks of the transactions that conflict with it (docs/protocol.md,
-section 10, rule 6). Anybody may send a spend. It counts if its Merkle proof matches this enclave's
-headers.
+section 10, rule 6). Anybody may report a spend. The report counts if its Merkle proof matches this
+enclave's headers.
 """
 
 from __future__ import annotations

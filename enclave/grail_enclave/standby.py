@@ -18,8 +18,7 @@ from grail_enclave.sockets import Address, connected
 
 TURN: Final = b"\x82\x64turn\xf6"
 GIVEN: Final = b"\x82\x62ok\xf6"
-"""The call and its answer as `host_calls` writes them. They are constants because the codec is not
-loaded yet."""
+"""The call `turn` and its answer (see `host_calls`) in CBOR, whose encoder is not loaded yet."""
 
 START_SECONDS: Final = 60.0
 """Maximum number of seconds that an enclave waits for its host, at the start and after the host has

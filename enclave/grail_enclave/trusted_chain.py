@@ -20,7 +20,8 @@ class TrustedState:
 
     - `heard`: the best header that each operator has reported in a verified message.
     - `agreed`: the next rosters that this enclave's operator chose. The present choice is last.
-    - `alive`: the members with a recent heartbeat. It is None if enclaves send no heartbeats.
+    - `alive`: the members with a recent heartbeat. It is None if enclaves send no heartbeats, or if
+      this enclave is not in the roster that decides.
     """
 
     configuration: Configuration

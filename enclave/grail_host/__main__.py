@@ -115,7 +115,7 @@ def _journal(settings: Settings) -> Journal:
 
 
 def _keys(settings: Settings, path: Path | None) -> list[KeySettings]:
-    """The operator's keys in the current settings file. The first encrypts new records."""
+    """The operator's KMS keys in the current settings file. The first protects new records."""
     now = settings if path is None else read_settings(path)
     return [key for key in (now.key, *now.earlier_keys) if key is not None]
 

@@ -1,7 +1,7 @@
 """Checks who may call the host, before any handler runs (threats D1, D2, D3).
 
-The Host header reveals DNS rebinding, and the Origin header reveals a request from another website.
-Both kinds of request are refused. A request that changes state also needs a token. The host never
+A request is refused if its Host header names another server (DNS rebinding), or its Origin header
+names another website. A request that changes state also needs a token. The host never
 sends CORS headers, so browsers do not let another website read the responses.
 """
 
@@ -20,7 +20,7 @@ NAMES = ("127.0.0.1", "localhost")
 SAFE_METHODS = ("GET", "HEAD")
 
 KNOWN = "grail.known"
-"""The key in an ASGI scope for the name of the caller's token, which is empty without a token."""
+"""Key in the ASGI scope. Its value is the name of the caller's token, or "" if there is none."""
 
 HEADERS = [
     (b"cache-control", b"no-store"),

@@ -155,7 +155,7 @@ class Api:
         return msgspec.json.encode(await self.service.turns.take(asked, _requester(request)))
 
     async def turn_done(self, request: Request) -> bytes:
-        """End the caller's turn."""
+        """End the caller's turn at a pool, so that the next user in the queue may trade."""
         return msgspec.json.encode(self.service.turns.done(await self._small(request, TurnDone)))
 
     async def status(self, request: Request) -> bytes:

@@ -43,7 +43,7 @@ class AppShelf:
             self._read(path)
 
     def _read(self, path: Path) -> None:
-        """Read one bundle and its description from the folder. Delete them if they are damaged."""
+        """Read a bundle and its description. If either is damaged, delete the bundle's file."""
         try:
             bundle = Bundle.parse(path.read_bytes())
             self._bundles[bundle.vk] = bundle
@@ -55,7 +55,7 @@ class AppShelf:
             path.unlink(missing_ok=True)
 
     def take(self, bundles: Iterable[bytes]) -> None:
-        """Store the bundles of apps that have transactions. Invalid bundles are ignored."""
+        """Store bundles, and ignore invalid ones. The caller checks that their apps are in use."""
         for raw in bundles:
             vk = hashlib.sha256(raw).digest()
             if vk not in self._bundles:

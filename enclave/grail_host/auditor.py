@@ -1,11 +1,12 @@
 """Sends the enclave the ancestors of the anchors that it accepted, for a full check.
 
 An anchor is a transaction that a quorum has signed. An enclave accepts an anchor without its
-history (protocol.md section 11). The history is checked later, because all enclaves may have the
-same bug, and keys can be stolen. So the host uses its own node to follow the history of each anchor
-back to the transactions that minted its charms, and sends the history to the enclave. It sends a
-few transactions at a time (a *part*), so that votes are hardly delayed. A host that withholds a
-part can prevent an alarm, but cannot cause a wrong signature.
+history (protocol.md section 11). But an anchor can be incorrect: all enclaves may have the same
+bug, and keys can be stolen. So the host follows each anchor's history on its own node, back to the
+transactions that minted the charms. The enclave checks this history, and raises an alarm if a
+quorum signed an incorrect transaction. The host sends a few transactions at a time (a *part*), so
+that votes are hardly delayed. A host that withholds a part can prevent an alarm, but cannot cause a
+wrong signature.
 """
 
 from __future__ import annotations
@@ -136,8 +137,7 @@ class Auditor:
                 done = txid in self._whole or await self._check(txid)
             except GrailError as exc:
                 if isinstance(exc, Unavailable) and getattr(exc, "code", None) != NOT_FOUND:
-                    # The node or the enclave cannot be reached, so the other anchors would fail
-                    # too.
+                    # The node or the enclave is down, so the other anchors would fail too.
                     self._queue.move_to_end(txid)
                     raise
                 trouble.append(exc)

@@ -41,16 +41,16 @@ PAUSE = 1.0
 MAX_WATCHED = 4_096
 """Maximum number of undecided transactions to watch. The enclave remembers as many.
 
-The oldest are dropped first. Decided transactions do not count, and are never dropped: votes cost
-nothing, so anybody could evict them by asking for many votes. The enclave itself limits the number
-of decided transactions.
+The oldest are dropped first. Decided transactions do not count, and are never dropped. Otherwise
+anybody could evict them by asking for many votes, which cost nothing. The enclave itself limits the
+number of decided transactions.
 """
 
 LOOKBACK = 144
 """Maximum number of past blocks to search, after a downtime or for a newly watched transaction."""
 
 MAX_ASKED = 16
-"""Maximum number of block heights that the host looks up to find where a search can begin."""
+"""Maximum number of blocks in `Watched.made` whose heights are looked up, to shorten a search."""
 
 Spend = tuple[int, Family, tuple[bytes, ...]]
 """A spend in a block: the index of the spending transaction, the watched family that it affects,
@@ -133,7 +133,7 @@ class Conflicts:
         return self._seen[-1][0] if self._seen else 0
 
     def watches(self, family: Family) -> bool:
-        """Whether a transaction is watched. That ends when it, or a conflict, is k blocks deep."""
+        """Whether a transaction is still watched: until it, or a conflict, has k blocks on top."""
         return family in self._watched
 
     def in_block(self, family: Family) -> bool:
@@ -323,9 +323,9 @@ class Conflicts:
     async def _gone(self, watched: Watched) -> bool:
         """Whether a block may have spent one of the transaction's inputs already.
 
-        That is so if the input's output is missing from the UTXO set, unless the parent that
-        creates it is still in the mempool. The inputs of parents are not checked, because they are
-        always spent once the parent confirms.
+        That is so if a coin that it spends is missing from the UTXO set, unless the parent that
+        creates the coin is still in the mempool. The inputs of parents are not checked, because
+        they are always spent once the parent confirms.
         """
         own = [outpoint for outpoint, path in watched.paths.items() if len(path) <= 1]
         for outpoint in own:

@@ -58,8 +58,8 @@ class EnclaveCalls:
 
     - `path`: the address at which the server listens
     - `place`: the store, which is a file or the address of a database
-    - `keys`: returns the current keys of the key service. The first key encrypts new records. Older
-      records may be encrypted with the other keys.
+    - `keys`: returns the operator's keys at the key service. The first key protects new records.
+      Older records may need the other keys.
     - `lease`: decides which machine works, if the operator has machines in several zones
     - `configuration`: the path of the enclave's configuration, for an enclave that cannot read
       files

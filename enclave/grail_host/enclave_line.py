@@ -19,7 +19,7 @@ ANSWER_SECONDS = 30.0
 """Timeout for the reply to one frame. It is long because a large request needs many checks."""
 
 CONNECTIONS = 4
-"""Maximum number of connections. The enclave answers only one frame at a time."""
+"""Maximum number of connections. A few suffice, because the enclave answers one frame at a time."""
 
 
 class EnclaveLine(ABC):

@@ -1,4 +1,4 @@
-"""Completes the end of the previous epoch for this host's enclave.
+"""Fetches what this host's enclave still needs from the previous epoch.
 
 An epoch is the time in which one roster decides. At its end, each member signs a closing message,
 which lists the member's decisions. An enclave begins the next epoch once it has closing messages
@@ -58,7 +58,7 @@ class EndedEpoch:
         await run_periodically("the end of the epoch before", self.look, PAUSE, spread=0.2)
 
     async def look(self) -> float | None:
-        """Fetch what the enclave lacks. Returns the seconds until the next call."""
+        """Fetch what the enclave lacks. Returns the seconds to wait, or None for `PAUSE`."""
         status = await self._enclave.status()
         if len(status.seats) < 2 or not status.seats[-1].begun or status.roster == self._done:
             self._wait = PAUSE
@@ -86,8 +86,7 @@ class EndedEpoch:
         if known is None:
             return True  # a block contains the transaction, or a conflicting one
         start = status.seats[-1].start
-        # A member may have sent a request without its evidence. The enclave accepts only a valid
-        # one.
+        # Try each member's copy of the request: the enclave refuses a copy that lacks its evidence.
         for request in [known.body] if known.body else await _requests(members, lock):
             if await self._conflicts.watch_lock(lock, start, [request]) is None:
                 continue

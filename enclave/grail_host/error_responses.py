@@ -16,10 +16,7 @@ log = logging.getLogger("grail_host")
 
 
 class Problem(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The body of an error response of the host.
-
-    Refusals by the enclave are signed CBOR instead.
-    """
+    """The JSON body of an error of the host. A refusal by the enclave is signed CBOR instead."""
 
     error: str
     message: str

@@ -68,9 +68,7 @@ class Finisher:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     def decided(self, frame: Frame) -> None:
-        """Begin to wait for a transaction.
-
-        `frame` is the `commit` frame by which the enclave locked it.
+        """Begin to wait for the transaction that the enclave locked with this `commit` frame.
 
         A later version of the same transaction, which pays a higher fee, replaces the earlier
         version. The enclave no longer signs the earlier one.
