@@ -2,8 +2,8 @@
 
 After a reorganisation the host sends the new branch from the fork on; the enclave compares the work
 itself and follows the heavier branch. A host that hides or invents headers harms only liveness.
-After a downtime this module brings the headers that the enclave missed; `roster_spells` and
-`conflicts` bring the transactions.
+After a downtime this module sends the headers that the enclave missed. The modules `roster_spells`
+and `conflicts` send the missed transactions.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ DEEPEST = 100
 def frame_end(first: int, last: int) -> int:
     """The last height in the frame that begins with the header at height `first`.
 
-    Frames end at fixed heights, wherever they begin. So in `grail.local()`, where all enclaves
-    share one process, they get equal frames, and each frame is checked only once.
+    Frames end at fixed heights, so that all enclaves get equal frames. In `grail.local()`, where
+    the enclaves share one process, each frame is then checked only once.
     """
     return min(first - first % MAX_HEADERS + MAX_HEADERS - 1, last)
 
@@ -83,7 +83,7 @@ class Follower:
             block = info.previous
 
     async def _tried(self, best: BestHeader) -> int:
-        """The height of the fork, if the node does not know the enclave's best block.
+        """Find the height of the fork when the node does not know the enclave's best block.
 
         The enclave accepts a header only if it has the parent, so the node's headers are tried one
         by one, backwards.

@@ -95,8 +95,8 @@ class OperatorHost:
     async def _resumed(self) -> None:
         """After a restart, watch the transactions in the journal again.
 
-        The enclave refuses spends in blocks whose headers it does not have. So the headers are sent
-        first.
+        The enclave refuses the report of a spend if it lacks the header of the spend's block. So
+        this method first waits until `Conflicts` has sent the headers.
         """
         requests = self._finisher.resume()
         await self._conflicts.looked.wait()

@@ -6,8 +6,7 @@ must search new blocks for either transaction, and report it to the enclave. Wit
 the enclave would keep its lock, and refuse new requests once it has too many locks (threat S33).
 
 A lost or changed file does not affect safety, since the enclave checks the votes in each file.
-Files are named by family: all versions of a transaction that differ only in the amount of the
-change.
+Each file is named after the transaction's family, which stays the same if only the change differs.
 """
 
 from __future__ import annotations
@@ -31,12 +30,12 @@ class Journal:
         self.kept = dict(kept or {})
 
     def keep(self, family: Family, frame: Frame) -> None:
-        """Store a frame. A frame that cannot be stored does not stop the enclave from signing."""
+        """Store a frame. If writing fails, the frame stays in memory, and signing goes on."""
         self.kept[family] = frame
         self.write()
 
     def write(self) -> None:
-        """Try again to store frames that could not be stored."""
+        """A hook for subclasses, which write the frames in `kept` to a disk or a database."""
 
     def drop(self, family: Family) -> None:
         """Delete the frame of a transaction that the host no longer watches."""
@@ -60,7 +59,7 @@ class FolderJournal(Journal):
         self._full = False
 
     def write(self) -> None:
-        """Try again to store frames that could not be stored. A full disk is logged only once."""
+        """Move the frames from memory to the folder. A full disk is logged only once."""
         if not self.kept:
             return
         for family, frame in list(self.kept.items()):

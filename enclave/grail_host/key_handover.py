@@ -57,7 +57,7 @@ Held = tuple[bytes, dict[int, bytes]]
 Read = TypeVar("Read")
 
 LATE = 2.0
-"""If a quorum took t seconds to answer, the other members get t + `LATE` seconds more."""
+"""Once a quorum has answered, after t seconds, wait another t + `LATE` seconds for the others."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,8 +128,9 @@ class Members:
 
 @dataclass(frozen=True, slots=True)
 class _Parts:
-    """The messages in which dealers deal new shares. They are encrypted to the keys in `firsts`.
+    """The messages with the dealers' parts, from which the new members compute their shares.
 
+    The parts are encrypted to the keys in `firsts`, the first messages of the new members.
     `good` maps each seat of the new roster to the dealers whose messages are valid for that seat.
     """
 
@@ -177,7 +178,7 @@ async def pass_key_on(rosters: Sequence[Members], ids: Sequence[OutPoint], own: 
 async def ask_to_close(before: Members, after: Members, ended: OutPoint) -> list[Closing]:
     """Ask members of the previous roster for their closing messages. Returns those that arrive.
 
-    `after` are all members of the next roster. Their signatures prove that they hold the key.
+    The request proves that the next roster, `after`, holds the key: it has its members' signatures.
     """
     for held in await _dealings(after):
         close = Frame(EPOCH_CLOSE, [ended.serialize(), _said(held, after)])
@@ -186,7 +187,7 @@ async def ask_to_close(before: Members, after: Members, ended: OutPoint) -> list
 
 
 def _said(held: Held, members: Members) -> Sequence[object]:
-    """The fields of a frame that prove who holds a share of a dealing."""
+    """The proof of who holds a share of a dealing, as fields for a frame."""
     group, words = held
     return [group, [words.get(seat, b"") for seat in range(1, len(members.terms.keys) + 1)]]
 
@@ -194,8 +195,8 @@ def _said(held: Held, members: Members) -> Sequence[object]:
 async def _deal_anew(rosters: Sequence[Members], own: int) -> Held:
     """Have the key dealt to the newest roster. Returns the new dealing.
 
-    The dealers are the latest roster in which a quorum has shares. If only a few members of the
-    newest roster lack a share, the other members of that roster deal.
+    The dealers are the members of the latest roster in which a quorum has shares. That is the
+    newest roster itself if only a few of its members lack a share.
     """
     for dealers in reversed(rosters):
         for group, _ in await _dealings(dealers):
@@ -230,7 +231,7 @@ async def _dealt_by(dealers: Members, group: bytes, after: Members, own: int) ->
 
 
 async def _taken(parts: _Parts, after: Members, own: int) -> Held:
-    """Let all new members take shares from the same dealers.
+    """Let all new members compute their shares from the parts of the same dealers.
 
     A member counts as a liar if it received valid messages but does not confirm its share. Then the
     others try again with other dealers.
@@ -260,7 +261,7 @@ async def _taken(parts: _Parts, after: Members, own: int) -> Held:
 
 
 def _quarrels(parts: _Parts, new: KeyTerms) -> Mapping[XOnlyKey, set[XOnlyKey]]:
-    """For each key, the members with whom its owner disagrees.
+    """For each member, the members with whom it disagrees. Members are named by their keys.
 
     A dealer and a new member disagree if the new member says that the dealer's message is invalid
     or missing. One of the two lies, or is cut off.
@@ -312,13 +313,13 @@ async def _begin(
     close = Frame(EPOCH_CLOSE, [ended.serialize(), told])
     closings = await before.ask(close, Closing.from_fields)
     if len(closings) < before.terms.quorum and earlier:
-        # A member that was away has not begun this epoch yet, so it cannot end it.
+        # A member that was away cannot end an epoch that it has not begun. Help it to begin.
         await _bring_end(before, earlier[-1])
         closings = await before.ask(close, Closing.from_fields)
     if sum(now) < after.terms.quorum:
         _enough(closings, before, "ended their epoch")
     await _bring(after, closings.values())
-    if not all(await begun()):  # members in the new epoch have the closing messages
+    if not all(await begun()):  # fetch the closing messages from members that have begun
         await _bring_end(after, ended)
     _enough([has for has in await begun() if has], after, "began their epoch")
 
@@ -331,7 +332,7 @@ async def _bring_end(members: Members, ended: OutPoint) -> None:
         said = set((await members.ask(one, Closing.from_fields)).values())
         told |= said
         if not said and operator >= len(members.terms.keys):
-            break  # the ended roster may have had more members
+            break  # not earlier: the ended roster may have been larger than this one
     await _bring(members, told)
 
 

@@ -35,7 +35,7 @@ MOST: Final = 200
 """Maximum number of entries that one call of `look` requests."""
 
 NOBODY: Final = XOnlyKey(bytes(XOnlyKey.SIZE))
-"""The lowest possible key. A list that starts after it contains all owners."""
+"""The lowest possible key. Asking for the entries after this key lists all entries."""
 
 Page = Annotated[tuple[tuple[XOnlyKey, U32], ...], Most(10_000)]
 
@@ -73,9 +73,9 @@ class EntryCopier:
     async def _copy(self, other: Transport) -> int:
         """Copy missing entries from a member. Returns the number of copied entries.
 
-        Entries are listed by their public keys (owners), and each call begins at a random key. With
-        a fixed start, every call could use up its `MOST` requests on the same entries: those that
-        this enclave refuses, or that a lying member lists but does not have.
+        Entries are listed in the order of their owners' keys. Each call begins at a random key.
+        With a fixed start, every call could use up its `MOST` requests on the same entries: those
+        that this enclave refuses, or that a lying member lists but does not have.
         """
         own = dict([each async for each in _listed(self._enclave.ask)])
         asked = copied = 0
@@ -95,7 +95,7 @@ class EntryCopier:
 async def _listed(
     ask: Callable[[Frame], Awaitable[Reply]], first: XOnlyKey = NOBODY
 ) -> AsyncIterator[tuple[XOnlyKey, int]]:
-    """The owners and versions of an enclave's entries, beginning with the owner after `first`."""
+    """The owner and version of each entry: those after the key `first`, then those up to it."""
     for start, end in ((first, None), (NOBODY, first)):
         after = start
         while page := read(Page, (await ask(Frame(KEYSTORE_LIST, bytes(after)))).unwrap(), "list"):

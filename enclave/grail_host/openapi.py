@@ -1,4 +1,4 @@
-"""Makes the OpenAPI 3.1 description of the API from the list of its endpoints."""
+"""Makes the OpenAPI 3.1 description of a host's HTTP API from the list of its endpoints."""
 
 from __future__ import annotations
 

@@ -35,18 +35,18 @@ HURRY = 0.25
 AGAIN = 0.5
 """Seconds until the next attempt after an error. The enclave may start later than its host."""
 TALKS = 3
-"""Number of peers that the enclave contacts at a tick. It contacts one while no roster is known."""
+"""Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 SHARE = 2.0
-"""A pause is at least this many times as long as the last tick, to spare a busy machine."""
+"""On a busy machine, a pause grows to this multiple of the last tick's duration, up to `PAUSE`."""
 PATIENCE = 2.0
-"""Seconds for which `look` waits. Slower exchanges continue in the background."""
+"""Seconds for which `look` waits for other hosts. Slower exchanges continue in the background."""
 CARRY_SECONDS = 10.0
 """Timeout for one message and its answer."""
 LONELY = 30.0
 """Seconds without any link after which the host logs a warning."""
 MOST = 16
-"""Maximum number of messages that a link carries between two ticks, and of messages that wait for
-the link. An exchange has four messages, or a few more while an enclave reads earlier rosters."""
+"""Maximum number of messages that a link carries between two ticks. As many may wait in its queue.
+Two enclaves usually exchange four messages, or a few more while one fetches earlier rosters."""
 
 log = logging.getLogger("grail_host")
 
@@ -171,9 +171,9 @@ class Carrier:
         await self._stack.aclose()
 
     async def _connected(self) -> Transport:
-        """A transport to the current hosts, since operators join and leave."""
+        """A transport to all hosts. It is opened again when operators have joined or left."""
         hosts = self._peers.renew()
-        if self._key is None:  # if the enclave has not started, fail here and not for each link
+        if self._key is None:  # if the enclave is not up yet, fail once here, not for each link
             self._key = (await self._enclave.status()).key
         if self._transport is None or hosts != self._hosts:
             await self._hang_up()
@@ -252,7 +252,6 @@ class Carrier:
             return (await transport.ask(place, frame)).unwrap()
 
     def _give_up(self, url: str, line: Line) -> None:
-        """Forget a link, unless a new link has replaced it."""
         if self._lines.get(url) is line:
             del self._lines[url]
             self._lost = True

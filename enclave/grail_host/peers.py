@@ -24,7 +24,7 @@ Connect = Callable[[Sequence[Host]], AbstractAsyncContextManager[Transport]]
 
 @dataclass(frozen=True, slots=True)
 class Cut:
-    """A file with the URLs of unreachable hosts, by which devnets simulate partitions."""
+    """A file with the URLs of hosts to treat as unreachable, to simulate a network partition."""
 
     path: Path
 
@@ -40,7 +40,7 @@ class Cut:
 
 @dataclass(frozen=True, slots=True)
 class _Reaching:
-    """A transport that cannot reach the hosts in the file of a `Cut`."""
+    """A transport that treats the hosts listed in `cut` as unreachable."""
 
     inner: Transport
     hosts: Sequence[Host]
@@ -61,7 +61,7 @@ class Peers:
         renewed: Callable[[], Sequence[Host]] | None = None,
         cut: Cut | None = None,
     ) -> None:
-        """`renewed` returns the current list of hosts, since operators join and leave."""
+        """`renewed` returns the current list of hosts, which changes as operators come and go."""
         self.hosts = tuple(hosts)
         self._bare = connect
         self._renewed = renewed

@@ -18,7 +18,7 @@ async def run_periodically(
     """Call `look` until cancelled. An error that repeats is logged only once.
 
     `look` may return the number of seconds until the next call. The default is `pause`. Each pause
-    is extended by a random part, up to `spread` times the pause, so that sixteen hosts do not call
+    is extended by a random part, up to `spread` times the pause, so that the hosts do not all call
     at the same time.
     """
     said = ""

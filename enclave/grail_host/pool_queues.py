@@ -30,10 +30,10 @@ SILENCE = 6.0
 """Seconds without a request after which a ticket loses its place."""
 
 UNUSED = 3.0
-"""Seconds after which a turn ends if its owner has not confirmed that the turn is in use."""
+"""Seconds after which a turn ends, unless the wallet has confirmed that it is using the turn."""
 
 HOLD = 1.0
-"""Maximum number of seconds for which the host delays its answer until the turn begins."""
+"""Maximum number of seconds for which the host holds back an answer, waiting for the turn."""
 
 MAX_QUEUES = 1_024
 """Maximum number of queues. The least recently used queue is dropped first."""
@@ -48,8 +48,8 @@ MAX_OWN = 64
 class TurnAsked(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A request for a place in a queue, or for the position of a ticket.
 
-    `what` names the output to be spent, by the id of its guarded address (32 bytes in hex). `stays`
-    confirms that the ticket's turn is in use. If that turn is over, the ticket gets no new place.
+    `what` names the pool, by the id of its guarded address (32 bytes in hex). With `stays`, the
+    wallet confirms that it is using its turn. If that turn is over, the wallet gets no new place.
     """
 
     what: str

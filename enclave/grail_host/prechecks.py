@@ -35,7 +35,7 @@ LOOKED_AT = 16
 """Maximum number of outputs to look up at once, so that invented inputs cause little work."""
 
 NETWORK = bytes(32)
-"""Any network's id works here, since families are only compared with each other."""
+"""A dummy network id for `family_of`. Any id works: the results are only compared to each other."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,9 +62,11 @@ class Prechecks:
 
         The fee is checked only with `first`, which means that nobody has voted for the request yet.
         The fee has to reach the current minimum of the node's mempool. A cheaper transaction would
-        block the outputs that it spends until fees fall. The last transaction that fits into a
-        chain of unconfirmed transactions can get no child that raises the fee. So it must also pay
-        as much as all its ancestors together, which makes miners include the whole chain.
+        block the outputs that it spends until fees fall.
+
+        A chain of unconfirmed transactions has a maximum length. Once it is full, no child can be
+        added to raise its fee. So the transaction that fills the chain must pay as much as all its
+        ancestors together, which makes miners include the whole chain.
         """
         key = hashlib.sha256(request).digest()
         if key not in self._valid:
@@ -115,7 +117,7 @@ class Prechecks:
             # which transaction gets a guarded output. A conflicting transaction in a block has won.
             if not txin.witness and not await self._spent_in_block(txin.outpoint):
                 continue
-            # An earlier version of the same transaction, with a lower fee, is not a conflict (G9).
+            # A version of the same transaction with another fee is not a conflict (threat G9).
             if txin.witness and await self._raises(tx, txin.outpoint):
                 continue
             if await self._node.has(tx, LOOKED_AT):
@@ -167,7 +169,6 @@ class Prechecks:
         return await self._waiting(outpoint.txid) is None
 
     async def _waiting(self, txid: Txid) -> MempoolEntry | None:
-        """A transaction's entry in the mempool, or None if it is not there."""
         try:
             return await self._node.getmempoolentry(txid)
         except NodeError as exc:
@@ -180,7 +181,7 @@ class Prechecks:
 def readable(request: bytes) -> Asked | None:
     """Read the transaction of a request.
 
-    Returns None if the request cannot be read. The enclave then refuses it with a signed answer.
+    Returns None if the request cannot be read: the host passes it on, and the enclave refuses it.
     Raises `Refused` LeafMissing if the request does not contain what the quorum needs to sign each
     input.
     """

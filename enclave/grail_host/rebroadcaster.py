@@ -34,7 +34,7 @@ MAX_KEPT = 1_024
 """Maximum number of transactions in memory. The oldest is dropped first."""
 
 GIVEN_UP = 144
-"""Number of blocks after which an unconfirmed transaction is dropped."""
+"""Number of blocks after which the host stops publishing a transaction that does not confirm."""
 
 log = logging.getLogger("grail_host")
 

@@ -1,8 +1,8 @@
 """Stores an enclave's encrypted records, in SQLite or in PostgreSQL.
 
-The host cannot read the names and values that it stores. Each enclave opens the store when it
-starts. From then on, the store refuses writes from earlier enclaves. So if an operator has two
-enclaves, the newer one knows every vote and promise of the older one.
+The host cannot read the names and values that it stores. Each enclave opens and reads the store
+when it starts. From then on, the store refuses writes from earlier enclaves. So if an operator has
+two enclaves, the older one can store no vote or promise that the newer one does not know.
 
 If an operator has machines in several zones, the store also contains the lease. The lease says
 which machine's enclave works. That machine renews it regularly (`zone_lease`).
@@ -99,7 +99,7 @@ class RecordStore(ABC):
     def page(self, after: bytes, size: int) -> list[tuple[bytes, bytes]]:
         """The records that follow a name, sorted by name. The list is empty at the end.
 
-        The records have `size` bytes together, or slightly more, since the last record is complete.
+        The list ends with the record that brings it to `size` bytes, or after `PAGE_ROWS` records.
         """
         with self._transaction() as run:
             rows = run(PAGE, (after, PAGE_ROWS, size))
@@ -243,8 +243,8 @@ def _sqlite_errors() -> Iterator[None]:
 
 GONE_SECONDS = 10
 """Seconds after which the server considers a silent client dead, and rolls back its transaction.
-The server's default is two hours. During this time, a machine that failed while it was writing
-would lock out the next machine."""
+The server's default is two hours. For that long, a machine that failed while it was writing would
+lock out the machine that takes over."""
 
 CLIENT = {
     "connect_timeout": 10,
@@ -253,11 +253,11 @@ CLIENT = {
     "keepalives_count": 3,
     "tcp_user_timeout": 15_000,
 }
-"""Timeouts after which this client considers the server dead. The address can override them."""
+"""Timeouts after which this client considers the server dead. The store's URL can override them."""
 
 
 class PostgresStore(RecordStore):
-    """Records in a separate database on a PostgreSQL server, given by a `postgresql://` address."""
+    """Records in a PostgreSQL database of their own, given by a `postgresql://` address."""
 
     def __init__(self, address: str, *, durable: bool = True) -> None:
         try:

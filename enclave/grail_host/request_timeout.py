@@ -33,7 +33,7 @@ class Deadline(H11Protocol):
             self._make_room()
 
     def data_received(self, data: bytes) -> None:
-        """Remember when data arrived."""
+        """Remember when data arrived, to find the connection that has been idle the longest."""
         self._heard = self.loop.time()
         super().data_received(data)
 

@@ -163,7 +163,7 @@ class HostService:
             self.finisher.decided(frame)
 
     async def _keep_apps(self, frame: Frame, reply: Reply) -> None:
-        """Store bundles, which wallets ask for, and which the enclave needs to check histories."""
+        """Store the bundles in a frame, for wallets and for later checks of a coin's ancestors."""
         if reply.refusal is not None:
             return
         if frame.kind == frames.COMMIT:
@@ -179,15 +179,15 @@ class HostService:
             self.auditor.learn(bundles)
 
     async def _watch_conflicts(self, frame: Frame, reply: Reply) -> None:
-        """Watch for transactions that conflict with the request, or with what blocked it."""
+        """Watch for spends that conflict with the request, or with the blocker in its refusal."""
         if self.auditor is not None and reply.refusal is None and frame.kind in REQUESTS:
             await self.auditor.note(REQUESTS[frame.kind](frame.body))
         if reply.blocker is not None and reply.blocker.body:
             decided = bool(reply.blocker.decision)
             await self.conflicts.watch(reply.blocker.body, late=True, decided=decided)
         elif reply.refusal is None and frame.kind in REQUESTS:
-            # A quorum may have decided some time ago. Then a block that was searched before may
-            # contain a conflicting transaction.
+            # Later steps may come long after the decision. Then the host must search past blocks
+            # again, since one of them may contain a conflicting transaction.
             late = frame.kind not in PRECHECKED
             decided = frame.kind in (frames.COMMIT, frames.SHARE)
             request = REQUESTS[frame.kind](frame.body)
@@ -209,7 +209,7 @@ class HostService:
         return answered
 
     async def _check_inputs(self, frame: Frame) -> None:
-        """Check that all inputs are unspent, unless the request cannot be read."""
+        """Check that all inputs are unspent. An unreadable request is left to the enclave."""
         try:
             request = REQUESTS[frame.kind](frame.body)
         except InvalidInput:

@@ -23,7 +23,7 @@ class NodeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PeerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The host of another operator. Without the `key` of its enclave, the host is asked for it."""
+    """Another operator's host. `key` is its enclave's key; if empty, that host is asked for it."""
 
     url: str
     token: str
@@ -39,7 +39,7 @@ class KeySettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     - `credentials`: the path of a file that `aws configure export-credentials --format process`
       wrote
     - `server`: host and port of the key service
-    - `root`: the path of a root certificate, for the key service of a devnet
+    - `root`: the path of the key service's root certificate. Only a devnet needs it
     """
 
     arn: str
@@ -52,7 +52,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The settings file of a host, in JSON. Other names than these are refused.
 
     socket          address at which the enclave listens: a path, or `vsock:CID:PORT` on Nitro
-    calls           address at which the host listens for calls of the enclave
+    calls           address at which the enclave calls its host, to reach `store` and key service
     port            port of the API on 127.0.0.1
     token, tokens   tokens for the API, each with its own quota. Give the other operators' hosts a
                     token that no wallet uses
@@ -69,7 +69,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cut             file with the URLs of hosts that cannot be reached, for tests
     apps            folder of the apps that the host serves to wallets
     store           the enclave's encrypted records: an SQLite file, or a `postgresql://` address
-    key             key that encrypts these records from the enclave's next start on
+    key             KMS key that encrypts these records. A change applies when the enclave restarts
     earlier_keys    other keys with which records may still be encrypted
     zone            zone of this machine, if the operator has machines in several zones. One machine
                     works, and another one takes over after `takeover_after` seconds of silence

@@ -37,9 +37,10 @@ log = logging.getLogger("grail_host")
 
 @dataclass(frozen=True, slots=True)
 class _ByMember:
-    """Sends frames to a roster's members, with the signatures that permit this host to do so.
+    """Sends frames to a roster's members, each with a permit that this host's enclave has signed.
 
-    `places` has each member's index in `signatures`, which is also its number in `inner`.
+    `signatures` has one permit for each member. `places` has each member's index in `signatures`,
+    which is also its number in `inner`.
     """
 
     inner: Transport
@@ -85,7 +86,7 @@ class ShareWatcher:
             self._done = newest
             return
         if self._next[0] != newest:
-            before = (place + status.epoch) % len(status.keys)  # the first host varies
+            before = (place + status.epoch) % len(status.keys)  # each epoch has another order
             self._next, self._tries = (newest, time.monotonic() + before * self._turn), 0
         if time.monotonic() < self._next[1]:
             return
@@ -99,10 +100,10 @@ class ShareWatcher:
     async def _needed(self, seats: Sequence[EpochSeat]) -> bool:
         """Whether there may be something to do for this host.
 
-        The enclave may lack its share of the key, or may not have begun its epoch. Or it still has
-        earlier shares, which are deleted once all members have shares of the same dealing. An
-        enclave that is new in the roster never had earlier shares. Then its host cannot tell
-        whether all members have theirs, and this returns True.
+        True if the enclave lacks its share of the key, or has not begun its epoch. Also True if it
+        still has earlier shares: these are deleted once all members have their new shares, so they
+        show that the handover is incomplete. An enclave that is new in the roster has no earlier
+        shares that could show this, so the answer is always True for it.
         """
         *earlier, newest = (seat for seat in seats if seat.index is not None)
         if not earlier or not newest.begun or not await self._held(newest):

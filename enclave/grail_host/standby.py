@@ -23,7 +23,7 @@ log = logging.getLogger("grail_host")
 
 
 async def stand_by(lease: ZoneLease, port: int) -> None:
-    """Wait until this host may listen on its port. Meanwhile, signals end the process at once."""
+    """Wait until this host may listen on its port. Meanwhile, SIGTERM or SIGINT ends it at once."""
     numbers = signal.SIGTERM, signal.SIGINT
     handlers = {number: signal.signal(number, signal.SIG_DFL) for number in numbers}
     try:

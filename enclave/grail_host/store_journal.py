@@ -31,7 +31,7 @@ class StoreJournal(Journal):
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="grail-journal")
 
     def write(self) -> None:
-        """Try again to store frames that could not be stored."""
+        """Have the background thread move the frames from memory to the database."""
         for family in list(self.kept):
             self._ask(partial(self._note, family))
 

@@ -52,21 +52,21 @@ class ZoneLease:
         """`place` is the address of the store, and `takeover_after` is in seconds.
 
         `ask_node` sends any request to this machine's Bitcoin node, and raises `GrailError` if the
-        node does not answer. The lease belongs to a machine, not to a zone: after the failure of a
-        zone, AWS may start the replacement machine in a zone where the operator already has a
-        machine.
+        node does not answer.
         """
+        # The lease names a machine, not only its zone, because a zone can have two machines: AWS
+        # may replace the machine of a failed zone by one in a zone that already has one.
         self._machine = f"{zone}@{socket.gethostname()}/{BOOT.read_text()[:8]}"
         self._ask_node = ask_node
         self._place = place
         self._patience = takeover_after
         self._store: RecordStore | None = None
-        # This thread is not the one that writes records. In a shared thread, a large write would
-        # delay the renewal, and the zone would seem to have failed.
+        # The lease has its own thread. Otherwise a large write of records would delay the renewal,
+        # and the zone would seem to have failed.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="grail-lease")
         self._working = 0
         self._fruitless = False
-        """Whether the last enclave on this machine ended before it worked."""
+        """Whether this machine took the lease, but its enclave has not finished starting since."""
         self.taken = asyncio.Event()
         """Set when this machine gets the lease, so that its enclave may work."""
         self.lost = asyncio.Event()
@@ -110,7 +110,7 @@ class ZoneLease:
         return (2 * self._patience if self._fruitless else 0) if own else self._patience
 
     async def is_still_ours(self) -> bool:
-        """Whether this machine still holds the lease. Raises `Unavailable`."""
+        """Renew the lease. Returns False if another machine holds it. Raises `Unavailable`."""
         try:
             await self._asked(lambda store: store.renew_lease(self._machine))
         except StoreTaken:
@@ -121,7 +121,7 @@ class ZoneLease:
 
     @contextmanager
     def working(self) -> Iterator[None]:
-        """The lease is renewed inside the `with` block, while an enclave works on this machine."""
+        """Mark that an enclave works on this machine. `keep` renews the lease only meanwhile."""
         self._working += 1
         try:
             yield

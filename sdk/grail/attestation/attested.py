@@ -1,4 +1,4 @@
-"""Verifies an attestation document, without comparing its values with a policy.
+"""Verifies that an attestation document is genuine. `verifier` checks if its build is accepted.
 
 The cheapest checks run first (threat A18): size and form, the pinned (trusted) root certificate,
 the document's signature, and then the signatures of the certificates. Nothing is returned or cached
@@ -28,7 +28,7 @@ EMULATED = "emulated, no isolation"
 class Attested(Document):
     """The values of an attestation document that was verified under the pinned root.
 
-    No policy has been applied to these values yet.
+    Nobody has checked yet whether the PCRs are those of an accepted build.
 
     - `chain`: the common names of the certificates, from the root down.
     - `debug`: whether the enclave runs in debug mode. Its console can then be read, and its PCRs
@@ -90,9 +90,8 @@ class Attested(Document):
 def attested(raw: bytes, root: Root, *, allow_debug: bool = False) -> Attested:
     """Verify a document under `root`, for the time that the document states.
 
-    The caller must also check the PCRs, the nonce, and the commitment in `user_data`. With
-    `allow_debug`, zero PCRs are accepted. Use `allow_debug` only to display a document. Raises
-    `AttestationInvalid`.
+    The caller must also check the PCRs, the nonce and `user_data`. `allow_debug` accepts the zero
+    PCRs of debug mode: use it only to display a document. Raises `AttestationInvalid`.
     """
     from grail.attestation.chain import Chain
 

@@ -1,4 +1,4 @@
-"""Reads the measurement of an enclave build, that is its PCRs, from a file.
+"""Reads the PCRs of an enclave build (its measurement) from a file, to accept or verify the build.
 
 Three kinds of files have a measurement:
 

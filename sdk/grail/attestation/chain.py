@@ -222,7 +222,7 @@ def verify_once(key: bytes, signature: bytes, signed: bytes) -> None:
 
     Anybody can put a leaf certificate of his own below genuine authorities. Because of the cache,
     such a chain costs this enclave one signature check, not one for each authority (threat A18).
-    Only certificates below the pinned root are checked here.
+    Only signatures that lead back to the pinned root enter the cache.
     """
     verify_signature(key, signature, signed)
 

@@ -3,7 +3,7 @@
 The enclave does not know the exact time. It knows a span of time that contains the present. Three
 sources determine this span:
 
-- Readings: a security module states the time in an attestation document, which it signs for a nonce
+- Readings: a security module states the time in an attestation document that also contains a nonce
   of this enclave. The enclave notes the time of its own monotonic clock twice: when it generates
   the nonce, and when the answer arrives. The module read its clock between these two moments. If
   the host delays the answer, the span of this reading only becomes wider.
@@ -164,7 +164,7 @@ class Clock:
 
     @property
     def latest(self) -> float:
-        """The latest time that the header of a new block may have."""
+        """The highest timestamp that the enclave accepts in the header of a new block."""
         return self.span().high + CHAIN_AHEAD
 
 

@@ -1,6 +1,6 @@
 """Reads the signed envelope of an attestation document: COSE_Sign1 (RFC 9052, section 4.2).
 
-As Nitro's security modules write it, a message must have no CBOR tag, and be signed with ES384. The
+A message must be as Nitro's security modules write it: without a CBOR tag, signed with ES384. The
 signature is verified over the payload as it was received. The signature does not cover the
 unprotected header, which a forger could change. So this header must be empty.
 """

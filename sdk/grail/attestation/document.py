@@ -1,7 +1,7 @@
 """Parses the nine fields of an attestation document.
 
-The document's payload is a CBOR map. Its length is definite, or since 2026 also indefinite. All
-values in the map must have definite lengths. The size limits are those of the security module
+The document's payload is a CBOR map. Since 2026, AWS may write this map with an indefinite length.
+All values in it must have definite lengths. The size limits are those of the security module
 (aws-nitro-enclaves-nsm-api, docs/attestation_process.md, 3.2.2).
 """
 

@@ -82,10 +82,7 @@ def sections(raw: Raw) -> tuple[Section, ...]:
 
 
 def registers(parts: Iterable[Section]) -> tuple[bytes, bytes, bytes]:
-    """Compute PCR0, PCR1 and PCR2 of an image file.
-
-    Raises `DecodeError` if a section is missing.
-    """
+    """Compute PCR0, PCR1 and PCR2 of an image. Raises `DecodeError` if a section is missing."""
     kernel, ramdisks = [], []
     for part in parts:
         if part.kind in (KERNEL, COMMAND_LINE):

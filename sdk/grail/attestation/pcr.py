@@ -1,8 +1,8 @@
 """Computes the value of a PCR that was zero and has been extended once.
 
 To extend a PCR is to replace its value by SHA384(old value || input). AWS's tools compute PCR0 to
-PCR2 of an image file in this way. If an enclave extends one of its own PCRs with the same data,
-that PCR gets the same value.
+PCR2 of an image file in this way. An enclave also extends a PCR with the hash of its configuration,
+so a verifier can compute here which value that PCR must have.
 """
 
 from __future__ import annotations

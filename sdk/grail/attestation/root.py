@@ -1,7 +1,7 @@
 """The root of a certificate chain, which a verifier identifies by its SHA-256.
 
-This module does not import `grail.attestation.chain`, which loads `cryptography` in 50 ms of CPU.
-So programs that verify no attestation start faster.
+This module is separate from `grail.attestation.chain`, whose import of `cryptography` takes 50 ms.
+So programs that name a root but verify no attestation start faster.
 """
 
 from __future__ import annotations

@@ -3,9 +3,9 @@
     user_data = H("grail/attestation/operator/1",
                   NET || configuration digest || Schnorr key || cs(public_key))
 
-docs/protocol.md, sections 0 and 1, define H, NET and cs. `public_key` is the document's field, or
-empty if the field is null. That field holds the enclave's key for encrypted messages and
-handshakes.
+H is a tagged hash, NET is the network's id, and cs(x) is x with its length in front
+(docs/protocol.md, sections 0 and 1). `public_key` is the document's field with the enclave's key
+for encrypted messages and handshakes. It counts as empty if the field is null.
 
 If the enclave restored its Schnorr key after a restart, the tag is "grail/attestation/restored/1".
 The tag states the purpose of the document. So a document for another purpose, such as a call of a
@@ -26,7 +26,7 @@ from grail.types import XOnlyKey
 
 OPERATOR: Final = "grail/attestation/operator/1"
 RESTORED: Final = "grail/attestation/restored/1"
-"""The tag for a restored key. Such a key is valid for its present seat, but not for a new one."""
+"""The tag for a restored key. An operator can keep its seat with such a key, but not get a seat."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -89,7 +89,7 @@ class Policy:
 def answered(raw: bytes, nonce: bytes, policy: Policy) -> Attested:
     """Verify a document, which must answer this nonce and come from an accepted build.
 
-    The caller must know that the nonce is fresh. So the caller must have generated the nonce at
+    Only a new nonce shows that the document is new. So the caller must have generated the nonce at
     random, or have hashed it from a random value of its own. Raises `AttestationInvalid`.
     """
     found = attested(raw, policy.root)
@@ -99,7 +99,7 @@ def answered(raw: bytes, nonce: bytes, policy: Policy) -> Attested:
 
 
 class Verifier:
-    """Verifies other enclaves' documents. Each document must answer a nonce of its own.
+    """Verifies other enclaves' documents. Each document must contain a new nonce from `nonce()`.
 
     `clock` returns monotonic seconds. The wall clock is not used, because the host could set it
     (threat A11).

@@ -103,9 +103,9 @@ def _sized(what: str, value: bytes, size: int) -> bytes:
 
 
 def guard_id(network: Network, contract: bytes) -> bytes:
-    """The id of a contract's guard: GID(K) = H("grail/guard", NET || K).
+    """The id that a contract's guarded address commits to: GID(K) = H("grail/guard", NET || K).
 
-    `contract` is K, the 64 bytes identity || vk. Raises `InvalidInput`.
+    `contract` is K, the 64 bytes identity || vk. NET is the network's id. Raises `InvalidInput`.
     """
     return network.tagged("grail/guard", _sized("contract", contract, 64))
 
@@ -155,12 +155,11 @@ def recovery_leaf(n: int, user_key: XOnlyKey) -> bytes:
 
 @lru_cache(maxsize=1024)
 def guard(roster: Roster, gid: bytes) -> TaprootOutput:
-    """A contract's guarded output. Only rosters without a group key need the leaf `quorum`."""
+    """The guarded output of the contract whose `guard_id` is `gid`."""
     return _guarded(roster, TapScript(commitment_leaf(gid), COMMITMENT))
 
 
 def _guarded(roster: Roster, tree: Tree) -> TaprootOutput:
-    """Make an output that has these leaves, and that the roster's quorum can spend."""
     if not roster.has_group_key:
         tree = (TapScript(quorum_leaf(roster), QUORUM), tree)
     return taproot.output(roster.internal_key, tree)
@@ -168,7 +167,7 @@ def _guarded(roster: Roster, tree: Tree) -> TaprootOutput:
 
 @lru_cache(maxsize=1024)
 def escrow(roster: Roster, eid: bytes, n: int, user_key: XOnlyKey) -> TaprootOutput:
-    """An escrow's output, which has the leaf `recovery` and the leaves of `guard`."""
+    """The output of the escrow with the id `eid`. `user_key` can spend it after `n` blocks."""
     recovery = TapScript(recovery_leaf(n, user_key), RECOVERY)
     return _guarded(roster, (recovery, TapScript(commitment_leaf(eid), COMMITMENT)))
 

@@ -27,7 +27,7 @@ def transactions(block: bytes) -> list[bytes]:
 
 
 def _end(raw: bytes, at: int) -> int:
-    """The end of the transaction that begins at `at`. Raises `IndexError`."""
+    """The offset after the transaction that begins at `at`. Raises `IndexError`."""
     segwit = raw[at + 4] == 0
     inputs, at = _number(raw, at + (6 if segwit else 4))
     for _ in range(inputs):

@@ -58,7 +58,10 @@ class Network:
 
     @cached_property
     def id(self) -> bytes:
-        """NET = H("grail/net", genesis hash in internal order || grail outpoint)."""
+        """The id NET: the tagged hash H("grail/net", genesis hash || grail outpoint).
+
+        The genesis hash is in its internal byte order.
+        """
         return tagged_hash(
             "grail/net", bytes(self.chain.genesis_hash) + self.grail_outpoint.serialize()
         )

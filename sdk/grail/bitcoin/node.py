@@ -1,6 +1,6 @@
 """A typed JSON-RPC client for bitcoind. It returns bytes, ids and sats, never floats.
 
-`Node` is async. `NodeSync` has the same methods as ordinary functions. A `Line` transports the
+`Node` is async. `NodeSync` has the same methods, but they block. A `Line` transports the
 requests and answers: over HTTP to a bitcoind, or directly to a node object in this process.
 """
 
@@ -99,7 +99,7 @@ class Acceptance:
 
 @dataclass(frozen=True, slots=True)
 class MempoolEntry:
-    """`getmempoolentry`: an unconfirmed transaction. The ancestor totals include it."""
+    """`getmempoolentry`: an unconfirmed transaction. It counts as one of its own ancestors."""
 
     txid: Txid
     vsize: int
@@ -416,8 +416,8 @@ class Node:
     async def has(self, tx: Tx, most: int | None = None) -> bool:
         """Whether a transaction is in the mempool, or is confirmed and has an unspent output.
 
-        `most` limits the number of outputs that are looked up. An error of `submitpackage` does not
-        prove that the transaction is absent, since a node may refuse a package that it already has.
+        `most` limits the number of outputs that are looked up. Call this after `submitpackage` has
+        failed, since a node may refuse a package that it already has.
         """
         try:
             await self.getmempoolentry(tx.txid)
@@ -496,7 +496,10 @@ class BlockReader:
 
 
 class NodeSync(Face[Node]):
-    """`Node` with ordinary functions. Without a `portal` it creates one, which `close` ends."""
+    """`Node` with blocking methods. They run in `portal`, a thread with an event loop.
+
+    Without a `portal`, the object starts one of its own, which `close` ends.
+    """
 
     def __init__(self, node: Node, portal: Portal | None = None) -> None:
         super().__init__(node, portal or Portal())

@@ -70,7 +70,6 @@ def read(data: str | bytes) -> Psbt:
             f"PSBT: {len(raw)} bytes are too few for {inputs} inputs and {outputs} outputs"
         )
     maps = [whole, *(_input(reader, f"input {index}") for index in range(inputs))]
-    # In version 2, this map contains the output's amount and script.
     maps += [_map(reader, f"output {index}", _UNSAID_OUT) for index in range(outputs)]
     reader.end()
     canonical = MAGIC + b"".join(map(write_map, maps))

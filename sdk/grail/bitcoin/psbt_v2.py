@@ -2,7 +2,7 @@
 
 Wallets may send version 2, but operators accept only version 0. This module accepts the fields of
 version 2, and those that `grail.bitcoin.psbt` accepts, under the same rules (threat S28). It drops
-BIP 32 paths and the flags for allowed changes, since they do not describe the transaction.
+BIP 32 paths and the "modifiable" flags, since they do not describe the transaction.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def parse(raw: bytes) -> Psbt:
     whole = _read(reader, "global", _GLOBAL, set(), 0)
     if whole.number(_VERSION) != 2:
         raise DecodeError(f"PSBT: version {whole.number(_VERSION)}, expected 2")
-    # Each map must have the required fields, so a PSBT cannot claim to have millions of empty maps.
+    # Check each map as soon as it is read. Otherwise millions of empty maps would all be read.
     inputs, spent = [], []
     for index in range(_count(whole, _INPUTS)):
         inputs.append(_read(reader, f"input {index}", _INPUT, _KEPT_IN, _IN_PATH))

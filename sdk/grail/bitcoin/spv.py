@@ -3,7 +3,7 @@
 An enclave sees the chain only as headers. It trusts the pinned block, which its configuration
 names, and checks each later header as a node does: the hash is below the target, the target follows
 the retarget rules, and the time is above the median of the eleven headers before. This module reads
-no clock. A caller that knows the date can pass an upper limit for the times, `latest`.
+no clock. A caller that knows the date can refuse headers from the future: see `extend`.
 """
 
 from __future__ import annotations
@@ -345,7 +345,7 @@ class HeaderChain:
         return self.tip
 
     def above(self, block: BlockHash) -> Checked:
-        """The headers of the heaviest chain above one of its blocks, for `add`."""
+        """The headers of the heaviest chain above `block`. Another `HeaderChain` can `add` them."""
         height = self.height_of(block)
         found = [] if height is None else self._best[height - self.pinned.height + 1 :]
         return {each: self._nodes[each] for each in found}
@@ -423,7 +423,7 @@ class HeaderChain:
         self._best.extend(reversed(branch))
 
     def _forget(self) -> None:
-        """Delete side branches that are completely below the fork window."""
+        """Delete side branches that end more than `FORK_WINDOW` blocks below the tip."""
         if len(self._nodes) - len(self._best) <= MAX_STALE // 2:
             return
         floor = self.tip.height - FORK_WINDOW

@@ -49,7 +49,7 @@ class Leaf:
 
 @dataclass(frozen=True, slots=True)
 class TaprootOutput:
-    """A taproot output, with the data to spend it. `merkle_root` may be empty."""
+    """A taproot output, with the data to spend it. `merkle_root` is empty if it has no leaves."""
 
     script_pubkey: bytes
     output_key: XOnlyKey

@@ -73,8 +73,8 @@ def port_count(case: SpellCase) -> None:
 def nft_outside(case: SpellCase) -> None:
     """E2: a new state is on a port, unless the app declares the state's kind as `free`.
 
-    Without this rule, an action could put a counterfeit state on an ordinary output. A simple
-    transfer could then move this state to the guarded address.
+    Without this rule, an action could put a counterfeit state on an ordinary output. A transfer,
+    which needs no proof, could then move this state to the guarded address.
     """
     for contract in case.need_bundle:
         bundle, classes = case.bundle(contract), case.classes[contract]
@@ -171,7 +171,7 @@ def row_charm(case: SpellCase) -> None:
 
 @rule("PayInvalid", "S5")
 def pay_invalid(case: SpellCase) -> None:
-    """Each pay is an unguarded output that the spell covers."""
+    """Each output that a proof lists as a payment is unguarded, and the spell covers it."""
     for contract in case.contracts:
         for index in case.x(contract).pays:
             if index >= len(case.outputs):
@@ -188,10 +188,10 @@ def pay_invalid(case: SpellCase) -> None:
 def signer_invalid(case: SpellCase) -> None:
     """Each signer is a user's input, in a transaction that the quorum signs.
 
-    No txid covers a witness, so this rule cannot check signatures. The quorum checks them before it
-    signs. To make sure that the quorum sees the transaction, it must spend a guarded coin, for
-    which only the quorum can sign. An escrow does not count, because its owner can later spend it
-    without the quorum.
+    This rule cannot check the user's signature: it is in a witness, which the txid does not cover.
+    The quorum checks that signature before it signs. So the transaction must spend a guarded coin,
+    for which only the quorum can sign. An escrow does not count, because its owner can later spend
+    it without the quorum.
     """
     signers = [(contract, i) for contract in case.contracts for i in case.x(contract).signers]
     signed = {place.index for classes in case.classes.values() for place in classes.signed}

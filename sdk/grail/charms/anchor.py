@@ -20,8 +20,8 @@ from grail.types import TxOut, XOnlyKey
 
 MAX_INPUTS = MAX_STANDARD_WEIGHT // (4 * 41)
 """Maximum number of inputs of a transaction that a quorum signs. An input has at least 41 bytes, so
-a transaction with more inputs is too heavy for nodes to relay. Witnesses are not counted, because a
-user can publish a heavier witness than the quorum saw."""
+a transaction with more inputs is too heavy for nodes to relay. The limit is not on the weight,
+because a user can publish the transaction with a heavier witness than the quorum saw."""
 
 SIGNATURE = 64
 """Length in bytes of a signature. It is the whole witness of an input that the group key spends."""

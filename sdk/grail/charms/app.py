@@ -123,7 +123,7 @@ class Contract:
 
     @property
     def nft(self) -> App:
-        """The app that holds the contract's states."""
+        """The app with tag "n", whose charms are the contract's states."""
         return App(NFT, self.identity, self.vk)
 
     def app(self, tag: str) -> App:

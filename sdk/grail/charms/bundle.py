@@ -43,7 +43,7 @@ MAX_NAME = 64
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """The trusted setup of the keys: hashes of its powers of tau, and of each contribution."""
+    """The trusted setup that made the Groth16 keys: its powers of tau and contributions, hashed."""
 
     ptau: bytes
     contributions: tuple[bytes, ...]
@@ -52,7 +52,7 @@ class Setup:
 
 @dataclass(frozen=True)
 class Bundle:
-    """The description of an app. `parse` reads and checks the bytes of a bundle.
+    """An app's kinds of state, actions and verifying keys. `parse` reads it from bytes.
 
     `backed` is "t" if the app holds one sat for each unit of its token, as zkBTC does.
     """

@@ -1,7 +1,7 @@
 """A transaction that is being checked, with the values that several rules need.
 
 Each value is computed when a rule first needs it, and is then cached. `grail.charms.guarded_coins`
-explains ports, plain outputs and rows. An appref is the way in which an action refers to a token.
+explains ports, plain outputs and rows. An appref (`AppRef`) is an action's reference to a token.
 The sections named in comments are those of docs/protocol.md.
 """
 
@@ -167,7 +167,7 @@ class SpellCase:
         return frozenset(place.index for found in self.classes.values() for place in found.outputs)
 
     def x(self, contract: Contract) -> Inputs:
-        """The contract's public inputs, which docs/protocol.md calls x."""
+        """The args, pays, signers and rows that the spell lists for a contract (x in the docs)."""
         return self.spell.inputs(contract)
 
     @cached_property
@@ -197,8 +197,7 @@ class SpellCase:
     def _held(self) -> tuple[Counter[tuple[App, bytes]], Counter[tuple[App, bytes]]]:
         """The charms on all inputs, and on all outputs: units of tokens, and numbers of states.
 
-        A state is counted by its canonical bytes. For a token, the key has empty bytes in their
-        place.
+        The counters' keys are (app, canonical bytes of a state), or (app, b"") for a token.
         """
         sides = Counter[tuple[App, bytes]](), Counter[tuple[App, bytes]]()
         for held, entries in zip(sides, (self.prevouts, self.outputs), strict=True):
@@ -236,7 +235,7 @@ class SpellCase:
     def needs_action(self, contract: Contract) -> bool:
         """Whether the contract must prove an action in this transaction.
 
-        This is the case if the contract guards an input, makes a port, or has charms that change.
+        It must if it guards an input, if a new port of it is made, or if its charms change.
         """
         classes = self.classes[contract]
         return bool(classes.signed or classes.ports_out or self.changed[contract])

@@ -2,7 +2,7 @@
 
 See docs/protocol.md, section 2. The output's script is called the envelope. It can be written in
 only one way, so that no spell has two forms. The first bytes of the proof show whether a spell has
-another format, such as that of Charms, the project whose layout this one adopts.
+another format, such as that of Charms, the project whose layout Grail Pro adopts.
 """
 
 from __future__ import annotations
@@ -16,8 +16,7 @@ from grail.errors import SpellIncorrect, Truncated
 
 WORD = b"spell"
 MAGIC = b"GRL1"
-"""The first bytes of this project's proofs. They identify the format and the version of the
-rules."""
+"""The first bytes of this project's proofs. They name the format and the version of the rules."""
 
 MAX_PAYLOAD = 65_536
 """Maximum size in bytes of the payload. Nodes would relay a larger one. A spell with 16 escrows

@@ -92,8 +92,8 @@ class Action:
 
     - `ports_in`, `ports_out`: ports that the action spends and makes, as (kind, count) pairs
     - `plain`: whether the action can spend and make plain outputs
-    - `rows`, `terms`: maximum number of escrows that the action spends, and of numbers in each
-      one's terms
+    - `rows`: maximum number of escrows that the action spends
+    - `terms`: number of integers in the terms of each of these escrows
     - `pays`, `signers`, `args`: number of public inputs of each type (`grail.charms.public_inputs`)
     - `changes`: tags of the charms that the action can change
     - `facts`, `vk`: facts that the circuit gets, and the verifying key of its proofs

@@ -1,9 +1,9 @@
 """Computes the facts of an action from a transaction.
 
-A fact is a number that describes the transaction (docs/protocol.md, section 6). Facts are computed
-from the spent outputs, the roster record, and data that the proof's digest covers. A user cannot
-supply a fact directly. A hash of all facts is the third public input of the proof. The SDK and the
-enclaves run this same code.
+A fact is a number that describes the transaction (docs/protocol.md, section 6). A circuit sees the
+transaction only through its facts: their hash is a public input of the proof. A user cannot supply
+a fact directly. The SDK and the enclaves each compute the facts with this code, from the spent
+outputs, the list of rosters, and the parts of the transaction that the proof commits to.
 """
 
 from __future__ import annotations

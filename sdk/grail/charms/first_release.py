@@ -2,8 +2,8 @@
 
 The operators of these networks sign nothing any more. Users can still open such a network, transfer
 charms, and take deposits back. In such a network, a script with all keys of a roster guards the
-coins, so the guarded addresses change with each roster. Transactions that a quorum signed count as
-correct.
+coins, so the guarded addresses change with each roster. If a quorum signed a transaction by that
+script, its spell counts as correct.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Reads the first bytes of a spell's proof, to recognise the spell's format.
 
-Charms, the project whose layout of spells this one adopts, accepts CBOR in many forms: with tags,
+Charms, the project whose layout of spells Grail Pro adopts, accepts CBOR in many forms: with tags,
 with indefinite lengths, and with arrays of integers in place of byte strings. This module accepts
 the same forms. It reads the data once and builds no objects, so the time for hostile data grows
 only with its length (threat C20).
@@ -49,7 +49,6 @@ def _head(payload: Reader) -> tuple[int, int | None]:
 
 
 def _skip(payload: Reader) -> None:
-    """Skip one item."""
     open_: list[int | None] = []  # a stack of the items left in each enclosing container
     left: int | None = 1
     while True:

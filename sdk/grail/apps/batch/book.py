@@ -65,7 +65,7 @@ class Reserves:
         return chosen
 
     def _short(self, offers: Sequence[Offer]) -> dict[int, Fraction]:
-        """The offers that get less than their limit, each with the fraction of it that they get."""
+        """For each offer that misses its limit, by index: what it gets, divided by the limit."""
         got = enumerate(zip(self.fill(offers), offers, strict=True))
         return {at: Fraction(n, offer.least) for at, (n, offer) in got if n < offer.least}
 

@@ -1,8 +1,8 @@
 """A batch exchange: a pool that fills up to 32 orders at once, all at one price.
 
 Each order is a separate output, so users place orders without waiting for the pool. Anybody can
-fill ("clear") orders. The price is the total of one token, in the pool and the orders, divided by
-the total of the other token. At this price, the product of the reserves stays the same.
+fill ("clear") orders. To get the price, add the orders' tokens to the pool's reserves, and divide
+one total by the other. Trades at this price leave the product of the reserves the same.
 
 - Each order gets the value of its tokens at this price, less the pool's fee and rounded down.
 - No order gets less than its limit.

@@ -4,7 +4,7 @@
 - Interest is added in each block. The rate increases with the utilisation: the fraction of the
   supplied tokens that is lent.
 - A new loan is at most 75 % of its collateral's value.
-- At 80 % or more, anybody can repay a loan or part of it, and buy collateral at 95 % of the price.
+- If the debt reaches 80 %, anybody can repay all or part, and buy collateral at 95 % of the price.
 - A loan is "lost" if its collateral sells for less than its debt. All suppliers share the loss.
 - Two of three oracles sign prices. Nobody can supply soon after a crash, or while a loan is lost.
 
@@ -44,8 +44,8 @@ factor grows by 1 for each `HOUR` (in blocks) since the last price."""
 TOO_FAR = "far from the last price, or the deployer's: each hour allows more"
 
 DAY, CALM = 144, 85
-"""If the price falls below `CALM` % of its highest value, nobody can supply for a `DAY` (in
-blocks)."""
+"""A crash is a fall of the price below `CALM` % of its highest value. After a crash, nobody can
+supply for a `DAY` (in blocks)."""
 
 ANY = 2**64 - 1
 """The highest possible price."""
@@ -62,11 +62,11 @@ class Bank(grail.PooledApp):
     least: U64
     """The least collateral of a loan. 5 % of it must be worth more than a liquidation's fee."""
 
-    debt: U64 = 0
+    debt: U64 = 0  # of all loans; they owe `debt * index / ONE` now, as interest raises `index`
     index: U64 = ONE + 1  # above ONE, so that a new debt is rounded up like any other
     priced: U64 = 0  # the height for which the oracles signed `last_price`
     last_price: U64 = 0
-    high: U64 = 0  # the highest price since the last fall, or since somebody took the first loan
+    high: U64 = 0  # the highest price since the last crash (see `CALM`), or since the first loan
     calm_at: U64 = 0  # from this height on anybody can supply
     lost: U64 = 0  # how many lost loans have collateral that is not sold yet
 
@@ -175,7 +175,7 @@ class Bank(grail.PooledApp):
         bad, cost = self._due(tx, loan, price)
         self._reduce(tx, loan, cost, amount)
         self.lost += where(bad, 1, 0) - where(loan.lost, 1, 0)
-        loan.lost = bad  # stops the owner from repaying a written-down debt once prices rise
+        loan.lost = bad  # or the owner could repay the reduced debt once the price rises again
         tx.pay_out(self.collateral, price.buys(amount * 100 // 95), out_of=loan)
 
     def _own(self, tx: Call, loan: Loan) -> None:

@@ -1,7 +1,7 @@
 """Explains the first price of a bank to its deployer, before the deployment is paid.
 
-No oracle has signed this price, and nobody can change it later. If a digit is missing, the bank
-refuses all prices of the oracles.
+No oracle has signed this price, and the deployer cannot correct it later. If he leaves out a digit,
+the bank refuses the oracles' prices for hours, because they are too far from the first price.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from grail.submission.session import Session
 from grail.user_input import whole
 
 UNIT = 10**8
-"""Number of units of collateral that a price is for."""
+"""A price says what this many units of collateral cost."""
 
 FAR = 2
 """The user is warned if the first price and a pool's price differ by more than this factor."""

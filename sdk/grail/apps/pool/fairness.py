@@ -1,9 +1,9 @@
 """Compares what a trade gives with the pool's price, before the trade is sent.
 
 The user is warned if he would get less than 90 % of the fair amount. A swap is refused if he would
-get a quarter or less, and a removal of shares if he would get half or less. Nothing is refused if
-he passes `least`, the minimum that he accepts. He is warned if this minimum is far too low, such as
-1.
+get a quarter or less, and a removal of shares if he would get half or less. If he passes `least`,
+the minimum that he accepts, nothing is refused here. If that minimum is far too low, such as 1, he
+is still warned of a trade that gives less than half of the fair amount.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def is_vague(least: int | None, gets: int) -> bool:
 def check_swap(state: PoolState, quote: SwapQuote, names: Names, *, refuse: bool = True) -> None:
     """Warn about a swap that is too large for its pool, or raise `Refused` with rule StaleTip.
 
-    If `refuse` is False, the user accepts any price, and is only warned.
+    A swap is too large if it moves the price far. If `refuse` is False, the user is only warned.
     """
     reserve_in, reserve_out = state.reserves(quote.side)
     fair = quote.paid * (SCALE - state.fee) * reserve_out // (reserve_in * SCALE)
@@ -58,8 +58,8 @@ def check_swap(state: PoolState, quote: SwapQuote, names: Names, *, refuse: bool
 def check_limit(least: int, gets: int, token: str, *, waits: bool = False) -> None:
     """Warn about a minimum that is less than half of what the user gets now.
 
-    The user may have left out a digit. A minimum of 1 accepts any price: the user is warned about
-    it only if the trade `waits` for others, as an order does.
+    The user may have left out a digit. With a minimum of 1, he accepts any price on purpose. Then
+    he is warned only if the trade `waits` until somebody else fills it, as an order does.
     """
     if (waits or least > 1) and least < gets // 2:
         warnings.warn(
@@ -111,7 +111,7 @@ def check_deposit(
 ) -> None:
     """Raise `Refused` with rule StaleTip for a deposit into an empty pool at an unfair price.
 
-    When all users have left, a pool has only its locked shares, which belong to nobody. Anybody can
+    When all users have left, a pool holds only the tiny reserves of its locked shares. Anybody can
     then move its price at almost no cost, and the next depositor would lose most of his tokens. If
     `refuse` is False, the user is only warned. For other pools, this function warns about shares
     that give back less than 90 % of their cost.
@@ -151,8 +151,8 @@ def check_deposit(
 def warn_of_locked(shares: int, locked: int) -> None:
     """Warn if more than a tenth of a pool's first reserves can never be withdrawn.
 
-    This part belongs to the locked shares. If the tokens have few units, the pool has few shares,
-    and a large part of them is locked.
+    Each pool has a fixed number of `locked` shares, which nobody holds. If the first reserves have
+    few units, the pool has few `shares`, and a large part of them is locked.
     """
     if locked < shares < 10 * locked:
         warnings.warn(

@@ -38,7 +38,7 @@ class Side(Enum):
 
 @dataclass(frozen=True, slots=True)
 class PoolState:
-    """The reserves of a pool, all its shares (`lp`), and its fee in ten-thousandths."""
+    """The reserves of a pool, the number of its shares (`lp`), and its fee in ten-thousandths."""
 
     a: int
     b: int

@@ -37,7 +37,7 @@ class Pool(PooledApp):
     asset_b: Token
     fee: U64
 
-    locked_shares = LOCKED  # for `audit`
+    locked_shares = LOCKED  # tells `audit` how many shares nobody holds
 
     # The app's id covers the docstrings and messages of `start` and of all actions. If they
     # changed, released pools would no longer be recognised.
@@ -46,7 +46,7 @@ class Pool(PooledApp):
         tx.require(self.fee >= 1, "a pool without a fee")
         tx.require(self.fee <= MAX_FEE, "the fee is above 10 %")
         shares = isqrt(a * b)
-        # `mint` would refuse too, so an audit calls this rule redundant. It gives a clearer error.
+        # An audit calls this rule redundant, as `mint` would refuse too. But its error is clearer.
         tx.require(shares > LOCKED, "the first deposit leaves no share for its owner")
         tx.pay_in(self.asset_a, a)
         tx.pay_in(self.asset_b, b)

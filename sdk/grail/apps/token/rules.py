@@ -1,8 +1,7 @@
 """A token of fixed supply, which is issued once.
 
-Transfers need no operator and no guarded address, because they only have to keep the number of
-units. Nobody can issue more units later: only the transaction that creates the token's identity can
-issue any.
+Transfers need no operator and no guarded address: their only rule is that the number of units stays
+the same. Only the transaction that creates the token can issue units.
 """
 
 from __future__ import annotations

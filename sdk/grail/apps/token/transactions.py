@@ -1,7 +1,7 @@
 """Issues new tokens, and transfers tokens.
 
-A transfer keeps the number of units. It needs no proof and no operator: only the sender signs, and
-Bitcoin nodes relay it like any other transaction.
+A transfer leaves the supply unchanged, so it needs no proof and no operator. Only the sender signs,
+and Bitcoin nodes relay the transfer like any other transaction.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def draft_transfer(
 
 
 def fresh_input(coins: Sequence[Coin]) -> Coin:
-    """A coin without charms, to identify a new contract. Raises `InsufficientFunds`."""
+    """A plain coin. Its outpoint will identify a new contract. Raises `InsufficientFunds`."""
     free = plain(coins)
     if not free:
         raise InsufficientFunds(

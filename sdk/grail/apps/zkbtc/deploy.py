@@ -2,7 +2,7 @@
 
 The NFT's state names the first roster of operators. Input 0 spends the grail outpoint: a coin that
 is named in the network's parameters, and that determines the identity of zkBTC. The NFT goes to the
-guarded address of its roster.
+address that this roster guards for zkBTC.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def draft_deploy(
     if roster.epoch != 0:
         raise InvalidInput(f"deploy names epoch {roster.epoch}, expected 0")
     contract = zkbtc_contract(network, app)
-    # operators check `deploy` with a record that already has epoch 0 (protocol.md, section 4)
+    # Like the operators, treat the first roster as already on record (protocol.md, section 4).
     record = Record(contract).extended(roster, height, network)
     context = Context(network, record, height, {app.bundle.vk: app.bundle})
     draft = Draft(context)

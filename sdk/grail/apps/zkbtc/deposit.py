@@ -62,7 +62,8 @@ class Deposit:
     def note(self) -> bytes | None:
         """The script of an output that records unusual terms. None for the default terms.
 
-        With this output on the chain, the owner needs only his key to find the deposit.
+        The address depends on the terms. If they are on the chain, the owner needs only his key to
+        find the deposit again.
         """
         if (self.max_fee, self.delay) == (MAX_FEE, DELAY):
             return None
@@ -70,7 +71,7 @@ class Deposit:
 
     @property
     def output(self) -> TaprootOutput:
-        """The escrow output, with the leaves `quorum`, `recovery` and `commitment`."""
+        """The escrow's taproot output. `grail.bitcoin.addresses` explains its leaves."""
         return self.terms.output(self.context, self.context.zkbtc, self.roster)
 
     @property

@@ -1,7 +1,7 @@
-"""Peg-in: the sats of a deposit move into the vault, and the deposit's owner gets as much zkBTC.
+"""Peg-in: sats of a deposit move into the vault, and the deposit's owner gets as much zkBTC.
 
-The deposit pays the fee, up to the owner's limit: deposit = minted + carrier + fee. So anybody can
-peg in a deposit without spending a coin of his own. The vault grows by the minted amount.
+The deposit pays the fee, up to the owner's limit, and the sats of the output that holds the zkBTC.
+The rest goes into the vault. So anybody can peg in a deposit without spending a coin of his own.
 """
 
 from __future__ import annotations

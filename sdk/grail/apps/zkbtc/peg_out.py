@@ -20,8 +20,7 @@ from grail.errors import InsufficientFunds, InvalidInput
 from grail.wallet.coins import Coin
 
 MANY_VAULT_COINS = 200
-"""If the vault has more coins than this, each peg-out spends at least two, to reduce their
-number."""
+"""If the vault has more coins than this, each peg-out spends at least two, to merge them."""
 
 
 def select_vault(vault: Sequence[Coin], burn: int) -> list[Coin]:

@@ -29,8 +29,8 @@ GRAIL = Kind(
         ("successor_height", "u64"),
     ),
 )
-"""The state of the Grail NFT. `keys` are the operators' sorted 32-byte keys, one after the
-other."""
+"""The state of the Grail NFT. `keys` are the operators' sorted 32-byte keys, one after the other.
+In the first release, `successor` could name a contract to take zkBTC's place. Now it is empty."""
 
 ROWS = 16
 """Maximum number of escrows that one `settle` spends."""
@@ -98,7 +98,7 @@ class ZkBtc(ZkApp):
         for an earlier format: every verifier refuses it now (RosterInvalid).
         """
         old, new = tx.port_in(GRAIL), tx.port_out(GRAIL)
-        # if all three were equal, two epochs would share one address (docs/protocol.md, section 4)
+        # a new epoch must differ in its keys, quorum or internal key (docs/protocol.md, section 4)
         same = (
             equal(old.blob("keys"), new.blob("keys"))
             & equal(old.uint("quorum").field, new.uint("quorum").field)
