@@ -39,8 +39,8 @@ from grail.open_payments import answering
 from grail.user_input import advice
 
 DEVNET = "grail_devnet.cli"
-"""The module with the verbs for devnets. It is named here, since a search of all installed packages
-for it would double the time to print the help."""
+"""The module with the verbs for devnets. Its name is fixed here: a search of all installed packages
+would make `--help` take twice as long."""
 
 ORDER = (
     "notebooks", "init", "devnet", "address", "balance", "wallet", "pay", "deposit", "peg-in",
@@ -114,7 +114,7 @@ def parts() -> Iterator[typer.Typer]:
 
 
 def only(app: typer.Typer, words: Sequence[str]) -> typer.Typer:
-    """A copy of the command in which only the verb that `words` name has its options.
+    """A copy of the command that starts faster, because only the called verb keeps its options.
 
     `words` are the command's arguments. The copy halves the time to start, since typer is slow to
     read the options of all verbs. The other verbs of the same group keep only their name and help
@@ -142,7 +142,6 @@ def _name(verb: CommandInfo) -> str:
 
 
 def _listed(verb: CommandInfo) -> CommandInfo:
-    """A copy of a verb that has only a name and a help text."""
     listed = copy(verb)
     listed.name, listed.help = _name(verb), verb.help or verb.callback.__doc__
     listed.callback = _nothing
@@ -159,7 +158,8 @@ def main() -> None:
     prepare_output()
     words = [word for word in sys.argv[1:] if not word.startswith("-")]
     completes = "_GRAIL_COMPLETE" in os.environ  # the shell asks for completions, and argv is empty
-    with answering(), errors_in_one_line():  # payments' records close after the output is written
+    # `answering`: until the result is printed, repeating the command does not pay a second time
+    with answering(), errors_in_one_line():
         app = build() if completes else only(build(), words)
         try:
             code = app(prog_name="grail", standalone_mode=False)

@@ -44,8 +44,8 @@ map the same hash, which makes a dict very slow."""
 
 MAX_KEY_ITEMS = 3
 """Maximum number of items in an array that is a map key. An app's key has three: tag, identity and
-vk. The empty text and the empty bytes have the same hash. So with longer arrays of these two, an
-attacker could make many keys with equal hashes."""
+vk. Python gives "" and b"" the same hash. So an attacker could mix these two in longer arrays, and
+get many keys with equal hashes, which make a dict very slow."""
 
 MAX_INTEGER = 1_024
 """Maximum number of bytes of an integer. Python refuses to print much larger integers."""
@@ -61,7 +61,8 @@ def encode(value: Any, *, any_order: bool = False) -> bytes:
     """Encode None, bools, integers, bytes, text, and lists and maps of these as canonical CBOR.
 
     Integers from 2^64 on are encoded as bignums (tag 2). Integers below -2^64 are refused. With
-    `any_order`, map keys keep their order, for formats of other projects. Raises `InvalidInput`.
+    `any_order`, map keys keep their order, as formats of other projects require. Raises
+    `InvalidInput`.
     """
     try:
         return cbor2.dumps(_plain(value, 0, any_order))
@@ -220,7 +221,7 @@ def _check_count(raw: bytes, most: int) -> None:
 
 
 def _check_keys(raw: bytes, max_depth: int) -> None:
-    """Refuse maps whose keys an attacker could choose to have equal hashes. Creates no objects.
+    """Refuse map keys for which an attacker could find equal hashes. Only scans the bytes.
 
     A key must be an integer below 2^53, a byte or text string, or an array of at most three
     strings.
@@ -274,7 +275,6 @@ def _check_keys(raw: bytes, max_depth: int) -> None:
 
 
 def _named(exc: Exception) -> DecodeError:
-    """Convert an exception of the library to the right kind of `DecodeError`."""
     cause: BaseException | None = exc
     while cause is not None:
         if isinstance(cause, DecodeError):

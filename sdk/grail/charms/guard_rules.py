@@ -1,7 +1,7 @@
 """Rules about guarded inputs and outputs, and about which contracts must have a proof.
 
 These rules are step 9 of docs/protocol.md, section 9. `grail.charms.guarded_coins` explains ports,
-plain outputs and rows. A pay is an output that an action counts as a payment.
+plain outputs and rows. A spell's `pays` are the outputs that an action counts as payments.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def row_unknown(case: SpellCase) -> None:
 
 @rule("OutputClaimedTwice", "G4")
 def output_claimed_twice(case: SpellCase) -> None:
-    """No output belongs to two rows or pays: a payment counts for one contract, once."""
+    """No output counts as a payment twice, whether a row names it or a list of `pays` does."""
     claimed: set[int] = set()
     for contract in case.contracts:
         x = case.x(contract)
@@ -63,7 +63,7 @@ def output_claimed_twice(case: SpellCase) -> None:
 
 @rule("ProofMissing", "G1")
 def proof_missing(case: SpellCase) -> None:
-    """A contract has a proof if it guards an input, makes a port, or has charms that change."""
+    """A contract must have a proof if it guards an input, makes a port, or its charms change."""
     for contract in case.contracts:
         if contract not in case.proofs and case.needs_action(contract):
             refuse(
@@ -141,7 +141,7 @@ def roster_invalid(case: SpellCase) -> None:
     """The new state of the Grail NFT names the roster of the next epoch, with the same group key.
 
     The NFT must stay at a guarded address. The rule uses only the transaction and the outputs that
-    it spends, so its result never changes.
+    it spends, so later rosters cannot change its result.
     """
     nft = case.zkbtc.nft
     given = [(index, entry) for index, entry in enumerate(case.outputs) if nft in entry.charms]

@@ -63,7 +63,7 @@ class Place:
 
 @dataclass(frozen=True, slots=True)
 class PlacedRow:
-    """A row of the spell, and its input. `escrow` is None if that input is not the row's escrow."""
+    """A row of the spell, and its input. `escrow` is None if the input spends another coin."""
 
     row: Row
     escrow: Place | None
@@ -159,7 +159,7 @@ def quorum_scripts(found: Spell, record: Record, network: Network) -> frozenset[
 def _escrows(
     contract: Contract, row: Row, record: Record, network: Network
 ) -> Iterator[TaprootOutput]:
-    """The possible outputs of a row's escrow. There are none if the user's key is invalid."""
+    """The addresses that a row's escrow can have. There are none if the user's key is invalid."""
     eid = addresses.escrow_id(network, bytes(contract), row.owner_script, row.terms)
     for roster in reversed(record.guards):
         with suppress(InvalidInput):

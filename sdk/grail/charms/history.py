@@ -164,7 +164,7 @@ class Judge:
         """Whether the transaction counts as correct because a quorum signed it.
 
         A transaction that creates or moves the Grail NFT is always checked, because it names the
-        next roster. Networks of the first release are an exception: there, a quorum's signature is
+        next roster. Only in old networks (`grail.charms.first_release`) is a quorum's signature
         always enough.
         """
         outputs = [TxOut(coin.sats, coin.script) for coin in coins if coin is not None]

@@ -1,4 +1,4 @@
-"""An index of all unspent outputs and their charms.
+"""An index of all unspent outputs and their charms. A wallet's ledger is built on it.
 
 The caller adds each new block, and undoes blocks after a reorganisation. A charm exists only if all
 spells since its mint were correct (threat C7). After a reorganisation, the index is the same as if
@@ -149,9 +149,9 @@ class CharmIndex:
     If `history` is "anchored", the index trusts each transaction that a quorum signed: it checks
     neither the proof nor the ancestors.
 
-    `bundles` is read at every block, so the caller can add bundles at any time. If a bundle is
-    missing, the charms that need it stay unknown. `incomplete` then says at which height the scan
-    must begin again.
+    The caller can add entries to `bundles` at any time. If a bundle is missing, the charms that
+    need it stay unknown. `incomplete` then says from which height the caller must apply the blocks
+    again.
     """
 
     def __init__(

@@ -21,7 +21,8 @@ LOCKTIME_THRESHOLD = 500_000_000
 def height_stale(case: SpellCase) -> None:
     """If an action reads the height, nLockTime must be a block height, and must be enabled.
 
-    The action gets nLockTime as the height, so consensus ensures that the chain has reached it.
+    The action gets nLockTime as the height, so Bitcoin ensures that the chain is at least that
+    high.
     """
     if not any(fact.number == Name.HEIGHT for _, action in case.actions for fact in action.facts):
         return

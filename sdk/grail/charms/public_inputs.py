@@ -1,6 +1,7 @@
 """The public inputs that a spell gives to the actions of a contract.
 
-docs/protocol.md, section 2, calls them x. They are null, or `[args, rows, pays, signers]`:
+docs/protocol.md, section 2, calls them `x`. The value of `x` is null, or `[args, rows, pays,
+signers]`:
 
 - Args are numbers for the action's circuit.
 - Rows are escrows that the transaction spends.
@@ -66,7 +67,7 @@ NO_INPUTS = Inputs()
 
 
 def read_inputs(value: Data) -> Inputs:
-    """Read x if it is not null. Raises `SpellIncorrect` with rule SpellInvalid."""
+    """Read an `x` that is not null. Raises `SpellIncorrect` with rule SpellInvalid."""
     match value:
         case [list() as args, list() as rows, list() as pays, list() as signers]:
             pass

@@ -24,8 +24,8 @@ from grail.errors import InvalidInput, SpellIncorrect
 from grail.types import XOnlyKey
 
 NO_SUCCESSOR = bytes(32)
-"""The field `successor` of the Grail NFT's state, when it is empty. In the first release, this
-field could name a contract that was to replace zkBTC."""
+"""The field `successor` of the Grail NFT's state, when it is empty. In the first release of Grail
+Pro, this field could name a contract that was to replace zkBTC."""
 
 ROSTER_KIND = 0
 """The kind of the Grail NFT's state."""
@@ -78,8 +78,8 @@ class Record:
     def guards(self) -> tuple[Roster, ...]:
         """The rosters from which all guarded addresses can be computed.
 
-        The addresses depend only on the group key, so the first roster is enough. In networks of
-        the first release, each roster has its own addresses.
+        The addresses depend only on the group key, so the first roster is enough. Only in old
+        networks (`grail.charms.first_release`) does each roster have its own addresses.
         """
         if self.rosters and self.rosters[0].has_group_key:
             return self.rosters[:1]
@@ -87,7 +87,7 @@ class Record:
 
     @property
     def group_key(self) -> XOnlyKey | None:
-        """The key that guards all coins. None before the deploy, and in the first release."""
+        """The key that guards all coins. None before the deploy, or without a group key."""
         made = self.rosters and self.rosters[0].has_group_key
         return self.rosters[0].internal_key if made else None
 
@@ -102,7 +102,7 @@ class Record:
         return Record(self.zkbtc)
 
     def guarded(self, contract: Contract, network: Network) -> Mapping[bytes, TaprootOutput]:
-        """The guarded outputs of a contract, by scriptPubKey."""
+        """The keys and scripts of a contract's guarded addresses, by scriptPubKey."""
         return _guarded(self.guards, contract.gid(network))
 
     def extended(self, roster: Roster, height: int, network: Network) -> Record:

@@ -1,7 +1,7 @@
 """`SpellRule`, the type of the checks that a spell must pass, and helpers to write such a rule.
 
-Rules are objects in an ordered tuple, `grail.charms.rules.RULES`. So a trace can name them, a test
-can leave one out, and the configuration of an operator can contain their names.
+Rules are objects in an ordered tuple, `grail.charms.rules.RULES`. So a test can leave one out, and
+an operator's configuration or a log of its checks can list them by name.
 """
 
 from __future__ import annotations

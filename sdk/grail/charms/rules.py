@@ -2,8 +2,9 @@
 
 The result depends only on the transaction, the outputs that it spends with their charms, the
 bundles of the apps, and the group key. So the result does not depend on the transaction's block.
-One function, `correct()`, checks the transactions that operators are asked to sign, their
-ancestors, and the transactions that an index reads from blocks. It runs no code of any app.
+One function, `correct()`, checks the transactions that operators are asked to sign, the ancestors
+of these transactions, and the transactions that an index reads from blocks. It runs no code of any
+app.
 """
 
 from __future__ import annotations
@@ -104,7 +105,8 @@ RULES: tuple[SpellRule, ...] = (
     guard_rules.app_missing,
     guard_rules.state_invalid,
     guard_rules.roster_invalid,
-    # step 10, E1: an action changes only the charms that it declares
+    # step 10 has four parts, E1 to E4
+    # E1: an action changes only the charms that it declares
     action_rules.not_kept,
     # E2: an action spends and makes only the guarded outputs that it declares
     action_rules.port_count,
@@ -169,10 +171,11 @@ def to_prove(
     record: Record,
     network: Network,
 ) -> CheckedTx:
-    """Check all but the proofs. The result contains the statements to prove.
+    """Check all rules except that the proofs are valid. The result says what must be proved.
 
-    The digest does not cover the proofs, so these statements stay the same when the real proofs
-    replace the placeholders. Raises the same errors as `correct()`.
+    The transaction may have placeholders for its proofs. What must be proved stays the same when
+    real proofs replace them, because the digest does not cover the proofs. Raises the same errors
+    as `correct()`.
     """
     rules = tuple(rule for rule in RULES if rule is not proof_rules.proof_invalid)
     return correct(tx, prevouts, bundles, record, network, rules=rules)

@@ -41,7 +41,7 @@ MAX_APPS = 64
 each contract, so more contracts would make a check slow."""
 
 MAX_REMEMBERED = 4_096
-"""Maximum size in bytes of a payload whose spell is cached. It is enough for 16 escrows."""
+"""Maximum size in bytes of a payload whose spell is cached. A spell with 16 escrows fits."""
 
 SPELL_KEYS = frozenset({"version", "tx", "app_public_inputs"})
 
@@ -82,7 +82,7 @@ class Spell:
         x: Mapping[Contract, Inputs] | None = None,
         acting: Iterable[Contract] = (),
     ) -> Spell:
-        """Make a spell that lists exactly the apps that it must list.
+        """Make a spell that lists all apps that it needs, and no others.
 
         These are the apps that have charms on the outputs (`outs`) or on the inputs (`spent`).
         `acting` are the contracts that will have a proof. If such a contract has no charms here,

@@ -29,7 +29,7 @@ def two_spells(case: SpellCase) -> None:
 
 @rule("ForeignSpell", "C4", "C5", "C6")
 def foreign_spell(case: SpellCase) -> None:
-    """The proof begins with `MAGIC`. Spells of other formats are not checked here."""
+    """The proof begins with `envelope.MAGIC`, which marks Grail Pro's own format of spells."""
     if isinstance(case.reading, SpellIncorrect) and case.reading.rule == "ForeignSpell":
         raise case.reading
 
@@ -38,8 +38,8 @@ def foreign_spell(case: SpellCase) -> None:
 def spell_invalid(case: SpellCase) -> None:
     """The spell is written exactly as docs/protocol.md, section 2, says.
 
-    A spell must list every app that has charms on the inputs. So its limits on the number of apps
-    and contracts also apply to the inputs.
+    A spell must list every app that has charms on the inputs. So the inputs together must not hold
+    more apps or contracts than a spell can list.
     """
     _ = case.spell
     check_counts(case.spent_apps)

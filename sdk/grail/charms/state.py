@@ -71,7 +71,7 @@ def check(kinds: Mapping[int, Kind], state: Data) -> int:
 
 
 def element(type_: str, value: Data) -> int:
-    """Convert a field of a checked state to a field element."""
+    """Convert one value of a checked state to the number that circuits see."""
     if type_ == "blob":
         return blob_fe(value)
     if type_ == "id":

@@ -58,7 +58,7 @@ def mint_unseen(case: SpellCase) -> None:
 
 @rule("RowShort", "G3", "S22")
 def row_short(case: SpellCase) -> None:
-    """E4: an escrow's owner gets what it holds, less a fee. Its first term is the highest fee."""
+    """E4: the owner gets what an escrow holds, less a fee. The escrow's first term caps the fee."""
     for classes in _backed(case):
         token = classes.contract.token
         for placed in classes.rows:

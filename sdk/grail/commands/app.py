@@ -33,7 +33,7 @@ Given = Annotated[
     list[str] | None,
     typer.Argument(
         metavar="[VALUE|NAME=VALUE]...",
-        help="Arguments: numbers, names of tokens and wallets, a coin's serial "
+        help="The app's arguments: numbers, names of tokens and wallets, a coin's serial "
         "number, or @FILE for JSON such as a signed price.",
     ),
 ]

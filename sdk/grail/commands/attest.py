@@ -41,7 +41,7 @@ def verify(
     build: Annotated[
         list[Path] | None,
         typer.Option(
-            "--build", metavar="FILE", help="An accepted build: a file that `measure` reads."
+            "--build", metavar="FILE", help="A build to accept: its image file, or its PCRs."
         ),
     ] = None,
     allow_debug: Annotated[

@@ -25,8 +25,8 @@ def audit(source: Source, *, seed: Seed = 1, effort: Effort = 1, as_json: Json =
     """Search for broken promises of an app.
 
     The audit searches for transactions that break a promise: first with all rules, then with one
-    rule removed at a time. Promises are the app's methods under @grail.invariant, and a few that
-    every app makes. No network is needed. Exit code 1: a promise is broken, or a rule can be
+    rule removed at a time. Each method with @grail.invariant is a promise, and a few more promises
+    apply to every app. No network is needed. Exit code 1: a promise is broken, or a rule can be
     removed without breaking a promise.
     """
     with prints_apart():

@@ -22,9 +22,10 @@ verbs = typer.Typer()
 def fate(txid: Which, *, network: Network = None, as_json: Json = False) -> None:
     """Show the state of a transaction that this machine sent.
 
-    The state is confirmed, waiting, dropped (it is sent again), overtaken (an unconfirmed
-    transaction spends the same coin), lost (a confirmed one does) or replaced (by the same payment
-    with another fee). The exit code is 0 for each state.
+    Besides confirmed and waiting, there are four states. Dropped: the node no longer has it, and it
+    is sent again. Overtaken: an unconfirmed transaction spends one of its coins. Lost: a confirmed
+    transaction spends one of its coins. Replaced: the same payment was sent with another fee. The
+    exit code is 0 for each state.
     """
     with opened(network) as net:
         try:

@@ -107,7 +107,6 @@ def write_files(folder: Path, files: Mapping[str, str]) -> list[str]:
 
 
 def _renamed(text: str, name: str) -> str:
-    """Replace the name of the starter's app in a text."""
     title = "".join(word.capitalize() for word in name.split("_"))
     for old, new in (("fund", name), ("Fund", title), ("FUND", name.upper())):
         text = re.sub(rf"(?<![A-Za-z]){old}(?![A-Za-z])", new, text)

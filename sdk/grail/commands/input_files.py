@@ -35,7 +35,7 @@ def read_file(path: Path, most: int, hint: str = "give the path of a file") -> b
 
 @contextmanager
 def named(path: Path, kind: type[GrailError] = InvalidInput) -> Iterator[None]:
-    """Add the file's name to errors of this kind, and a hint to the error for a truncated file."""
+    """Put the file's path before the message of errors of this kind. `Truncated` gets a hint."""
     try:
         yield
     except kind as exc:

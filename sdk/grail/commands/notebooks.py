@@ -27,8 +27,8 @@ verbs = typer.Typer()
 def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> None:
     """Write the teaching notebooks into a new folder.
 
-    The first notebook needs no knowledge of Bitcoin. JupyterLab opens them: pip install jupyterlab
-    matplotlib pandas.
+    The first notebook needs no knowledge of Bitcoin. To open the notebooks, first run: pip install
+    jupyterlab matplotlib pandas.
     """
     from importlib.resources import files
 

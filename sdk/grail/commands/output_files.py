@@ -12,7 +12,7 @@ from grail.errors import InvalidInput
 
 
 def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
-    """Raise `InvalidInput` if two of these paths lead to the same file, also through a link."""
+    """Raise `InvalidInput` if an output is the same file as another path, even through a link."""
     taken = {_place(path): path for path in inputs if _is_kept(path)}
     for path in filter(_is_kept, outputs):
         other = taken.setdefault(_place(path), path)
@@ -24,7 +24,10 @@ def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
 
 
 def write_all(texts: Mapping[Path, str]) -> None:
-    """Write each text to its file. If this raises `InvalidInput`, no file has changed."""
+    """Write each text to its file. If this raises `InvalidInput`, no file has changed.
+
+    Devices, pipes and files in read-only folders are the exception: they are written at once.
+    """
     with ExitStack() as stack:
         ready: dict[Path, Path] = {}
         for path, text in texts.items():

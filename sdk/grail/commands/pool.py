@@ -78,7 +78,7 @@ def add(
         typer.Option(
             min=1,
             metavar="SHARES",
-            help="Fewest shares to accept; by default 90 % of what the newest block gives.",
+            help="Fewest shares to accept; by default 90 % of the quote at the newest block.",
         ),
     ] = None,
     deadline: Deadline = None,
@@ -89,7 +89,7 @@ def add(
 ) -> None:
     """Add units of both tokens to a pool, for shares.
 
-    FIRST and SECOND are the most units to add. The pool takes as many as its price allows.
+    The pool takes at most FIRST and SECOND units, in the ratio of its reserves.
     """
     with opened(network) as net:
         found = net.existing(wallet).add_liquidity(
@@ -108,7 +108,7 @@ def remove(
         tuple[int, int] | None,
         typer.Option(
             metavar="FIRST SECOND",
-            help="Least to accept of each token; by default 90 % of what the newest block gives.",
+            help="Fewest units of each token; by default 90 % of the quote at the newest block.",
         ),
     ] = None,
     deadline: Deadline = None,

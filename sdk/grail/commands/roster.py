@@ -14,9 +14,9 @@ verbs = typer.Typer()
 def roster(*, network: Network = None, as_json: Json = False) -> None:
     """Show the operators, and whether they agree with each other.
 
-    For each operator it shows the build (PCR0), the time of its attestation, when the other
-    operators last heard from it, and whether it agrees with them. Owner, account and zone are shown
-    if several operators have the same one. Times are the median of the others' reports. An operator
+    Each row has an operator's build (PCR0), the age of its attestation, when the others last heard
+    from it, and whether it agrees with them. The owner, cloud account or data centre (zone) is
+    shown if several operators share one. Times are the median of the others' reports. An operator
     that is down is listed too.
     """
     with opened(network) as net:

@@ -26,8 +26,8 @@ Once = Annotated[
     str | None,
     typer.Option(
         metavar="KEY",
-        help="Never pay twice under this key: a repeated command shows the first receipt. For "
-        "scripts and cron jobs.",
+        help="Any text that names this payment, for scripts and cron jobs. A second command with "
+        "the same KEY pays nothing, and shows the first receipt.",
     ),
 ]
 Token = Annotated[
@@ -52,7 +52,7 @@ def opened(network: str | None) -> Iterator[Connection]:
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
-    from grail import connect  # this import pauses the garbage collector while modules load
+    from grail import connect  # `grail` pauses the garbage collector while it loads `connect`
 
     with connect(network) as connection:
         try:

@@ -32,8 +32,7 @@ KeyFolder = Annotated[
     typer.Option(
         "--keys",
         metavar="FOLDER",
-        help="The folder with the Groth16 keys of SP1, the proof system of Charms. Used for a "
-        "FILE.",
+        help="The folder with the verifying keys for proofs of Charms. Ignored for a TXID.",
     ),
 ]
 Height = Annotated[
@@ -42,8 +41,8 @@ Height = Annotated[
         "--height",
         min=0,
         metavar="N",
-        help="Refuse a version that was retired before this height: that of the transaction's "
-        "block, or of the next block.",
+        help="The height of the transaction's block, or of the next block if it is unconfirmed. "
+        "Refuses a version of Charms that is too old at this height.",
     ),
 ]
 
@@ -62,9 +61,9 @@ def show_spell(
     """Show the spell of a transaction.
 
     This shows apps, outputs, proofs, and the verdict of the rules. For a FILE there is no verdict,
-    since the rules need the chain. For a spell of the Charms project, the proof is checked too, and
-    is shown as valid, invalid or absent. It is shown as unchecked if this machine does not know its
-    key or version, and as refused if its version was retired before the block of TXID.
+    since the rules need the chain. A proof of the Charms project is shown as valid, invalid,
+    absent, unchecked or refused. Unchecked: this machine lacks the verifying key, or does not know
+    the version of Charms. Refused: that version is too old for the transaction's block.
     """
     if is_txid(which):
         with opened(network) as net:
@@ -88,8 +87,8 @@ def verify(
 ) -> None:
     """Verify the proof of a spell of Charms.
 
-    The exit code is 0 if the proof is valid, 1 if not, 2 for another kind of file, and 4 if the
-    proof's key is not on this machine.
+    The exit code is 0 if the proof is valid, 1 if not, 2 if FILE is not a transaction of Charms,
+    and 4 if the proof's key is not on this machine.
     """
     from grail.charms.upstream import proof, versions
     from grail.connection.charms_view import is_of_charms

@@ -68,7 +68,7 @@ def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
     """Print a result: `value` as JSON, or `text`.
 
     Raises `Unavailable` if the output cannot be written, for example because the disk is full. The
-    error also says what was paid before.
+    error lists the payments that the command has already made.
     """
     if as_json:
         import json
@@ -87,7 +87,7 @@ def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
 
 
 def unwritten(error: OSError) -> Unavailable:
-    """The error for output that cannot be written. It also says what was paid before."""
+    """The error for output that cannot be written. It lists the payments already made."""
     why = f"the output cannot be written: {error.strerror}"
     paid = open_payments.paid()
     if not paid:

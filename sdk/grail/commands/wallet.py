@@ -39,7 +39,7 @@ FeeLimit = Annotated[
 ]
 Deadline = Annotated[
     int | None,
-    typer.Option(min=1, metavar="HEIGHT", help="Refuse to send the transaction above this height."),
+    typer.Option(min=1, metavar="HEIGHT", help="Send nothing once the chain has this height."),
 ]
 Unconfirmed = Annotated[
     bool,
@@ -104,7 +104,7 @@ def pay(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Pay plain sats to somebody."""
+    """Pay sats to somebody."""
     with opened(network) as net:
         found = net.existing(wallet).pay(
             amount, to, fee_limit=fee_limit, once=once, unconfirmed=unconfirmed
@@ -127,7 +127,7 @@ def merge(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Combine many small coins into fewer: plain ones, or a token's.
+    """Combine many small coins of sats, or of one token, into fewer.
 
     Use this if a payment needs more coins than a transaction can hold.
     """
@@ -211,7 +211,7 @@ def recover(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Take a deposit back that was not turned into zkBTC.
+    """Take back a deposit that was not turned into zkBTC.
 
     That is possible after the deposit's delay.
     """
@@ -375,9 +375,10 @@ def raise_fee(
 ) -> None:
     """Raise the fee of a transaction that waits for a block.
 
-    A child transaction spends an output to this wallet, and pays for both transactions. If the
-    transaction has no output to this wallet, a replacement with less change is sent. With APP, this
-    raises the fee of this wallet's newest use of the app, and of all uses before it.
+    This sends a child transaction, which spends this wallet's output and pays the fee for both
+    (CPFP). If the transaction has no output to this wallet, a replacement with less change is sent.
+    With APP, this raises the fee of this wallet's newest use of the app, and of the app's
+    unconfirmed uses before it.
     """
     by: Literal["replacement"] | None = "replacement" if replace else None
     with opened(network) as net:

@@ -22,8 +22,8 @@ verbs = typer.Typer(
 def backup(*, wallet: WalletName, network: Network = None, as_json: Json = False) -> None:
     """Back up a wallet, to restore it with a passkey.
 
-    The browser makes the passkey. The operators store the wallet's key, encrypted: only a quorum of
-    them together can decrypt it, and only for this passkey.
+    The browser makes the passkey. The operators store the wallet's key, encrypted: it takes a
+    quorum of them to decrypt it, and they do so only for the holder of this passkey.
     """
     with opened(network) as net:
         found = net.existing(wallet).backup(_asked_for())

@@ -16,8 +16,7 @@ from grail.commands.terminal import LOCAL, Json, emit
 from grail.errors import GrailError, InvalidInput, ProofInvalid
 
 MAX_TEXT = 1 << 26
-"""Maximum number of bytes in a JSON file. Repeats the limit of `grail.zk.snarkjs`, a slow
-import."""
+"""Maximum number of bytes in a JSON file. Copied from `grail.zk.snarkjs`, which loads slowly."""
 
 MAX_FILE = 4 << 30
 """Maximum number of bytes in the file of a circuit, a witness or a proving key."""
@@ -50,7 +49,7 @@ KeyOut = Annotated[Path, _option("--out", "Where to write the verifying key.")]
 def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> None:
     """Verify a proof.
 
-    The exit code is 0 if the proof is valid, 1 if not, and 2 if a file is of another kind. Points
+    The exit code is 0 if the proof is valid, 1 if not, and 2 if a file has the wrong format. Points
     with coordinates outside the curve's field are refused, although snarkjs accepts them.
     """
     from grail.zk import groth16, snarkjs

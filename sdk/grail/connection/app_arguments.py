@@ -28,10 +28,11 @@ MAX_ID = 1 << 253
 
 @dataclass(frozen=True)
 class CoinHandle:
-    """Identifies a guarded coin by its class (`kind`) and its serial number, which never change.
+    """Identifies a guarded coin by its kind and its serial number, which never change.
 
     `contract` is the app of the coin, and `seen` is the coin as the user saw it. Both are None if
-    the user typed only the serial number. Then the call uses the coin even if the coin has changed.
+    the user typed only the serial number. Without `seen`, a call cannot notice that the coin has
+    changed.
     """
 
     kind: int
@@ -44,8 +45,8 @@ class CoinHandle:
 class Arguments:
     """The arguments of a call.
 
-    - `coins`: the guarded coins, in the order of the method's parameters. - `private`: all other
-      arguments as numbers, by parameter name; the proof's private inputs.
+    - `coins`: the guarded coins, in the order of the method's parameters.
+    - `private`: the proof's private inputs: all other arguments as numbers, by parameter name.
     - `escrows`: the outpoints of the escrows that the action settles.
     """
 
@@ -56,8 +57,8 @@ class Arguments:
     def details(self) -> list[object]:
         """The arguments that identify a call, so that a repeated call is recognised.
 
-        Parameters with several numbers, such as a signed price, are left out. An oracle's signature
-        may differ when the call is repeated.
+        Parameters with several numbers, such as a signed price, are left out, because an oracle's
+        signature may differ when the call is repeated.
         """
         coins = [[coin.kind, coin.serial] for coin in self.coins]
         escrows = [outpoint.serialize() for outpoint in self.escrows]
@@ -197,7 +198,7 @@ class Reader:
 
     @staticmethod
     def _seal(method: Method, name: str, value: object) -> int:
-        """The seal (hash) of a secret. `value` is the seal, a `Secret`, or its saved fields."""
+        """The seal (hash) of a secret. `value` is the seal, a `Secret`, or a dict of its parts."""
         if isinstance(value, Mapping) and set(value) == set(Secret.PARTS):
             value = Secret(**value)
         seal = getattr(value, "seal", value)

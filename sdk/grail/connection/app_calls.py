@@ -39,8 +39,8 @@ async def use(
     `action` is a preview, the result is compared with what the preview showed.
 
     If the app has too many unconfirmed uses, this waits up to `patience` seconds for a block, and
-    then raises `ChainFull`. Raises `Unsatisfied` if the app refuses, with the line of the app's
-    code. Also raises `InvalidInput`, `InsufficientFunds` and `Refused`.
+    then raises `ChainFull`. Raises `Unsatisfied` if a rule of the app fails; the error names the
+    rule's line. Also raises `InvalidInput`, `InsufficientFunds` and `Refused`.
     """
     slippage, quoted = whole(slippage, "hundredths of a percent"), None
     if not 0 <= slippage <= 10_000:

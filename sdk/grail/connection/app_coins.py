@@ -1,6 +1,6 @@
 """Shows the coins that the operators guard for an app: their fields, and what they hold.
 
-The first of these coins, the app's pool, holds the app's own state and tokens.
+One of these coins, called the app's pool, holds the app's own state and tokens.
 """
 
 from __future__ import annotations
@@ -186,13 +186,13 @@ class CoinViews:
         return {script_fe(account.script): account.name for account in found}
 
     def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
-        """What an output holds, by name, without the 1,000 sats that each output of tokens has."""
+        """An output's units by token name, and its sats beyond the 1,000 that carry charms."""
         found = {self._app.shown(app): n for app, n in units.items()}
         return found | ({"sats": sats - CARRIER} if sats > CARRIER else {})
 
 
 def serial_of(coin: CoinView) -> tuple[int, int]:
-    """A coin's class and its serial number; zeros for the pool and for escrows."""
+    """A coin's kind and its serial number; zeros for the pool and for escrows."""
     handle = coin.handle
     return (handle.kind, handle.serial) if isinstance(handle, CoinHandle) else (0, 0)
 

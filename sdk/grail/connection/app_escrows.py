@@ -37,7 +37,7 @@ NOWHERE = OutPoint(Txid(bytes(32)), 0)
 """Placeholder for the outpoint of an order that is not placed yet."""
 
 MUCH = 50_000
-"""An order with more sats than this causes a warning, as whoever fills it keeps its sats."""
+"""An order with more sats than this causes a warning: whoever fills the order keeps the sats."""
 
 LIMIT = "least"
 """Name of the field with the minimum that the owner of an order accepts."""
@@ -121,7 +121,7 @@ async def place(
 
 
 def _check_limit(app: AsyncDeployedApp, placed: OpenEscrow) -> None:
-    """Warn if an order is too large, or if its limit is far from the present price."""
+    """Warn if an order would move the price a lot, or if its minimum is far from the quote."""
     left, terms, coin = app.description.escrow, placed.terms, placed.coin
     assert left is not None
     at = [name for name, _ in left.fields].index(LIMIT)

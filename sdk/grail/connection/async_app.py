@@ -61,10 +61,10 @@ from grail.wallet.coins import Coin
 from grail.wallet.payee import Payee, owner_here
 
 JUST_MOVED = 1_000
-"""How much other users' unconfirmed actions may worsen a result, in hundredths of a percent.
+"""Refuse a result that others' unconfirmed actions made this much worse (hundredths of a percent).
 
-Beyond this limit, the action is refused. Without the limit, an attacker could move a price just
-before the action, and profit from the user who accepts the new price (front-running).
+A larger `slippage` raises this limit. Without a limit, an attacker could move a price just before
+the action, and profit from the user who accepts the new price (front-running).
 """
 
 HOW_TO_USE = "write alice.use(market.supply, 100): the action, then its arguments"
@@ -189,7 +189,7 @@ class Wish:
       percent. None if `arguments` already checks the user's limits.
     - `quoted`: the result that the user was shown. By default, it is the result at the time of the
       call.
-    - `hint`: tells the user how to allow a worse result.
+    - `hint`: the hint in the error for a worse result. It tells the user how to allow one.
     - `sized`: whether to warn if the amount is so large that it moves the price a lot.
     """
 
@@ -217,7 +217,7 @@ class AsyncDeployedApp:
         self._latest: tuple[object, Planned] | None = None
 
     def for_wallet(self, wallet: Sender) -> AsyncDeployedApp:
-        """This app, bound to the wallet's connection, which is new if a notebook reconnected."""
+        """This app on the wallet's connection. The connections differ if a notebook reconnected."""
         if wallet.session is self.session:
             return self
         return AsyncDeployedApp(wallet.session, self.description, self.contract)
@@ -237,7 +237,7 @@ class AsyncDeployedApp:
         return f"another {chosen}" if at_a_glance(chosen) in known else chosen
 
     def _met(self, payee: Payee) -> bytes:
-        """A payee's script. The ledger stores the script, as the app's state has only its hash."""
+        """Return a payee's script, and store it in the ledger: the app keeps only its hash."""
         script = self.session.payee(payee)
         self.session.ledger.meet(script)
         return script
@@ -264,7 +264,6 @@ class AsyncDeployedApp:
         return AppOnChain(self.description, self.contract, context, pool, tokens, shown)
 
     def _guarded(self, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
-        """The app's guarded coins whose state passes the filter `such`."""
         scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
         found = self.session.ledger.holders(self.contract.nft, such)
         return [coin for coin in found if coin.output.script in scripts]
@@ -393,7 +392,7 @@ class AsyncDeployedApp:
         return found
 
     def _left_by(self, planned: Planned) -> list[CoinView]:
-        """The app's guarded coins after a planned action, with the answers of queries."""
+        """The users' guarded coins after a planned action, each with its `_answers` as fields."""
         views, built, nft = self.views(planned.app), planned.built, self.contract.nft
         coins = views.after(planned.outcome)[1:]
         assert built.spell is not None  # every action has one
@@ -478,7 +477,7 @@ class AsyncDeployedApp:
             chain = chain if pool is None else replace(chain, pool=pool)
         asked, simulated = self._asked(method, arguments), self.session.apps.token.simulated
         known, given = self._latest, (chain, asked, purse, simulated)
-        if known is None or known[0] != given:  # cached, because each call is planned twice
+        if known is None or known[0] != given:  # a call needs the same plan twice: reuse it
             with self.naming(method.name):
                 planned = draft_app_call(chain, asked, purse, self._script_of, simulated=simulated)
             known = self._latest = given, planned
@@ -512,7 +511,7 @@ class AsyncDeployedApp:
         before.check(now, f"{self.name}: {method.name}", max(slippage, JUST_MOVED))
 
     def _check_size(self, method: Method, arguments: Arguments, purse: Purse, now: Quoted) -> None:
-        """Warn if the trade is so large that a hundredth of it would get a far better price."""
+        """Warn if a trade gets a far worse price than a trade of a hundredth of its size."""
         if not (whole := arguments.private.get("amount", 0) // 100):
             return
         few = replace(arguments, private={**arguments.private, "amount": whole})

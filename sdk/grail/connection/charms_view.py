@@ -25,7 +25,7 @@ VALID, INVALID, ABSENT = "valid", "invalid", "absent"
 
 UNCHECKED, REFUSED = "unchecked", "refused"
 """More results. `unchecked`: this machine lacks the verifying key, or does not know the spell's
-version. `refused`: the proof is valid, but the spell's version is retired (threat C5)."""
+version. `refused`: the proof is valid, but its version of Charms is too old (threat C5)."""
 
 _FATES = {"ProofAbsent": ABSENT, "VersionUnknown": UNCHECKED, "VersionRetired": REFUSED}
 
@@ -35,7 +35,7 @@ class CharmsView(Shown):
     """A transaction with a spell of the Charms protocol.
 
     `enchanted` is the parsed spell with its proof, or None if the spell cannot be read. A valid
-    proof says nothing about earlier transactions of the same charms.
+    proof does not show that the inputs really held any charms.
     """
 
     txid: Txid
@@ -130,7 +130,7 @@ def charms_view(tx: Tx, keys: Keys, height: int | None = None) -> CharmsView:
     """Read a spell of Charms and check its proof. Errors become part of the result.
 
     `height` is the height of the spell's block, or of the next block if the spell is unconfirmed. A
-    version that is retired at this height is refused. Without a height, this check is left out.
+    version that is too old at this height is refused. Without a height, this check is left out.
     """
     try:
         found = proof.read(tx)

@@ -6,7 +6,8 @@
 
 `connect` looks for networks only in the user's state folder. A network file lists a network's node
 and operators. `connect` ignores such a file in the current folder, because a stranger may have put
-it there (threat D22). It checks the file that it finds against the chain before using it.
+it there (threat D22). Even a file in the state folder is checked against the chain before it is
+used.
 """
 
 from __future__ import annotations
@@ -131,7 +132,6 @@ class Wallet(Shown, Face[AsyncWallet]):
         return [name for name in super().__dir__() if name not in HIDDEN]
 
     def _explain(self, error: GrailError) -> None:
-        """Replace the ids of tokens in an error by their names."""
         error.args = (self.inner.labels.named(str(error)), *error.args[1:])
         error.hint = self.inner.labels.named(error.hint)
 
@@ -203,9 +203,9 @@ class Wallet(Shown, Face[AsyncWallet]):
         """Try to steal the coins of a pool, an app, a deposit, a wallet or the vault.
 
         The result shows which check stopped the theft, and who made the check. `how` selects
-        another kind of theft: "no proof" for an app, "half" for a deposit. `net.zkbtc` stands for
-        the vault. This works only on networks with play money. Raises `InvalidInput` for other
-        objects.
+        another kind of theft: "no proof" for an app, "half" for a deposit. To attack the vault,
+        pass `net.zkbtc`. This works only on networks with play money. Raises `InvalidInput` for any
+        other `loot`.
 
         Example:
             bob.steal("POOL")
@@ -284,7 +284,7 @@ class Connection(Shown, StaysHere):
         return Receipts(self.session.receipts)
 
     def wallet(self, name: str) -> Wallet:
-        """The wallet with this name. A missing wallet is created, and a note is printed."""
+        """The wallet with this name. If there is none, this creates it and says so."""
         if name in self._wallets:
             try:
                 self._wallets[name].keep_key()
@@ -322,8 +322,8 @@ class Connection(Shown, StaysHere):
     ) -> Wallet:
         """Restore a wallet from its seed words or from a passkey, and call it `name` here.
 
-        Without `words`, the operators return the key that `wallet.backup()` stored with them. The
-        browser then asks for the passkey, unless you pass a security key as `passkey`.
+        Without `words`, this fetches the key that `wallet.backup()` stored with the operators. The
+        browser asks for the passkey, unless `passkey` is a device such as a USB security key.
 
         The wallet's coins, tokens, deposits and orders are found on the chain. The names of tokens
         are not restored. There is a warning if other wallet programs left coins at other addresses
@@ -385,7 +385,6 @@ class Connection(Shown, StaysHere):
         )
 
     def _other_names(self) -> Callable[[Wallet], tuple[str, ...]]:
-        """Read all wallet files; returns a function that lists a wallet's other names."""
         found = namesakes(self.session.store, self.session.network.chain)
 
         def of(wallet: Wallet) -> tuple[str, ...]:
@@ -446,7 +445,7 @@ class Connection(Shown, StaysHere):
         return DeployedApp(inner, self.portal)
 
     def contract(self, which: Pool) -> Contract:
-        """The contract with this name or id, or the contract of an app. Raises `InvalidInput`."""
+        """The contract that a name, an id or a deployed app stands for. Raises `InvalidInput`."""
         return self.labels.contract(which)
 
     def spell(self, txid: Txid | str) -> SpellView | CharmsView:
@@ -484,7 +483,7 @@ class Connection(Shown, StaysHere):
         return self.portal.call(proof_view, self.session, txid_of(which), contract)
 
     def loans(self, bank: Pool, *prices: int) -> LoansView:
-        """The loans of a bank, and the price at which each loan is liquidated.
+        """The loans of a lending app, and the price at which each loan is liquidated.
 
         A picture shows the loans and all prices so far. Add possible future `prices` to see which
         loans would be liquidated. A price is the number of units of the asset for 10^8 units of the
@@ -506,7 +505,7 @@ class Connection(Shown, StaysHere):
         )
 
     def books(self) -> Reserves:
-        """The supply of zkBTC, the sats in the vault, and the coins of other apps."""
+        """The supply of zkBTC, the sats in the vault, and the guarded coins of apps."""
         from grail.connection.rosters import books
 
         return self.portal.call(books, self.session)
@@ -587,7 +586,6 @@ class Connection(Shown, StaysHere):
 
 
 def _once(wallets: Iterable[Wallet]) -> list[Wallet]:
-    """The wallets, each only once, even if a wallet has several names."""
     found: dict[bytes, Wallet] = {}
     for wallet in wallets:
         found.setdefault(wallet.script, wallet)

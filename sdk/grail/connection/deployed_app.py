@@ -58,7 +58,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
 
     @property
     def network(self) -> int:
-        """The network's id as the number that an oracle signs together with a price."""
+        """The network's id as a number. An oracle signs it together with each price."""
         return fe(self.inner.session.network.id)
 
     @property

@@ -32,7 +32,7 @@ from grail.wallet.ledger import Ledger
 
 @dataclass(frozen=True, repr=False)
 class PendingDeposit(Shown):
-    """A deposit that was neither turned into zkBTC nor taken back when this object was made.
+    """A deposit that was still unspent when this object was made.
 
     `tip` is the height of the chain at that time.
     """
@@ -41,9 +41,9 @@ class PendingDeposit(Shown):
     coin: Coin
     tip: int
     outlook: Outlook | None = field(default=None, compare=False)
-    """The present state of the payment; None without a connection."""
+    """Tracks the transaction that paid the deposit; None without a connection."""
     spent: Outlook | None = field(default=None, compare=False)
-    """The present state of the transaction that spends the deposit; None without a connection."""
+    """Tracks the transaction that spends the deposit; None without a connection."""
     earlier: bool = field(default=False, compare=False)
     """Whether an earlier call had already paid this deposit, so that nothing was paid now."""
 
@@ -170,7 +170,6 @@ class PendingDeposit(Shown):
 
 
 def _about(blocks: int) -> str:
-    """A number of blocks, and the time that they take at ten minutes each."""
     hours = blocks / 6
     span = f"{hours:.0f} hours" if hours < 48 else f"{hours / 24:.0f} days"
     return f"{blocks:,} blocks, about {span}"
@@ -206,7 +205,8 @@ class Terms:
         """All deposit addresses of the account, for each roster and all known terms.
 
         Other machines may have used the same wallet with other terms. A deposit's transaction
-        states such terms in an OP_RETURN note, so this method also reads the notes on the chain.
+        states its unusual terms in an OP_RETURN note, so this method also reads the notes on the
+        chain.
         """
         notes = map(escrow.Terms.told, ledger.beside(script.op_return(escrow.NOTE)))
         told = {

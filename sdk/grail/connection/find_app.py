@@ -1,4 +1,4 @@
-"""Opens an app that somebody deployed, by its class or by the description that operators have."""
+"""Opens a deployed app, from its Python class or from the description that the operators store."""
 
 from __future__ import annotations
 

@@ -25,9 +25,9 @@ NOTHING = Balance.of(())
 class Holdings(Table):
     """What a wallet holds: sats, and units of tokens by name.
 
-    - `unchecked`: units of apps whose rules are unknown on this machine. - `late`: the unconfirmed
-      coins in `balance` that apps accept only after a confirmation.
-    - `dropped`: the change of payments that the node dropped from its mempool; not in `balance`.
+    - `unchecked`: units of apps whose rules are unknown on this machine.
+    - `late`: the unconfirmed coins in `balance` that apps accept only after a confirmation.
+    - `dropped`: change coins of payments that the node dropped from its mempool; not in `balance`.
     - `immature`: sats of recent mining rewards, which can be spent from block `mature_at` on. They
       are not in `balance`.
     - `also`: the wallet's other names.

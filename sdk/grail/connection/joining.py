@@ -22,8 +22,7 @@ from grail.types import XOnlyKey
 from grail.wallet.account import Account
 
 LINE = re.compile(r"(http://[^\s/#]+)/?#(\S+)")
-"""Pattern of the URL that `grail devnet share` prints: the address of the teacher's machine, then
-`#` and the network's secret code."""
+"""The URL that `grail devnet share` prints: the teacher's address, `#`, and a secret code."""
 
 FUNDS = 100_000_000
 """Number of sats that each new wallet gets."""

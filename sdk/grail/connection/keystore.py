@@ -64,7 +64,8 @@ Credential = Authenticator | Attestor
 class Kept(Shown):
     """A value that the operators store.
 
-    Only this machine maps `name` to the value. On another machine, an enclave must ask by `id`.
+    Only this machine knows which `id` belongs to `name`, so an enclave elsewhere must ask by `id`.
+    `hardened` says that the value is also encrypted with a secret of its passkey.
     """
 
     name: str
@@ -109,9 +110,10 @@ class AsyncKeystore:
     async def put(self, name: str, value: bytes, *readers: Reader) -> Kept:
         """Store a value with the operators, for these readers. The default is a new passkey.
 
-        With both a passkey and a policy, reading needs both. If the name is taken, the new value
-        replaces the old value, after the user has authenticated as a reader of the old value.
-        Raises `InvalidInput`, `QuorumNotReached`, and `Unavailable` if no passkey was created.
+        A reader is a passkey, or a `Policy` that says which enclaves may read. If you give both,
+        reading needs both. If the name is taken, the new value replaces the old value, after the
+        user has authenticated as a reader of the old value. Raises `InvalidInput`,
+        `QuorumNotReached`, and `Unavailable` if no passkey was created.
         """
         _check(name, value)
         owner = self._notes.find(name)
@@ -175,7 +177,8 @@ class AsyncKeystore:
     ) -> Kept:
         """Encrypt and store an entry. `prf` is a secret that only the passkey can compute.
 
-        With `prf`, the value is also encrypted with that secret, so that no quorum can read it.
+        With `prf`, the value is also encrypted with that secret, so not even a quorum can read the
+        value.
         """
         network = self._session.network.id
         held = contents if prf is None else hardened(network, contents, prf)
@@ -265,7 +268,7 @@ class _Notes:
             raise DecodeError(f"{self._store.shown(FILE)}: not a list of names and ids") from exc
 
     def find(self, name: str) -> XOnlyKey | None:
-        """The key of the entry with this name or id; None for a name that is not known here."""
+        """The id of the entry with this name or id; None for a name that is not known here."""
         noted = self._read().get(name)
         if noted is None and len(name) == 64:
             try:
@@ -301,7 +304,6 @@ def _check(name: str, value: bytes) -> None:
 async def _shown(
     name: str, opening: Opening, credentials: Sequence[Any]
 ) -> tuple[Answered | None, bytes | None]:
-    """Get a passkey's answer, an enclave's attestation, or both, depending on `credentials`."""
     modules = [each for each in credentials if hasattr(each, "document")]
     holders = [each for each in credentials if not hasattr(each, "document")]
     answered = document = None

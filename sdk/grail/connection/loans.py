@@ -22,7 +22,7 @@ LINE = 15
 """Minimum distance between two labels, in pixels."""
 
 DRAWN = 8
-"""Maximum number of loans in the picture. The picture has those that would be liquidated first."""
+"""Maximum number of loans in the picture. It shows the loans that are closest to liquidation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +95,6 @@ class LoansView(Table):
             return round(BOTTOM - (price - low) / (high - low) * (BOTTOM - TOP), 1)
 
         def line(first: int, last: int, **more: str) -> Html:
-            """The segment of the price line for `prices[first:last]`."""
             pieces = [f"V{level(prices[at])} h{step:.1f}" for at in range(first, last)]
             begin = f"M{LEFT + step * first:.1f},{level(prices[max(0, first - 1)])}"
             return path(" ".join([begin, *pieces]), "var(--blue)", width=3, **more)

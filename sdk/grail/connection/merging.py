@@ -20,7 +20,7 @@ WHAT = "merge"
 
 @dataclass(frozen=True)
 class Merging:
-    """A merge of a wallet's coins that hold only sats, or of its coins that hold `token`.
+    """Merges a wallet's coins that hold `token`. Without `token`, it merges coins of sats only.
 
     `fee_limit` is the maximum fee of each transaction. `once` is the user's idempotency key: a
     second call with the same key does not merge again.
@@ -79,7 +79,6 @@ class Merging:
         return f"{self.once}/{number + 1}" if self.once and number else self.once
 
     def _worth_merging(self, purse: Purse) -> list[Coin]:
-        """The confirmed coins that are worth merging, largest first."""
         free = [coin for coin in purse.coins if coin.height is not None]
         token = self.token
         if token is None:

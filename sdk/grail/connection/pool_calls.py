@@ -54,8 +54,8 @@ HINT = "try again, or set the minimum that you accept with least= or --least"
 class SwapReceipt(Receipt):
     """The receipt of a swap.
 
-    - `gave`, `got`: the units that the user paid and received. - `overtaken`: the units that
-      earlier quotes promised, before other users changed the pool.
+    - `gave`, `got`: the units that the user paid and received.
+    - `overtaken`: the units that earlier quotes promised, before other users changed the pool.
     - `pool_fee`: the part of the payment that stays in the pool as its fee.
     - `names`: the names of the paid and of the received token.
     """
@@ -108,7 +108,7 @@ class _Market:
 
 
 def _check_least(got: int, least: int, token: str, more: str = "", *, first: bool) -> None:
-    """Raise `Refused` (StaleTip) if `got < least`. With `first`, warn if `least` is far too low."""
+    """Raise `Refused` if `got < least`. On the `first` attempt, warn if `least` is far too low."""
     if got < least:
         raise stale(
             f"not done: you would get {amount(got, token)}, but you accept no less than "
@@ -136,12 +136,12 @@ async def swap(
 ) -> SwapReceipt:
     """Pay units of `give` into a pool, for at least `least` units of the pool's other token.
 
-    Without `least`, or if it is 0, the limit is half a percent below the quote. The swap is then
+    Without `least`, or if it is 0, the minimum is half a percent below the quote. The swap is then
     also refused if a stranger has just moved the price by a tenth.
 
-    A large swap moves the price, so it gets less than the pool's present price suggests. Without
-    `least`, there is a warning below nine tenths of that amount, and a refusal below a quarter.
-    `least=1` accepts any price, with a warning below half of that amount.
+    A large swap moves the price, so it gets less than it would at the pool's present price. Without
+    `least`, the call warns if this costs more than a tenth of the result, and is refused if it
+    costs more than three quarters. `least=1` accepts any price, but warns if over half is lost.
 
     The result is rounded down to whole units, so a part of the payment may buy nothing. If this
     part is more than a tenth of the payment, it stays in the wallet.
@@ -174,7 +174,7 @@ async def swap(
     wish = Wish(
         "swap",
         "swap",
-        # None keeps the format of earlier versions, which stored the deadline here
+        # these values identify a repeated call; earlier versions had the deadline in place of None
         [bytes(contract), str(token), amount, None],
         arguments,
         FeeLimit(fee_limit, amount if token == session.zkbtc.token else 0),

@@ -22,7 +22,7 @@ second token"."""
 
 
 def points(state: PoolState, count: int, spread: float) -> list[tuple[float, float]]:
-    """Points (a, b) on the curve. a grows from 1 / `spread` to `spread` times its present value."""
+    """Reserves (a, b) on the curve, from `state.a / spread` to `state.a * spread`."""
     steps = [spread ** (2 * i / (count - 1) - 1) for i in range(count)]
     return [(state.a * step, state.b / step) for step in steps]
 
@@ -58,7 +58,7 @@ def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None)
         parts += [
             path(f"M{LEFT},{y} H{x} V{bottom}", colour, width=1, stroke_dasharray="3 4"),
             tag("circle", cx=x, cy=y, r=6, fill=colour),
-            # against overlaps, the larger value's label goes above or right of its dashed line
+            # labels must not overlap: the larger value goes above or right of its dashed line
             text(LEFT + 6, y - 5 if state.b == highest else y + 15, f"{state.b:,}"),
             text(x + 4, bottom + 18, f"{state.a:,}")
             if state.a == rightmost

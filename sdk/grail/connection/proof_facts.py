@@ -37,7 +37,7 @@ class ProofView(Table):
     """A proof, its public inputs, and the facts behind them, before and after the action.
 
     `left_out` counts the facts that are hidden because they tell nothing. A fact is hidden if its
-    value is 0, or if it only states the sats that every guarded coin has (`CARRIER`).
+    value is 0, or if it only says that a coin has the usual 1,000 sats that carry its charms.
     """
 
     txid: Txid
@@ -111,12 +111,11 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
 
 
 def _is_idle(what: str, values: tuple[Cell, Cell]) -> bool:
-    """Whether the fact has no value, the value 0, or only the sats that every guarded coin has."""
     return set(values) <= ({None, 0, CARRIER} if what.endswith(": sats") else {None, 0})
 
 
 async def _coins(session: Session, contract: Contract) -> Sequence[str]:
-    """The names of an app's coin types, such as `Loan`; empty without the app's description."""
+    """The names of an app's kinds of coin, such as `Loan`; empty without the app's description."""
     try:
         app = await find_app(session, contract)
     except GrailError:
@@ -130,7 +129,7 @@ class Words:
     def __init__(
         self, session: Session, checked: CheckedTx, found: CheckedContract, coins: Sequence[str]
     ) -> None:
-        """`coins` has a name for each type of coin that the app guards, such as `Loan`."""
+        """`coins` has a name for each kind of coin that the app guards, such as `Loan`."""
         assert found.action is not None
         self._labels, self._coins = session.labels, coins
         self._own, self._zkbtc = found.contract, session.zkbtc
@@ -211,7 +210,6 @@ class Words:
         return unit(self._token(ref))
 
     def _token(self, ref: AppRef) -> str:
-        """The name of a token that the app uses."""
         if isinstance(ref, FieldRef):
             for side in (IN, OUT):
                 state = self._values.get(Fact(Name.STATE, (side, ref.kind, ref.j, ref.field)))

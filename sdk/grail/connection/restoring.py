@@ -20,7 +20,7 @@ from grail.wallet.ledger import Ledger
 from grail.wallet.seed_words import CHANGE, RECEIVE, secret_of, secrets_of
 
 SEARCHED = 100
-"""Number of addresses in each branch (BIP 86) that are searched for coins."""
+"""How many receiving addresses, and how many change addresses (BIP 86), are searched for coins."""
 
 
 def restored(store: Store, file: str, chain: Chain, words: str) -> Account:

@@ -1,8 +1,8 @@
 """Draws the operators in a circle, grouped by zone, with a line for each link.
 
-A line joins two operators if the enclaves of both report that the link is open and no answer is
-overdue. The colour of an operator shows its standing, such as in step, behind or expelled. Each
-standing also has a symbol, for readers who cannot tell the colours apart.
+A line joins two operators if the enclaves of both report that their link is open and works. The
+colour of an operator shows its standing: for example, whether it agrees with the others, or was
+expelled. Each standing also has a symbol, for readers who cannot tell the colours apart.
 """
 
 from __future__ import annotations
@@ -86,7 +86,6 @@ class NetworkGraph:
 
 
 def _seat(member: Member, x: float, y: float) -> list[Html]:
-    """A member's disc and its symbol. The labels are outside the circle."""
     colour, mark = LOOKS[standing(member)]
     out = 1 + 24 / RADIUS
     text_x, text_y = WIDTH / 2 + (x - WIDTH / 2) * out, HEIGHT / 2 + (y - HEIGHT / 2) * out

@@ -47,12 +47,11 @@ class Member:
     - `silent`: whether most other operators have not heard from the member for a long time.
     - `height`: the height of the member's newest block; the median of the reports.
     - `leaving`: whether the member asks for a roster without its seat.
-    - `image`: identifies the member's build (PCR0 of its attestation document). It is the value
-      that most linked operators report. Without a link, it is the value that the member reports
-      itself.
-    - `machine`: the machine on which the member runs, determined like `image`. - `cut_off`: whether
-      the member has recent heartbeats of fewer members than a quorum, counting itself. A member
-      signs nothing while it is cut off.
+    - `image`: identifies the member's build (PCR0 of its attestation document). It is what most
+      other operators report. If none reports it, it is what the member itself reports.
+    - `machine`: the machine on which the member runs, determined like `image`.
+    - `cut_off`: whether the member has recently heard from too few others to form a quorum with
+      them. A member signs nothing while it is cut off.
     """
 
     name: str
@@ -78,8 +77,8 @@ class Member:
 class RosterView(Table):
     """The roster whose digest is on the chain, and what its operators report about each other.
 
-    `links` has the open links of each member that answered. It leaves out links with an overdue
-    answer, and links to expelled members.
+    `links` has the open links of each member that answered. It leaves out links whose other end is
+    late with an answer, or was expelled.
     """
 
     state: RosterState
@@ -88,7 +87,7 @@ class RosterView(Table):
 
     @property
     def shares(self) -> dict[str, Counter[str]]:
-        """Number of seats by owning organisation, cloud account and zone; members by machine."""
+        """How many seats each owner, each cloud account, each zone and each machine has."""
         said = {what: self.state.shares(what) for what in ("owner", "account", "zone")}
         return {**said, "machine": Counter(m.machine for m in self.members if m.machine)}
 
@@ -151,7 +150,7 @@ class RosterView(Table):
 
     @property
     def _shared(self) -> list[str]:
-        """The properties that get a column in the table, mostly those that several seats share."""
+        """Which of owner, account, zone and machine get a column in the table."""
         spread = any(len(seat.zones) > 1 for seat in self.state.seats)
         return [
             what for what, count in self.largest.items() if count > 1 or (what == "zone" and spread)
@@ -270,7 +269,7 @@ def _most(said: Iterable[bool]) -> bool:
 
 
 def _common(shown: Iterable[RosterShown]) -> bytes | None:
-    """The most common `view` digest. A tie goes to the view with most proofs of equivocation."""
+    """The most common `RosterShown.view`. In a tie, the one that knows more expelled members."""
     views = Counter[bytes]()
     known = dict[bytes, int]()
     for each in shown:
@@ -280,7 +279,6 @@ def _common(shown: Iterable[RosterShown]) -> bytes | None:
 
 
 def _usual(said: Iterable[Said | None]) -> Said | None:
-    """The most common value except None; None if there is no other value."""
     counts = Counter(each for each in said if each is not None)
     return max(counts, key=lambda each: (counts[each], each), default=None)
 

@@ -1,7 +1,7 @@
 """Publishes the next roster, and shows what the operators guard.
 
-Anybody may publish a roster. The quorum signs it only if the operators have agreed on it. A new
-roster does not move the guarded coins.
+Anybody may publish a roster. The quorum signs the transaction only if the operators agreed on that
+roster. A new roster does not move the guarded coins.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ async def publish_roster(session: Session, account: Account, roster: Roster) -> 
 
 
 class Shelf(NamedTuple):
-    """The reserves of one roster, as version 0.1.0 listed them."""
+    """The coins that one roster guards. Kept for programs written for Grail Pro 0.1.0."""
 
     epoch: int
     start: int

@@ -85,7 +85,7 @@ def shortened(number: int) -> str:
 
 
 async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
-    """The shares of a transaction that the operators signed for this machine.
+    """The signature shares that this machine collected from the operators for a transaction.
 
     Raises `InvalidInput` if the operators did not sign it, or if this machine no longer has the
     shares.

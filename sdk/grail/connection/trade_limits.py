@@ -2,8 +2,8 @@
 
 Other people, including the app's author, may change the app's state before the action is signed. It
 is not enough to compare what the sender receives and pays. For example, the sender may still pay
-the same amount, but a smaller part of it may end up in the coin that he opens. `SLIPPAGE` in
-`grail.user_input` is the default limit.
+the same amount, but a smaller part of it may end up in his new guarded coin, such as a loan.
+`SLIPPAGE` in `grail.user_input` is the default limit.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Quoted:
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
-        """The result of a planned action. Payouts to orders, which have limits, are left out."""
+        """The result of a planned action. Payouts for orders are left out: each has a minimum."""
         before = {serial_of(coin): coin.holds for coin in map(views.of, planned.asked.coins)}
         own = {("", token): units for token, units in views.gets(planned).items()}
         others = {
@@ -76,10 +76,10 @@ class Quoted:
     def _same(self, was: Value, now: Value, slippage: int, blocks: int) -> bool:
         """Whether a field still has the value that the user was shown, within the limit.
 
-        The field may count blocks, so a change of one for each new block is always allowed. The
-        field may also be a deadline, given as a block height. Half a percent of Bitcoin's height is
-        a month, which is too lax. So `slippage` applies to the value's distance from the quote's
-        height, if that distance is smaller than the value.
+        A field may count blocks, so it may always change by one for each new block. A field may
+        also be a deadline, given as a block height. A slippage of half a percent would move such a
+        deadline by a month. So if a value is closer to the quote's height than to zero, `slippage`
+        applies only to its distance from that height.
         """
         if isinstance(was, bool | str) or isinstance(now, bool | str):
             return was == now

@@ -1,7 +1,4 @@
-"""Objects that show what is on the chain: a pool, a spell, several balances.
-
-A transaction's spell says which tokens and which app states its outputs have.
-"""
+"""The printable results of `net.pool()`, `net.spell()` and `net.balances()`."""
 
 from __future__ import annotations
 
@@ -260,7 +257,6 @@ async def spell_view(session: Session, txid: Txid) -> SpellView | CharmsView:
 
 
 def _said(verdict: Judged | None) -> tuple[str, str]:
-    """The verdict in words, and the value of `SpellView.proof`."""
     if verdict is None:
         return "not checked", UNCHECKED
     if verdict.checked is not None:

@@ -2,6 +2,6 @@
 
 Charms is a separate project, whose layout of spells Grail Pro adopts. Charms stores and proves its
 spells differently. The check in this package shows that a transaction's proof belongs to its spell.
-It does not follow the history of the charms, so it does not show that they exist. No enclave
-imports this package.
+It does not follow the history of the charms, so it does not show that the inputs really held any
+charms. No enclave imports this package.
 """

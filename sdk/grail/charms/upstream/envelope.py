@@ -19,8 +19,8 @@ from grail.dataclasses import dataclass
 from grail.errors import SpellIncorrect, Truncated
 
 MAX_PAYLOAD = 100_000
-"""Maximum size in bytes of a payload, which is what nodes relay in an OP_RETURN. Spells of
-Charms have approximately 1,000 bytes."""
+"""Maximum size in bytes of a payload. Nodes relay no larger OP_RETURN. Spells of Charms have
+approximately 1,000 bytes."""
 
 _IF, _ENDIF = 0x63, 0x68
 _ANNEX = 0x50

@@ -1,8 +1,9 @@
 """Reads and writes CBOR as the Charms project does: it reads many encodings, and writes one.
 
-The proofs of Charms cover the data as Charms' CBOR library writes it, not the bytes on the chain.
-The library writes integers, lengths and floats in their shortest form, and maps in the order in
-which it read them. The type `Item` therefore preserves the order, repeated keys and tags.
+A proof of Charms does not cover the bytes on the chain. It covers the bytes that Charms' CBOR
+library writes after it has read them. The library writes integers, lengths and floats in their
+shortest form, and maps in the order in which it read them. The type `Item` therefore preserves the
+order, repeated keys and tags.
 """
 
 from __future__ import annotations
@@ -137,7 +138,7 @@ def _text(raw: bytes) -> str:
 
 
 def _tagged(tag: int, value: Item) -> Item:
-    """Apply a tag. As in Charms, large numbers that fit into 64 bits become integers."""
+    """Apply a tag. As in Charms, a bignum that fits into 64 bits becomes a plain integer."""
     if tag in _BIGNUMS and isinstance(value, bytes):
         digits = value.lstrip(b"\x00") if len(value) <= 16 else value
         if len(digits) <= 8:

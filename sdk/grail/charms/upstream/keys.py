@@ -1,4 +1,4 @@
-"""Reads the keys that verify the proofs of the Charms project from files.
+"""Finds and reads the files with the verifying keys for proofs of the Charms project.
 
 Charms proves its spells with SP1, a zero-knowledge virtual machine that makes Groth16 proofs. Grail
 Pro does not ship SP1's verifying keys, because the Rust crates that contain them are too large. A

@@ -21,7 +21,7 @@ from grail.types import TxOut
 
 
 class Part(Enum):
-    """A part of a transaction. If the part changes, the proof is "refused", or "stays" valid."""
+    """A part of a transaction: its description, and what becomes of the proof if it changes."""
 
     SPELL = ("spell", "refused")
     PROOF = ("proof", "refused")
@@ -44,7 +44,7 @@ class Part(Enum):
 
 
 def parts(enchanted: Enchanted) -> list[Part]:
-    """The part of each byte of `enchanted.tx.serialize()`. Raises `SpellIncorrect`."""
+    """For each byte of the transaction, the part that it belongs to. Raises `SpellIncorrect`."""
     tx, row = enchanted.tx, version(enchanted.spell.version)
     segwit = any(spent.witness for spent in tx.inputs)
     found = [Part.VERSION] * 4 + [Part.FRAME] * (2 * segwit)

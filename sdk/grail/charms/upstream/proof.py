@@ -109,8 +109,8 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
     """Raise an error unless the proof proves this spell in this transaction.
 
     Raises `SpellIncorrect` with rule MockSpell, ProofAbsent, VersionUnknown, ProofHeader or
-    ProofInvalid. Raises `Unavailable` if the version's key is not in `keys`. `versions.check_age()`
-    checks the version's age.
+    ProofInvalid. Raises `Unavailable` if the version's key is not in `keys`. This accepts versions
+    that are too old: call `versions.check_age()` as well.
     """
     # Charms publishes the key for mock proofs, so anybody can make them (threat C4).
     if enchanted.spell.mock:

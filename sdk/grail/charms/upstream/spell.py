@@ -1,4 +1,4 @@
-"""Reads the payload `[NormalizedSpell, proof]` of Charms, and writes the spell as proofs cover it.
+"""Reads a spell of Charms with its proof, and writes the spell in the form that the proof covers.
 
 Charms is the upstream project whose layout of spells Grail Pro adopts. Like Charms, this module
 accepts several encodings of the same data. It refuses data that could be read in two ways.
@@ -40,8 +40,8 @@ class Bound:
 class Spell:
     """A spell of Charms. `outs` names apps by their position in `apps`.
 
-    `refs`, `beamed_outs` and `scrolls` are None if the spell does not contain them. Proofs
-    distinguish a missing field from an empty one.
+    `refs`, `beamed_outs` and `scrolls` are optional fields of Charms, and None if they are missing.
+    Proofs distinguish a missing field from an empty one.
     """
 
     version: int
@@ -59,7 +59,7 @@ class Spell:
         return tuple(self.public_inputs)
 
     def committed(self, ins: Item = None, coins: Item = None) -> Item:
-        """The spell as a proof covers it: with the transaction's inputs and outputs (`coins`)."""
+        """The data that a proof covers: the spell with the inputs (`ins`) and outputs (`coins`)."""
         tx = {
             "ins": ins,
             "refs": None if self.refs is None else tuple(ref.serialize() for ref in self.refs),

@@ -44,8 +44,9 @@ _S61 = Groth16Key(
 class Version:
     """One version of Charms: the digest of its program, and the key for its proofs.
 
-    Proofs of this version are refused in blocks above `last_height`. Grail Pro chose this limit: it
-    is about a month after the next version appeared. The newest version has no limit.
+    In blocks above `last_height` the version is "retired": its proofs are refused. Grail Pro chose
+    this limit: it is about a month after the next version appeared. The newest version has no
+    limit.
     """
 
     number: int
@@ -65,7 +66,7 @@ class Version:
 
     @property
     def sees_outputs(self) -> bool:
-        """Whether the program sees the outputs that have charms: their amounts and scripts."""
+        """Whether the program sees the amounts and scripts of the outputs that the spell lists."""
         return self.number >= 8
 
 
