@@ -38,8 +38,8 @@ else:
 
 def _frozen(cls: type, *, slots: bool = False, eq: bool = True, **others: bool) -> Any:
     cls.__doc__ = cls.__doc__ or cls.__name__  # or `dataclass` would compute a docstring
-    # The standard library refuses a class that is not frozen if its parent is frozen. So pass
-    # `frozen=True` only in that case, and mark the class as frozen afterwards.
+    # `frozen=True` compiles methods, which is slow. So pass it only if a parent is frozen: the
+    # standard library then demands it. In any case, mark the class as frozen afterwards.
     below = any(_parameters(each) and _parameters(each).frozen for each in cls.__mro__[1:])
     made: Any = dataclasses.dataclass(
         cls, init=False, repr=False, eq=False, frozen=below, slots=slots

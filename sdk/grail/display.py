@@ -294,9 +294,9 @@ def _cell(kind: str, text: str, number: bool) -> Html:
 class Shown:
     """A result that shows itself as a table, or in a notebook also as a picture.
 
-    A result can be awaited, and returns itself, because people write `await` before any call in a
-    notebook. If that `await` raised an error, the call would already have paid, and they would pay
-    twice by running the cell again.
+    `await result` returns the result itself, because people also write `await` before blocking
+    calls in a notebook. An error there would come after the call has paid, and running the cell
+    again would pay twice.
     """
 
     def __await__(self) -> Generator[None, None, Self]:
@@ -308,7 +308,7 @@ class Shown:
         raise NotImplementedError
 
     def _id(self) -> str:
-        """The result's id on the chain. It is empty if a row contains the id."""
+        """An id to show after the title, such as a txid. Empty if a row shows it."""
         return ""
 
     def _head(self) -> Sequence[str]:
@@ -323,7 +323,7 @@ class Shown:
         return Html("")
 
     def _told(self) -> Sequence[Sequence[Cell]]:
-        """Additional rows with the picture's content, for output that has no picture."""
+        """Rows that tell in words what the picture shows, for output such as a terminal's."""
         return ()
 
     def __str__(self) -> str:

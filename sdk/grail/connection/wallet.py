@@ -74,8 +74,9 @@ class AsyncWallet(Sender):
     def keep_key(self) -> None:
         """Write the wallet's key file if that file is missing.
 
-        This method runs before each payment to the wallet, and before a backup. Raises
-        `InvalidInput` if another wallet has the same name.
+        A devnet that returns to an earlier state deletes the files of newer wallets. So this method
+        runs before each payment to the wallet, and before a backup. Raises `InvalidInput` if
+        another wallet has the same name.
         """
         store, name = self.session.store, self.account.name
         if isinstance(store, DiskStore):  # a store in memory cannot lose the file
@@ -124,8 +125,8 @@ class AsyncWallet(Sender):
         """What the wallet holds, including unconfirmed coins.
 
         Two kinds of coins cannot be spent now, and are listed separately: recent mining rewards,
-        and the change of payments that the node dropped from its mempool. Dropped payments are sent
-        again.
+        and the change of payments that the node dropped from its mempool. The wallet sends such
+        payments again by itself.
         """
         session = self.session
         await session.refresh()
@@ -154,9 +155,9 @@ class AsyncWallet(Sender):
     async def retry(self) -> Receipts:
         """Complete the transactions that interrupted calls left unfinished; build no new ones.
 
-        All transactions are tried before the first error is raised: `QuorumNotReached` if too few
-        operators are running, `Superseded` if a block has another spend of one of the inputs. A
-        superseded transaction can never confirm, so the wallet forgets it.
+        Tries all of them, and only then raises the first error. `QuorumNotReached` means that too
+        few operators are running. `Superseded` means that a block has another spend of an input.
+        A superseded transaction can never confirm, so the wallet forgets it.
         """
         return await finish_all(self.session, self.script)
 
@@ -177,8 +178,8 @@ class AsyncWallet(Sender):
     async def give_up(self) -> Receipts:
         """Cancel the transactions that interrupted calls left unfinished, as after a mistake.
 
-        A new transaction spends one coin of each unfinished transaction, and pays it back to this
-        wallet, less a fee. After the new transaction is confirmed, the unfinished ones can never
+        A new transaction double-spends one input of each unfinished transaction, and pays the coins
+        back to this wallet, less a fee. Once it is confirmed, the unfinished ones can never
         complete. If an unfinished transaction was already published, the result has its receipt,
         with `earlier` set to True. Unfinished peg-ins are not cancelled, because they pay only this
         wallet.
@@ -199,9 +200,9 @@ class AsyncWallet(Sender):
     ) -> Receipt:
         """Raise the fee rate of an unconfirmed transaction to `rate` sat/vB.
 
-        `by` selects one of two methods. By default, a child transaction spends an output that this
-        wallet received, and pays the missing fee (CPFP). If there is no such output, a replacement
-        pays a higher fee and has less change (RBF).
+        With `by="child"`, a new transaction spends an output that this wallet received, and pays
+        the missing fee (CPFP). With `by="replacement"`, a copy with less change pays a higher fee
+        (RBF). The default is a child, or a replacement if this wallet received no output.
 
         `which` may also be an app. The fee is then raised for the wallet's newest transaction with
         that app, and for the app's unconfirmed transactions before it.
@@ -368,7 +369,7 @@ class AsyncWallet(Sender):
         ledger, at = self.session.ledger, pending.coin.outpoint
         paid = self.session.outlook(at.txid).now
         if paid.state == REPLACED and paid.by is not None:
-            at = OutPoint(paid.by, at.vout)  # a payment with a higher fee replaced the deposit's
+            at = OutPoint(paid.by, at.vout)  # the deposit's transaction was replaced (RBF)
         coin = ledger.coin(at)
         if coin is None:
             by = ledger.spender(at)
@@ -384,8 +385,8 @@ class AsyncWallet(Sender):
         """Turn a deposit into zkBTC: the sats go to the vault, and this wallet gets the units.
 
         If a call is interrupted, repeating the call finishes it. Raises `InvalidInput` if the
-        deposit has fewer than `k` confirmations, or if its owner can soon take it back. Raises
-        `Refused` if the operators refuse.
+        deposit is not yet final (6 confirmations on a devnet), or if it is so old that `recover`
+        can soon take it back. Raises `Refused` if the operators refuse.
         """
         PendingDeposit.check(pending)
         session, outpoint = self.session, pending.coin.outpoint
@@ -397,7 +398,7 @@ class AsyncWallet(Sender):
                 session.context(), session.apps.zkbtc, pending.deposit, coin, purse.rate
             )
 
-        session.unfinished.drop(pending.txid)  # the owner knows that the deposit was paid
+        session.unfinished.drop(pending.txid)  # `deposit()` no longer counts as interrupted
         most = FeeLimit(pending.deposit.max_fee)  # the limit that was set with the deposit
         details = [outpoint.serialize()]
         return await self.carry_out("peg-in", details, build, fee_limit=most, once=once)
@@ -560,7 +561,7 @@ class AsyncWallet(Sender):
         )
 
     async def made(self, receipt: Receipt, vk: bytes, name: str | None) -> App:
-        """Name the token of the contract that a transaction created; returns the token."""
+        """Return the token of the contract that a transaction created, and call it `name`."""
         tx = await self.session.known(receipt.txid)
         token = App("t", identity_of(tx.inputs[0].outpoint), vk)
         if name is None:
@@ -573,7 +574,7 @@ class AsyncWallet(Sender):
         return self.labels.find(name)
 
     async def named(self, receipt: Receipt) -> dict[str, Any]:
-        """Update the names of coins in a receipt of this session; returns the receipt's fields."""
+        """Make a receipt show a token's name that was just given. Returns the receipt's fields."""
         session, tx = self.session, await self.session.known(receipt.txid)
         flow = flow_of(tx, session.ledger, self.labels)
         session.receipts[:] = [
@@ -597,8 +598,8 @@ class AsyncWallet(Sender):
     ) -> Opened:
         """Open a pool with reserves of two tokens. `fee` is in hundredths of a percent.
 
-        1,000 shares stay in the pool for ever. There is a warning if they are more than a tenth of
-        all shares. `name` becomes the name of the pool and of its shares on this machine.
+        This wallet gets the pool's shares, except 1,000 that stay locked for ever. A warning comes
+        if that is over a tenth of all shares. `name` names the pool and its shares on this machine.
         """
         first, second = self.labels.token(asset_a), self.labels.token(asset_b)
         a, b = whole(a, unit(first.name)), whole(b, unit(second.name))

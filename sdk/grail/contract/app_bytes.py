@@ -175,8 +175,8 @@ def _text(value: Any) -> str:
 def _word(value: Any) -> str:
     """Check that the name of a field, a coin or an action is a Python identifier.
 
-    Wallets show these names to users. A name with spaces could imitate other parts of that output,
-    such as the list of a coin's holdings.
+    Wallets show these names to users. A name with spaces, or the name "holds", could imitate other
+    text that a wallet shows, such as the list of what a coin holds.
     """
     if not isinstance(value, str) or not value.isidentifier() or value == "holds":
         raise DecodeError(f"got a name that no class can have: {value!r:.40}")

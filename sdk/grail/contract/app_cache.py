@@ -105,7 +105,7 @@ def find(name: str, again: Again) -> tuple[Description, bytes] | None:
 
 
 def _placed(methods: Iterable[Method]) -> Iterator[Claim | DeadEnd]:
-    """Yield the parts of the description that have a line in the app's code, in order."""
+    """Yield the parts of a description whose source lines the cache stores, in order."""
     for method in methods:
         for way in method.ways:
             if isinstance(way, DeadEnd):

@@ -1,8 +1,8 @@
 """Finds the execution paths of an app's method: one for each combination of branches.
 
-This module runs the method once for each path, with the wires (variables) of a temporary circuit as
-its values. Each run shows which facts of the transaction the path reads, which coins it takes, and
-what it does. `grail.contract.pooled_compiler` then compiles each path.
+This module runs the method once for each path, on the wires (variables) of a temporary circuit
+instead of numbers. Each run shows which facts of the transaction the path reads, which coins it
+takes, and what it does. `grail.contract.pooled_compiler` then compiles each path.
 
 A method may take a list of escrows, here called orders. Its circuit then has a fixed number of
 places (slots) for orders, and a transaction may leave some places empty.
@@ -57,7 +57,7 @@ class Trial:
     def parts(self, fact: Fact, count: int, each: int = 0) -> list[Field]:
         """Return the elements of a fact.
 
-        For a list of orders, these are the number of orders, and `each` elements for each order.
+        For a list of orders, the first element is their count. Then come `each` elements per order.
         """
         known = 1 + each * self._there if each else count
         self.inputs += [(fact, i) for i in range(min(count, known))]
@@ -78,7 +78,7 @@ before False."""
 def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
     """Find every execution path of a method.
 
-    A method that takes a list of orders gets only the orders that are present. If empty places have
+    A method with a list of orders must act as if the list had no empty places. If empty places have
     no effect on the method, one circuit with 32 places is enough. If they have an effect, each
     number of orders needs its own circuit, and the action can take at most `MAX_WAYS` orders.
 

@@ -4,7 +4,7 @@ The app's main coin is called its pool, whatever the app does. An escrow that an
 also called an order.
 
 Each `Call` is one run of a method. Afterwards, `outcome` lists everything that the guarded outputs
-hold: each field, each token and the sats. The compiler constrains all of these values.
+must hold: each field, each token and the sats. The compiler adds a constraint for each of these.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ MAX_QUESTIONS = 24
 
 
 ANSWERS = (int, Number, Condition, Owner, Token, OracleKey, Seal, type(None))
-"""The types that a method may return. Strings are left out: read them from the app's state."""
+"""The types that a method may return. A text cannot be returned: read it from the app's state."""
 
 ANOTHER_WAY = "the method goes another way"
 
@@ -102,14 +102,14 @@ class Facts(Protocol):
         """Return a fact that has one element."""
 
     def parts(self, fact: Fact, count: int, each: int = 0, /) -> Sequence[Field]:
-        """Return the `count` elements of a fact. Each order in a list has `each` elements."""
+        """Return the `count` elements of a fact. A list of orders has `each` elements per order."""
 
     def private_field(self, name: str, /) -> Field:
         """Return the private input with this name, such as an argument of the action."""
 
 
 class Brought(Protocol):
-    """An argument that the app must verify, such as a signed price or a secret number."""
+    """An argument that the app must verify, such as a price (by its signature) or a `Secret`."""
 
     def check_used(self) -> None:
         """Raise `InvalidInput` if the method used the value without verifying it."""
@@ -211,7 +211,7 @@ class Call:
 
     @property
     def height(self) -> U64:
-        """The height of the newest block, or of the block before it."""
+        """The height of the newest block, or one less: the operators accept both."""
         return cast(U64, self._once(Fact(Name.HEIGHT, ()), _height))
 
     @property
@@ -246,9 +246,10 @@ class Call:
         state_that(found, message)
 
     def pay_in(self, token: Token | Sats, amount: U64, to: Held | None = None) -> None:
-        """Let the sender pay units or sats to the pool, or `to` another coin of the app.
+        """Make the sender pay units or sats to the pool, or `to` another coin of the app.
 
-        An amount that comes from a division is rounded up, so that the app never gets too little.
+        A quotient (`a // b`) is rounded up in the app's favour, unless the method has already used
+        it, as in a comparison.
         """
         coin, ref = self._there(to or self.pool), token_ref(token)
         self._counted(amount, ref)
@@ -278,7 +279,10 @@ class Call:
             self.paid.append((Owner.assigned(to), {ref: out}))
 
     def leave(self, token: Token | Sats, amount: U64, there: Held | None = None) -> None:
-        """Set what the pool, or the coin `there`, keeps. The sender gets or pays the difference."""
+        """Leave exactly `amount` in the pool, or in another coin of the app (`there`).
+
+        The sender gets or pays the difference.
+        """
         ref, coin = token_ref(token), self._there(there or self.pool)
         self._counted(amount, ref)
         extra = carrier_of(coin) if isinstance(token, Sats) else 0
@@ -305,7 +309,7 @@ class Call:
         The sender pays only what whole shares are worth. So rounding costs the sender nothing, even
         if somebody has inflated the price of a share.
         """
-        # one virtual share and one virtual unit give the first share a price
+        # count one more share and one more unit than exist, so that the first share has a price
         count, price = self.pool.shares + 1, of + 1
         shares = cast(U64, divide(amount * count, price, 64)[0])
         self.pay_in(token, cast(U64, divide(shares * price, count, 64)[0]))  # rounds up
@@ -317,7 +321,7 @@ class Call:
         What the sender loses by rounding goes to all holders of shares. This loss can be large if a
         share is expensive. `buy_shares` avoids the loss, because it sells only whole shares.
         """
-        # one virtual share and unit give the first share a price that nobody can inflate
+        # `+ 1` as in `buy_shares`; it also makes it costly to inflate the first share's price
         self.mint(cast(U64, divide(amount * (self.pool.shares + 1), of + 1, 64)[0]))
 
     def burn_share(self, shares: U64, of: U64) -> U64:
@@ -359,7 +363,7 @@ class Call:
     def give(self, coin: Guarded, **owners: Owner) -> None:
         """Transfer a guarded coin to another owner: `tx.give(locker, owner=to)`.
 
-        The method must first check that the present owner agrees. The coin keeps everything else,
+        Your action must first check that the present owner agrees. The coin keeps everything else,
         including its serial number.
         """
         self._there(coin)
@@ -398,7 +402,7 @@ class Call:
         return coin
 
     def _take(self, held: type[Held]) -> Held:
-        """Take a guarded coin from the transaction's inputs. Unless closed, it is an output too."""
+        """Take a guarded coin from the inputs. It becomes an output again, unless it is closed."""
         coin, kind = held.__new__(held), self._layout.number(held)
         j = self.taken[kind]
         self.taken[kind] += 1
@@ -461,7 +465,7 @@ class Call:
         return self.answered
 
     def _how_many(self, held: type[Held]) -> int:
-        """Return the number of orders n, which the path encodes as n - 1 times False, then True."""
+        """Return the number of orders n. The path encodes it as n - 1 False branches, then True."""
         rest = self._way[len(self.went) :]
         count = next((i for i, answer in enumerate(rest) if answer), len(rest)) + 1
         if count > self.places.most:
@@ -471,7 +475,7 @@ class Call:
         return count
 
     def _answered(self, off: Field, count: int) -> None:
-        """Constrain the number of orders. It is recorded as the results of `count` branches."""
+        """Constrain the number of orders to `count`, and record the branches that encode it."""
         self.questions += [*[NEVER] * (count - 1), len(existing_circuit(off).constraints)]
         self.went += [*[False] * (count - 1), True]
         enforce_zero(off, ANOTHER_WAY)
@@ -562,7 +566,7 @@ class Call:
 
 
 def _left(field: Field, name: str) -> Number:
-    """Return a number of an order. It is a constant 0 if the order is known to be absent."""
+    """Return an order's amount or field. It is a constant 0 if the order is known to be absent."""
     return as_number(field.value) if field.is_constant else Number.read(field.named(name))
 
 

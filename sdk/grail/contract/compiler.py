@@ -6,8 +6,7 @@ docs/threats.md).
 
 Circuits and keys are cached on disk, so that later programs start faster. For the project's own
 apps, the cache key is a hash of all source files. Other apps may depend on files that the compiler
-does not know. For those apps, `grail.contract.app_cache` hashes the constraints that their methods
-add.
+does not know. Their cache key is a hash of their constraints (`grail.contract.app_cache`).
 """
 
 from __future__ import annotations
@@ -169,7 +168,7 @@ class CompiledCircuit:
 
     @cached_property
     def simulator(self) -> groth16.Simulator:
-        """The circuit loaded for making proofs from the secrets of its setup."""
+        """The circuit loaded for tests, which forge proofs quickly with the setup's secrets."""
         return groth16.Simulator(
             self.r1cs, self.vk, self.program, self._files.circuit_seed(self.r1cs)
         )
@@ -199,8 +198,8 @@ class CompiledCircuit:
 class CompiledApp(Table):
     """A compiled app: its bundle for verifiers, and its circuits for provers.
 
-    A `simulated` app makes proofs from the secrets of its own setup, for tests. Such a proof takes
-    a millisecond, and every verifier accepts it. The constraints are still checked.
+    A `simulated` app, for tests, forges its proofs with the secrets of the trusted setup. Such a
+    proof takes a millisecond, and every verifier accepts it. The constraints are still checked.
     """
 
     name: str
@@ -349,7 +348,7 @@ def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
 
 @cache
 def compiler_digest() -> bytes:
-    """Return a hash of the compiler and the project's apps. Each version has its own cache."""
+    """Return a hash of the compiler and the project's apps. The cache key of every app has it."""
     folders = (PACKAGE / folder for folder in ("apps", "charms", "contract", "crypto", "zk"))
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
     files = _hash_of(PACKAGE / "codec.py", *sources)
@@ -358,12 +357,12 @@ def compiler_digest() -> bytes:
 
 @cache
 def _crate() -> bytes:
-    """Return a hash of the Rust extension, which makes the keys. Each build has its own cache."""
+    """Return a hash of the Rust extension, so that a new build of it makes new Groth16 keys."""
     return _hash_of(*sorted(PACKAGE.glob("_native*")))
 
 
 def _hash_of(*files: Path) -> bytes:
-    """Return one hash of these files of the package and their names.
+    """Return one hash over the names and contents of these files.
 
     Reading all files takes 30 ms. So the hash is cached, with the files' sizes and modification
     times as the cache key.

@@ -28,8 +28,8 @@ common. The fastest preset finds these repetitions only with a large dictionary.
 large dictionary takes twice the time, and saves nothing."""
 
 _QUICK = {"depth": 1, "nice_len": 273}
-"""Settings for small apps: the compressor takes the first match that it finds. This takes 20 % less
-time, and gives 8 % more bytes."""
+"""Settings for small apps: the compressor uses the first repetition that it finds. This takes 20 %
+less time, and gives 8 % more bytes."""
 
 
 def pack(raw: bytes) -> bytes:

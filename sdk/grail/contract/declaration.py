@@ -48,10 +48,9 @@ class Kind:
         return self.fields[self.index(name)][1]
 
     def token(self, name: str, j: int = 0) -> FieldRef:
-        """Return a reference to the token that a field of port `j` names.
+        """Return a reference to the token whose id is in the field `name` of this kind's port `j`.
 
-        `action()` takes such references in `tokens`. Raises: InvalidInput when the field's type is
-        not "id".
+        `action()` takes such references in `tokens`. Raises: InvalidInput unless the type is "id".
         """
         if self.type_of(name) != "id":
             raise InvalidInput(f"field {name!r} is not of type id, so it cannot name a token")
@@ -133,7 +132,7 @@ def action(
       the supply of the contract's token.
     - `tokens`: the tokens that ports hold, besides the contract's own token.
     - `row_tokens`, `pay_tokens`: the tokens that are counted in escrow rows and in payments.
-    - `supply`: reads the supply of the contract's token, even if the action cannot change it.
+    - `supply`: set it to read the supply of the contract's token without changing that supply.
 
     docs/protocol.md, section 5, explains the other arguments.
     """

@@ -24,7 +24,7 @@ from grail.zk.field import MODULUS
 from grail.zk.location import centered, unsatisfied
 
 Terms = tuple[tuple[int, int], ...]
-"""A value of a method, as pairs of a wire and a factor. The value is the sum of their products."""
+"""A value that a method computes, as pairs (wire, factor). It is the sum of all wire * factor."""
 
 SATS = "sats"
 
@@ -71,8 +71,8 @@ class Claim:
     ) -> Unsatisfied:
         """Return the error for a witness that breaks this rule, with both sides' values and units.
 
-        Set `holds` if the app refuses because the condition is true. The error then names the
-        opposite comparison as the expected one.
+        Set `holds` if the app refuses because a comparison is true, as in an `if`. For `a < b`, the
+        error then says that "at least" b was expected.
         """
         values = {
             as_written(name) or role: _value(terms, wires)
@@ -86,7 +86,7 @@ class Claim:
             got, limit = _value(left, wires), _value(right, wires)
             scale = _common_factor(left, got, expected)
             shorter = as_written(name, scale)
-            if shorter or not name:  # scale the numbers only if the name can lose the factor too
+            if shorter or not name:  # divide by `scale` only if `name` can drop that factor too
                 up = expected in {"less than", "at least"}
                 got, limit = got // scale, -(-limit // scale) if up else limit // scale
             name = shorter or as_written(name)
@@ -134,7 +134,7 @@ class Payout:
 class Way:
     """One execution path through a method.
 
-    - `answers`: the results of the branches.
+    - `answers`: the result of each branch (such as an `if`) on this path.
     - `own`: number of constraints that the method adds. The compiler's constraints follow them.
     - `questions`: for each branch, the index of the constraint that enforces its result.
     - `payouts`: payments for the escrows that the method takes, in order.
@@ -232,8 +232,8 @@ class Method:
     def _after(self, answers: tuple[bool, ...]) -> Way | DeadEnd:
         """Return an execution path whose first branches have these results.
 
-        A path that ends in a refusal is returned only if there is no other path. The caller runs
-        the path, to check the results of its later branches.
+        A path that ends in a refusal is returned only if there is no other path. The later branches
+        of the path are a guess, which `follow` checks by running it.
         """
         found = [way for way in self.ways if way.answers[: len(answers)] == answers]
         if not found:
@@ -262,7 +262,7 @@ class Outcome:
 class CoinClass:
     """A class of guarded coins: its name, and its fields with their types on chain.
 
-    `means` has the type of each field in the app, such as a number, an owner or a token.
+    `means` has each field's type in the app's Python code, such as `Number`, `Owner` or `Token`.
     """
 
     name: str
@@ -300,7 +300,7 @@ def _value(terms: Terms, wires: Sequence[int]) -> int:
 
 
 def _common_factor(terms: Terms, got: int, expected: str) -> int:
-    """Return a factor that divides both sides of a comparison such as `amount * 100 <= limit`."""
+    """Return the factor that an error can divide out: 100 for `amount * 100 <= limit`."""
     factors = [factor if factor <= MODULUS // 2 else MODULUS - factor for _, factor in terms]
     scale = math.gcd(*factors) or 1
     return 1 if got % scale or expected in {"just", "other than"} else scale

@@ -36,13 +36,13 @@ OWNER_BITS = 253
 class Escrow(Held):
     """Tokens and sats that a user leaves for an action, with numbers that the user chose.
 
-    `mark` is the lowest 64 bits of the hash of the user's address.
+    `mark` tells `belongs_to` who that user is: it is the lowest 64 bits of the address's hash.
     """
 
     mark: U64 = 0
 
     def belongs_to(self, owner: Owner) -> bool:
-        """Return whether this owner left the escrow.
+        """Return whether this owner created the escrow.
 
         Only 64 bits are compared. That is enough, because the operators pay each escrow out to its
         real owner, even if another owner has the same 64 bits.
@@ -85,8 +85,7 @@ def escrow_class(app: type[PooledApp]) -> type[Escrow] | None:
 def escrows_of(hint: object) -> tuple[type[Escrow], int] | None:
     """Return the class of a parameter's escrows, and the maximum number of escrows.
 
-    The number is 1 for `Order`, and 32 for `list[Order]`. Returns None for a parameter of another
-    type.
+    The number is 1 for the type `Order`, and 32 for `list[Order]`. Returns None for other types.
     """
     several = typing.get_origin(hint) is list
     [found] = typing.get_args(hint) if several else (hint,)

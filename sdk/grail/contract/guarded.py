@@ -9,8 +9,8 @@
 
 A coin is a transaction output that holds fields, tokens and sats. The pool is the app's main coin,
 whatever the app does: it holds the fields of the app's class. Fields are class attributes with a
-type. A field keeps its value unless a method assigns another value. A field that names an owner, a
-token or a key is fixed when its coin is created.
+type. A field keeps its value unless a method assigns another value. Methods cannot assign a field
+that holds an owner, a token, a key or a seal; `tx.give` changes a coin's owner.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ KEPT = frozenset({"serial", "last_block", "shares", "opened"})
 class Held:
     """Base class of pools, guarded coins and escrows: an output with fields, tokens and sats.
 
-    The class has few attributes, so that apps can use almost any name.
+    The class has few attributes, so that an app's fields and methods can have almost any name.
     """
 
     def __init_subclass__(cls) -> None:
@@ -162,19 +162,18 @@ class PooledApp(Held):
     - `opened`: number of guarded coins that the app has opened so far.
     """
 
-    last_block: U64 = 0
+    last_block: U64 = 0  # the height from which `tx.blocks_since_last` counts
     shares: U64 = 0
     opened: U64 = 0
 
     if TYPE_CHECKING:
         start: typing.ClassVar[Callable[..., None]]  # every app's `start` has other parameters
     else:
-        # This docstring is part of the description, and so of the id, of apps without a `start` of
-        # their own.
+        # A hook. Never edit its docstring: it is hashed into the id of apps that lack a `start`.
         def start(self, tx: Call) -> None:
             """Runs when the app is deployed. Its further parameters are given to `deploy`."""
 
-    def before(self, tx: Call) -> None:
+    def before(self, tx: Call) -> None:  # a hook: apps may override it
         """Runs before every action, and before anybody reads the state."""
 
     @classmethod
@@ -291,7 +290,7 @@ def questions_of(app: type[PooledApp]) -> dict[str, Callable[..., object]]:
 
 
 def _is_helper(method: Callable[..., object]) -> bool:
-    """Return whether a method takes `tx`. Unless it is an action, only other methods call it."""
+    """Return whether a method takes `tx`. Without `@action`, such a method is only a helper."""
     second = names_of(method)[1:2]
     return second == ("tx",) or "Call" in str(annotations_of(method).get(*second or ("",)))
 
@@ -334,7 +333,7 @@ def wrong_type(what: str, hint: object) -> NoReturn:
 
 
 def token_ref(token: object) -> TokenRef:
-    """Return a token's key in `units_of()`. Raises `InvalidInput` if no field names the token."""
+    """Return a token's key in `units_of()`. Raises `InvalidInput` if the pool has no such field."""
     if isinstance(token, Sats):
         return token
     if not isinstance(token, Token) or token.ref is None:

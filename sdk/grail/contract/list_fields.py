@@ -1,8 +1,7 @@
 """List fields, such as `votes: list[U64] = [0] * 5`. Methods can write `self.votes[member] += 1`.
 
-On chain, each number is a separate field: `votes_0` to `votes_4`. An index may be unknown when the
-app is compiled, such as an argument of an action. The circuit then reads all numbers and selects
-one of them.
+On chain, each number is a separate field: `votes_0` to `votes_4`. If an index, such as `member`, is
+unknown when the app is compiled, the circuit reads all numbers and selects one of them.
 """
 
 from __future__ import annotations
@@ -33,10 +32,7 @@ def annotations_of(annotated: object) -> dict[str, Any]:
 
 
 class Several:
-    """The Python descriptor of a list field in a coin's class.
-
-    In a coin, the field's value is a `Cells`.
-    """
+    """Stands for a list field in a coin's class, like a `property`. Reading it gives a `Cells`."""
 
     def __init__(self, name: str, start: Sequence[Any]) -> None:
         self.name, self.start = name, tuple(start)

@@ -108,8 +108,6 @@ def packed_description(app: type[PooledApp]) -> bytes:
 
 
 class _Compiling:
-    """Compiles an app's class."""
-
     def __init__(self, app: type[PooledApp]) -> None:
         class_name(app.__name__)
         syntax.check(app)
@@ -128,8 +126,9 @@ class _Compiling:
     def name(self) -> str:
         """Return the app's cache key, or "" if the app must not be cached.
 
-        A trial run skips slow checks, so the key does not cover their constraints. The key covers
-        the SDK's own checks by the hash of its sources, but not a check from outside the SDK.
+        The key comes from trial runs, which skip slow checks such as signatures. A change to the
+        SDK's own checks still changes the key, by the hash of the SDK's sources. A change to any
+        other check would go unnoticed, so an app with such a check is not cached.
         """
         calls = [call for ways in self.found.values() for call in made(ways)]
         checks = [check for call in calls for check, _ in call.left_out]
@@ -159,10 +158,7 @@ class _Compiling:
                     yield each.claims, each.r1cs, each.program
 
     def done(self) -> tuple[Description, bytes]:
-        """Compile the circuits.
-
-        Returns the description of the whole app, and its serialized bytes.
-        """
+        """Compile the circuits. Returns the app's description, and its serialized bytes."""
         layout, found = self.layout, self.found
         rules: dict[str, Any] = {}
         for name, ways in found.items():
@@ -221,7 +217,7 @@ class _Compiling:
             self.traced[variant] = _noted(self.layout, call, facts.circuit, inputs, variant)
             _state_outcome(self.layout, name, call, facts)
             given = {private for private, _ in facts.private_inputs}
-            idle = given - facts.copied_inputs  # another execution path may use them
+            idle = given - facts.copied_inputs  # an error only if no execution path uses them
             self.unused[name] = self.unused.get(name, idle) & idle
             facts.copied_inputs |= idle
 
@@ -247,7 +243,7 @@ def _method(
     ways: list[Way | DeadEnd],
     calls: Sequence[Call] = (),
 ) -> Method:
-    """Describe a method as data. For an action, `calls` has its run on each execution path."""
+    """Describe a method as data. For an action, `calls` has one run per execution path."""
     is_action = bool(calls)
     given: dict[str, Any] = {}
     if name == DEPLOY:
@@ -304,7 +300,7 @@ def _asked(layout: Layout, name: str) -> list[Way | DeadEnd]:
 
 
 def _declared(layout: Layout, rule: Callable[..., None], seen: Call, number: int) -> Any:
-    """Declare a rule as an action, with the ports, payments and facts that its path uses."""
+    """Declare one execution path (`rule`) as an action, with the ports and facts that it uses."""
     kinds = layout.kinds
     gives = Counter(layout.number(type(coin)) for coin in seen.live)
     return declaration.action(

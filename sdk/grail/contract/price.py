@@ -1,4 +1,4 @@
-"""Signed prices: an oracle signs for one app what a token is worth in units of another token."""
+"""Prices that an oracle signs, such as that of a loan's collateral. Each is valid for one app."""
 
 from __future__ import annotations
 
@@ -38,10 +38,10 @@ ELSEWHERE = "a price that was signed for another app, or for another token"
 
 
 class Price:
-    """A parameter of an action: a signed price of 10^8 units of one token in units of another."""
+    """A parameter of an action: what 10^8 units of a token cost in another token, signed."""
 
     PARTS: ClassVar[tuple[str, ...]] = ("value", "at", "x", "y", "rx", "ry", "s")
-    """The names of a price's private inputs, in the order of a signed price."""
+    """The names of a price's private inputs, in the order in which a `SignedPrice` has them."""
 
     def __init__(self, call: Call, value: Number, at: Number, signed: Sequence[Field]) -> None:
         self._value = value
@@ -119,7 +119,7 @@ class AgreedPrice(Price):
     def _verify(self, key: OracleKey, *messages: Field) -> None:
         x1, y1, x2, y2, x3, y3, salt, first, last, rx, ry, s, rx2, ry2, s2 = self._signed
         poseidon([x1, y1, x2, y2, x3, y3, salt]).assert_equal(key.field, ANOTHER)
-        # of the three oracles, `one` is the first or second, and `other` the third or second
+        # `one` is oracle 1 if `is_first`, `other` is oracle 3 if `is_last`; otherwise oracle 2
         is_first, is_last = Bool.checked(first), Bool.checked(last)
         (is_first | is_last).assert_true("one oracle signed twice")
         one = select(is_first, x1, x2), select(is_first, y1, y2)
@@ -248,9 +248,9 @@ class Oracle(Signer):
         drawn = secrets.token_bytes(32) if secret is None else secret
         self._in_group = self._alone = babyjub.SigningKey(drawn)
         self.public = self._in_group.public
-        # Apps store the hash of the key as an id, which has 253 bits. A third of all hashes are
-        # longer. In that case the oracle derives a second key from its secret, for apps with one
-        # oracle. In an `OracleGroup` it still signs with the first key.
+        # Apps store the key's hash in 253 bits, and a third of all hashes are longer. Then the
+        # oracle derives another key (`_alone`) whose hash fits, for apps with one oracle. In an
+        # `OracleGroup` it still signs with the first key, since apps store only the group's hash.
         while (key := hashed([self._alone.public.x, self._alone.public.y])) >> 253:
             drawn = sha256(drawn).digest()
             self._alone = babyjub.SigningKey(drawn)
@@ -259,8 +259,7 @@ class Oracle(Signer):
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
         """Do the same as `Signer.signed()`.
 
-        The last five numbers of the result are the public key and the signature that an
-        `OracleGroup` uses.
+        An oracle with two keys signs with both. An `OracleGroup` uses the last signature.
         """
         numbers: list[int] = []
         for signer in dict.fromkeys((self._alone, self._in_group)):
@@ -310,7 +309,7 @@ class OracleGroup(Signer):
         which = int(first == known[0]), int(last == known[2])
         signatures = (*one.signed[-3:], *other.signed[-3:])
         signed = (*self._points, self._salt, *which, *signatures, one.value, other.value)
-        # `AgreedPrice` needs the name "value", so it does not accept the mean of different prices
+        # `AgreedPrice` reads "value". Another name keeps it from taking a mean of unequal prices.
         said = "value" if one.value == other.value else "middle"
         names = (said, *AgreedPrice.PARTS[1:], "one", "other")
         return SignedPrice((one.value + other.value) // 2, one.at, signed, names)

@@ -58,7 +58,7 @@ class Secret(Mapping[str, int]):
         return cast(Self, ShownSecret(Number.read(private("number")), private("salt")))
 
     def opens(self, seal: Seal | int) -> bool:
-        """Return whether the number has this seal. Apps must check this before using the number."""
+        """Return whether `seal` commits to this secret. Apps check this before using `number`."""
         return self.seal == seal
 
     def __getitem__(self, part: str) -> int:
@@ -91,7 +91,7 @@ class ShownSecret(Secret):
         return cast(U64, self._number)
 
     def opens(self, seal: Seal | int) -> bool:
-        """Return whether the number has this seal. Apps must check this before using the number."""
+        """Return whether `seal` commits to this secret. Apps check this before using `number`."""
         vars(self)["_is_opened"] = True
         found = poseidon([SEALED, self._number.element, cast(Field, self._salt)])
         return cast(bool, Condition(equal(found, cast(Seal, seal).field)))

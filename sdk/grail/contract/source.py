@@ -62,8 +62,7 @@ def _called(function: FunctionType) -> Iterator[object]:
 def read_by(app: type[PooledApp]) -> list[object]:
     """Return the code of the app's functions, and the constants that they read.
 
-    The app is compiled again when this result changes. For example, a notebook's user may edit a
-    constant or a helper function.
+    The app is compiled again when this result changes, as after editing a constant in a notebook.
     """
     return [[function.__code__, *map(_plain, _called(function))] for _, function in functions(app)]
 
@@ -71,8 +70,7 @@ def read_by(app: type[PooledApp]) -> list[object]:
 def _plain(value: object, levels: int = 5) -> object:
     """Copy a number, a string, or collections of these. Returns None for all other values.
 
-    Collections that are nested deeper than `levels` are left out, because a collection may contain
-    itself.
+    The copy ends at a depth of `levels`, because a collection may contain itself.
     """
     if isinstance(value, dict):
         value = [*value.items()]

@@ -1,9 +1,8 @@
 """Checks an app's source for Python code that cannot work in an app, before any of it runs.
 
-The compiler runs a method on symbolic values. Most of Python's operators call methods of these
-values, so the compiler sees them. The compiler does not see `is`, `isinstance` or `case True`, and
-it does not notice that a method ignores the result of a comparison. A rule in such a form would
-have no effect.
+The compiler runs a method on symbolic values, which overload Python's operators to record them.
+`is`, `isinstance` and `case True` cannot be overloaded. Nor does the compiler notice that a method
+ignores the result of a comparison. A rule in such a form would have no effect.
 
 So only the forms in `FORMS` are allowed. Any other form raises an error with its line and a
 suggestion.
@@ -327,7 +326,7 @@ def _is_condition(node: ast.expr) -> bool:
 
 
 def _message(node: ast.AST) -> Iterator[ast.AST]:
-    """Yield the nodes of a message, such as the second argument of `tx.require`."""
+    """Yield the nodes of a message, such as that of `tx.require`. Messages may use any syntax."""
     said: list[ast.expr] = []
     match node:
         case ast.Assert(msg=ast.expr() as message):

@@ -30,7 +30,7 @@ MAX_TEXT = 31
 """Maximum number of bytes in a text. Texts are stored as ids, which have 253 bits."""
 
 answering: ContextVar[Callable[[Condition], bool]] = ContextVar("who answers an `if`")
-"""Returns the bool for a condition where Python needs a bool. It is set while a method runs."""
+"""While a method runs, holds the function that decides which branch an `if` takes on this path."""
 
 skipping: ContextVar[bool] = ContextVar("an order that is not there is looked at", default=False)
 """Set while `grail.contract.branches` tests whether empty slots in a list of escrows change what a
@@ -63,7 +63,7 @@ class Condition:
     TYPE: ClassVar[FieldType] = "bool"
 
     def __init__(self, yes: Bool, compared: Mapping[str, Field] | None = None) -> None:
-        """`compared` maps "got" and a relation such as "at least" to the two sides, for errors."""
+        """`compared` has both sides for errors: `{"got": a, "at least": b}` for `a >= b`."""
         self.yes = yes
         self.compared = compared or {}
         self.answer: bool | None = None
@@ -138,8 +138,8 @@ class Number:
     def uint(self) -> UInt:
         """The integer.
 
-        The first read decides how a quotient is rounded for all later uses. If the quotient was
-        paid to the app before that read, it is rounded up. Otherwise it is rounded down.
+        A quotient's first use fixes its rounding, so that a method sees the amount that is paid.
+        If that use is `rounded_up()`, as in `tx.pay_in`, it is rounded up. Otherwise down.
         """
         if self._paid is not None:
             self._uint = self._paid
@@ -147,7 +147,7 @@ class Number:
         return self._uint
 
     def rounded_up(self) -> Number:
-        """Return a quotient rounded up, or any other number unchanged."""
+        """Return a quotient rounded up. Other numbers, and used quotients, stay as they are."""
         if self._left_over is None:
             return self
         self._paid = self._uint + UInt((~is_zero(self._left_over)).field, 1)
@@ -313,13 +313,13 @@ class Number:
 class Id:
     """A value that apps compare but do not compute with: an owner, a token, a key.
 
-    The ids of a coin are fixed when the coin is created.
+    Methods cannot assign a field that holds an id, unless the id is a `Text`.
     """
 
     TYPE: ClassVar[FieldType] = "id"
 
     def __init__(self, field: Field, ref: FieldRef | None = None) -> None:
-        """`ref` is the field of the app that names this token."""
+        """For a token, `ref` says which field of the app's pool holds its id."""
         self.field = field
         self.ref = ref
 
@@ -516,7 +516,7 @@ def isqrt(number: U64) -> U64:
 
 
 def where(condition: bool, if_true: U64, if_false: U64) -> U64:
-    """Return one of two numbers. One circuit computes both, while an `if` makes two circuits."""
+    """Return `if_true if condition else if_false` in one circuit, where an `if` would make two."""
     a, b = as_number(if_true).uint, as_number(if_false).uint
     yes = as_condition(condition).yes
     chosen = select(yes, a.field, b.field)

@@ -69,7 +69,7 @@ class Port:
 
 @dataclass(frozen=True)
 class Row:
-    """An escrow that the action settles. In an absent row, all values are 0."""
+    """A slot for an escrow that the action settles. If it is not `present`, all values are 0."""
 
     present: Bool
     sats_in: UInt
@@ -196,7 +196,7 @@ class Transaction:
         return self.amount(Fact(Name.ARG, (i,)))
 
     def signer(self, i: int) -> Field:
-        """Return the script of an input whose owner signed this transaction."""
+        """Return signer `i`: the hashed script of an input whose owner signed this transaction."""
         return self.fact(Fact(Name.SIGNER, (i,)))
 
     def pay(self, i: int) -> Payment:
@@ -260,11 +260,11 @@ class Transaction:
         return field
 
     def private_fields(self, name: str, count: int, *, secret: bool = False) -> tuple[Field, ...]:
-        """Add `count` private inputs. `prove` takes their values as a list under one name."""
+        """Add `count` private inputs. `CompiledApp.prove` takes them as one list under `name`."""
         return tuple(self.private_field(f"{name}[{i}]", secret=secret) for i in range(count))
 
     def private_bools(self, name: str, count: int, *, secret: bool = False) -> tuple[Bool, ...]:
-        """Add `count` private booleans. `prove` takes their values as a list under one name."""
+        """Add `count` private booleans. `CompiledApp.prove` takes them as one list under `name`."""
         fields = self.private_fields(name, count, secret=secret)
         return tuple(self.typed_bool(field) for field in fields)
 
@@ -273,8 +273,8 @@ class Transaction:
     def free(self, value: Field | UInt | Bool, reason: str) -> None:
         """Declare that this fact needs no constraint, and why.
 
-        The bundle's report lists the fact. Two kinds of facts always need a constraint: the state
-        of a port among the outputs, and a supply that the action changes.
+        `CompiledApp.report()` lists the fact. Two kinds of facts always need a constraint: the
+        state of a port among the outputs, and a supply that the action changes.
 
         Raises: InvalidInput when the value is not a fact, when it needs a constraint, or when the
         reason is empty.

@@ -33,8 +33,7 @@ from grail.zk.gadgets.poseidon import poseidon
 __all__ = ["ActionSpec", "Kind", "TracedAction", "Transaction", "ZkApp", "action", "trace"]
 
 GROUP = 15
-"""Number of fact elements in each Poseidon hash of the chain. The previous hash is a further input.
-"""
+"""Number of elements that each Poseidon hash of `fact_chain` takes, besides the previous hash."""
 
 
 class ZkApp:
@@ -183,7 +182,7 @@ def _refuse_idle(tx: Transaction, circuit: Circuit, spec: ActionSpec) -> None:
 
 
 def _warn_of_renamed_tokens(tx: Transaction, circuit: Circuit, spec: ActionSpec) -> None:
-    """Warn if an action counts the token that a state field names, and may change that field.
+    """Warn if an action counts a token whose id is in a state field, and may change that field.
 
     After such a change, no rule counts the units of the old token, so anybody can take them.
     """

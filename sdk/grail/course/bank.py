@@ -59,7 +59,7 @@ withdraw = Exercise(
 def _robbed(net: Connection, bank: DeployedApp, thief: Wallet) -> Iterator[Tried]:
     left = _till(bank)
     yield Tried("the till is empty", f"{left:,} are still in it" if left else "")
-    # The notebook can sign for every wallet, so the check looks at who signed.
+    # A student could cheat by withdrawing with Alice's wallet, so check who signed.
     signed = {
         owner
         for receipt in net.receipts

@@ -56,8 +56,8 @@ def _made(forgotten: int) -> tuple[bytes, groth16.KeyPair]:
 class Locker(Shown):
     """A locker with a number on its door.
 
-    It opens for a proof that somebody knows matching numbers x, a and b. `forgotten` is the number
-    of a constraint that the locker's maker left out.
+    It opens for a proof that somebody knows numbers x, a and b that satisfy `LINES`. `forgotten` is
+    the number (1 to 3) of a constraint that the locker's maker left out, or 0.
     """
 
     def __init__(self, door: int, forgotten: int = 0) -> None:

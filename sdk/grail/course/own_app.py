@@ -15,10 +15,10 @@ from grail.errors import GrailError
 from grail_devnet.local.connection import LocalConnection
 
 AMOUNT = ", amount: U64"
-"""The parameter of an action that takes a number."""
+"""The end of an action's parameter list, as hints show it, if the action takes an amount."""
 
 Try = Callable[..., str]
-"""A function that uses an app's action from a wallet. It returns the refusal, or ""."""
+"""Makes a wallet call an app's action. Returns the refusal's message, or "" on success."""
 
 
 @contextmanager

@@ -91,8 +91,7 @@ def _tries(done: dict[str, Any] | None) -> str:
 def collect(folder: str | Path) -> ClassResults:
     """The results of all students.
 
-    Each student has a subfolder of `folder` with his name. Raises `InvalidInput` if there are no
-    results.
+    Each subfolder of `folder` is named after a student. Raises `InvalidInput` if none has results.
     """
     students, unread = dict[str, dict[str, Any]](), dict[str, str]()
     for path in sorted(Path(folder).rglob(FILE)):

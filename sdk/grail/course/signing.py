@@ -49,8 +49,7 @@ join = Exercise(
 def _both_win(count: int, quorum: int, liars: int) -> bool:
     """Whether two rival transactions can both get a quorum if `liars` operators vote for both.
 
-    The honest operators vote only once. The function tries each way to split their votes between
-    the two transactions.
+    Each honest operator votes for one of the two. The function tries each split of these votes.
     """
     honest = count - liars
     return any(

@@ -16,7 +16,7 @@ To sign for a taproot output of the group's key, at least `quorum` members run:
     aggregate(group, shares, commitments, digest, merkle_root)
 
 Resharing gives the same key to other members, or changes the quorum. At least a quorum of the
-present members deal their shares, and each new member computes a share of its own:
+present members (the dealers) split their shares among the new members, who add up the pieces:
 
     resharing = Resharing(seat, group, members, quorum)
     resharing.first                      goes to all dealers
@@ -31,8 +31,8 @@ Data can be encrypted to the group's key. A quorum of members together can decry
     check_part(group, seat, key.public, context, part)
     joined(group, parts)                 returns the sender's secret
 
-The caller must know who sent each message, and must make sure that all members got the same first
-packages. `session` is a hash of the first packages. A packet can be opened only in its own session.
+The caller must authenticate each message's sender, and make sure that all members got the same
+`first` messages. `session` is a hash of those. A packet decrypts only with the same `session`.
 Secrets stay in the Rust crate. `PartInvalid.seats` lists the members that sent invalid messages.
 """
 
@@ -121,7 +121,7 @@ class GroupKey:
 
 @lru_cache(maxsize=8)
 def _check_group(quorum: int, key: bytes, shares: tuple[tuple[Identifier, bytes], ...]) -> None:
-    """Cached, because all signers send the same group. Raises `InvalidInput`."""
+    """Check the shares against key and quorum. Cached, because all signers send the same group."""
     with _checked():
         _native.frost_check_group(quorum, key, dict(shares))
 
@@ -222,9 +222,9 @@ class Share:
     def part(self, key: XOnlyKey, context: bytes) -> bytes:
         """Return this member's part of a sender's Diffie-Hellman secret, with a proof.
 
-        `key` is the sender's public key. The caller must first verify a signature which proves that
-        the request comes from somebody who knows the secret of `key`. The part then reveals nothing
-        new, because it can also be computed from that secret and this member's verifying share.
+        `key` is the sender's public key. The caller must first verify, by a signature, that the
+        requester knows the secret of `key`. Such a requester learns nothing new: the part can also
+        be computed from that secret and this member's verifying share.
         Raises `InvalidInput` if `key` is not on the curve.
         """
         with _checked():

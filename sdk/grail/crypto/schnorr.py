@@ -81,9 +81,8 @@ def tweaked_key(key: XOnlyKey, tweak: bytes) -> XOnlyKey:
 def verify(key: XOnlyKey, digest: bytes, signature: bytes) -> None:
     """Raise `SignatureInvalid` unless the signature is valid for this key and digest (BIP 340).
 
-    Valid signatures are cached, because the operators' signed votes are repeated in every message
-    that leads to a group signature. Raises `InvalidInput` if the key or the digest does not have 32
-    bytes.
+    Valid signatures are cached, because many messages repeat the same signed votes of operators.
+    Raises `InvalidInput` if the key or the digest does not have 32 bytes.
     """
     for what, value in (("x-only key", key), ("digest", digest)):
         if len(value) != 32:

@@ -52,7 +52,7 @@ class Planned:
 
     - `flows`: for each token, the units that the sender gets. Negative if the sender pays them.
     - `sats`: the sats that the sender gets, without the fee. Negative if the sender pays them. It
-      is 0 if the only sats that move are the `CARRIER` of one coin that is created or closed.
+      is 0 if only the 1,000 sats move that one new or closed coin needs to exist (`CARRIER`).
     """
 
     app: AppOnChain
@@ -67,8 +67,7 @@ class Planned:
 class AppOnChain:
     """An app's contract, and the coin that holds the app's state now.
 
-    `tokens` has the tokens that this machine knows, by the field elements that name them in a
-    state.
+    A state stores a token as a hash. `tokens` maps such hashes to the tokens known on this machine.
     """
 
     description: Description
@@ -163,7 +162,7 @@ class AppOnChain:
         return {token for token in found if token is not None}
 
     def state(self, outcome: Outcome, kind: int, fields: Sequence[Terms]) -> list[Data]:
-        """Return a guarded coin's state for its charm. Raises `InvalidInput` above 64 bits."""
+        """Return a guarded coin's state as a charm. Raises `InvalidInput` if a field overflows."""
         values: list[Data] = [kind]
         described = self.description.coins[kind].fields
         for (name, type_), terms in zip(described, fields, strict=True):
@@ -235,7 +234,7 @@ def draft_app_call(
     held = len(way.coins) + sum(bool(draft.payments[at].charms) for at in pays)
     if sats == CARRIER * (len(taken) - len(asked.escrows) - held) and abs(sats) == CARRIER:
         sats = 0
-    draft.spend(first)  # its outpoint names a new contract, and its signature proves the sender
+    draft.spend(first)  # its signature proves the sender; a deploy derives its id from it
     for token, units in flows.items():
         if units < 0:
             draft.spend_units(purse, token, -units)

@@ -74,7 +74,7 @@ class Spend:
     """An input of a transaction.
 
     - `witness`: a placeholder of the real witness's size.
-    - `guarded`: the spent output, if the quorum signs this input.
+    - `guarded`: the taproot data of the coin's address, if the quorum signs this input.
     - `recovery`: the taproot leaf by which an owner takes back an escrow.
     """
 

@@ -47,7 +47,7 @@ AGuarded = TypeVar("AGuarded", bound=Guarded)
 Change = tuple[Any, Any]
 
 DAY = 144
-"""Maximum age of a price in blocks. An older price breaks a promise, even if the app allows it."""
+"""Maximum age of a price in blocks. An app that accepts an older one breaks `prices_are_signed`."""
 
 NO_PRICE = Quote(cast(int, math.nan), 0, STRANGER)
 
@@ -74,7 +74,7 @@ class View:
 
     @property
     def all_owners(self) -> list[Owner]:
-        """All owners that the fields name."""
+        """The values of the coin's fields of type `Owner`."""
         return cast(list[Owner], self._chain.owners(self._coin))
 
     def holds(self, token: Token | Sats) -> int:
@@ -114,7 +114,7 @@ class LeftView:
         return self._left.holds[self._chain.place(token)]
 
     def gets(self, token: Token | Sats) -> int:
-        """Return the units that the owner got for the escrow, including units that came back."""
+        """Return the units that the owner got for the escrow, including a refund of unused ones."""
         return self._paid[self._chain.place(token)]
 
     def __getattr__(self, name: str) -> int:
@@ -183,14 +183,14 @@ class Step:
         return [each for each in brought if each.key != STRANGER and each.age <= within]
 
     def price(self, within: int) -> Quote:
-        """Return the last of `prices()`, or a price for which every comparison is false."""
+        """Return the last of `prices()`. If there is none, the result's `value` is NaN."""
         return next(reversed(self.prices(within)), NO_PRICE)
 
     def gain(self, had: int, has: int) -> int:
         """Return a negative number if the worth of a share fell, and a positive number if it rose.
 
         `had` and `has` are the worth of all shares before and after the step. A negative result is
-        the loss in units. The result is 0 if a gain is so small that rounding explains it.
+        the loss, in the unit of `had`. The result is 0 for a gain that rounding can explain.
         """
         more, unit = _nobodys(self._chain.app)
         was: int = self.before.shares + more
@@ -199,15 +199,15 @@ class Step:
         return gained // now if gained < 0 else max(0, gained - had - 2 * was)
 
     def gets(self, who: Owner, token: Token | Sats) -> int:
-        """Return the units of a token, or the sats, that somebody got. Payments are negative."""
+        """Return the units or sats that somebody got in this step; negative if they paid."""
         return self.flows(who)[self._chain.place(token)]
 
     def flows(self, who: Owner) -> tuple[int, ...]:
-        """Return the shares, tokens and sats that somebody got. Payments are negative."""
+        """Return the shares, tokens and sats that somebody got in this step; negative if paid."""
         return self._done.gets.get(cast(int, who), (0,) * len(self._chain.units))
 
     def has_got(self, who: Owner) -> tuple[int, ...]:
-        """Return everything that somebody got since the app was deployed, minus all payments."""
+        """Return the sum of somebody's `flows()` over all steps since the app was deployed."""
         return self._done.state.got.get(cast(int, who), (0,) * len(self._chain.units))
 
     def allows(self, who: Owner, action: str, **given: int | View) -> bool:
@@ -232,7 +232,7 @@ class Step:
         return [before for before, after in self.changes(kind) if after is None]
 
     def changes(self, kind: type[Guarded]) -> list[Change]:
-        """Return each coin before and after the step. None stands for a coin that did not exist."""
+        """Return a pair (before, after) for each coin of a class; None where it does not exist."""
         was, now = ({c.serial: c for c in self._views(at, kind)} for at in (self._was, self._now))
         return [(was.get(serial), now.get(serial)) for serial in was | now]
 
@@ -289,10 +289,10 @@ def shares_keep_their_worth(app: type[PooledApp], step: Step) -> bool:
 
 
 def _nobodys(app: type[PooledApp]) -> tuple[int, int]:
-    """Return the number of virtual shares, and the virtual units that they add to the app's worth.
+    """Return the shares that nobody owns, and the units that they add to the app's worth.
 
-    Nobody owns virtual shares. `Call.mint_share` adds one share and one unit to price the first
-    share. If the app sets `locked_shares`, those shares count instead, with no units.
+    `Call.mint_share` computes as if there were one more share and one more unit, so that the first
+    share has a price. If the app sets `locked_shares`, the result is those shares and 0 units.
     """
     locked: int | None = getattr(app, "locked_shares", None)
     return (1, 1) if locked is None else (locked, 0)

@@ -53,7 +53,7 @@ from grail.contract.values import (
 from grail.errors import InvalidInput
 
 SECRETS = tuple(Secret(*each) for each in ((0, 1), (1, 0), (2, 0), (3, 0), (5, 4), (100, 0)))
-"""The secrets that simulated users choose. Fixed salts make the steps of a seed reproducible."""
+"""The secrets that simulated users choose. The salts are fixed, so that audits are repeatable."""
 
 TEXTS = tuple(Named(text_number(text), repr(text)) for text in ("gold", "silver"))
 
@@ -100,10 +100,7 @@ class Players:
         return Deed(OWNERS[0], DEPLOY, given)
 
     def market(self, state: State | None = None) -> Deed:
-        """Return the step that sets the first prices, usually near a number in the app's state.
-
-        The result has no prices if no action takes prices.
-        """
+        """Return the step that sets the oracles' first prices, often near a number in the state."""
         return Deed(None, prices={name: self._price(state) for name in self.priced})
 
     def _price(self, state: State | None) -> int:
@@ -114,7 +111,7 @@ class Players:
         return int(10 ** self.random.randint(7, 9))
 
     def next(self, state: State) -> Deed:
-        """Return a step: a call, or time passing. Actions that rarely succeeded are chosen most."""
+        """Return a step: a call, or time passing. Prefers actions that have rarely succeeded."""
         if self.random.random() < 0.2:
             return self._wait(state)
         there = {coin.kind for coin in state.coins}
@@ -148,7 +145,7 @@ class Players:
     def _choose_coins(
         self, kinds: tuple[type[Guarded], ...], state: State, taken: list[Coin]
     ) -> tuple[CoinRef, ...]:
-        """Return a coin of each class that is not in `taken`, or an invalid reference instead."""
+        """For each class, choose a coin and add it to `taken`. Serial 0 means that none is left."""
         refs = []
         for kind in map(self.chain.layout.number, kinds):
             free = [coin for coin in state.coins if coin.kind == kind and coin not in taken]
@@ -159,7 +156,7 @@ class Players:
         return tuple(refs)
 
     def _wait(self, state: State) -> Deed:
-        """Let time pass and prices change, sometimes up to about a deadline that the app stores."""
+        """Let prices change and time pass. Some waits end near a deadline that the app stores."""
         numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
         ahead = [n - state.height for n in numbers if 0 < n - state.height <= WAITS[-1]]
         blocks = self.random.choice(ahead if ahead and self.random.random() < 0.5 else WAITS)
@@ -223,8 +220,8 @@ class Players:
     def _time(self, name: str, state: State | None = None) -> int:
         """Return a random height, or number of blocks, for the parameter or field called `name`.
 
-        Returns 0 if the app uses `name` neither as a height nor as a duration. Also returns 0 in a
-        fifth of the other cases, so that the caller chooses an ordinary number instead.
+        Returns 0 if the app uses `name` neither as a height nor as a duration, and at random in a
+        fifth of the other cases. After a 0, `_value` chooses the argument instead.
         """
         if name not in self.ends | self.lasts or self.random.random() < 0.2:
             return 0

@@ -62,8 +62,8 @@ class Audit(Shown):
     unused: tuple[str, ...]
     findings: tuple[Finding, ...]
     promise: str = ""
-    """Name of the broken promise if it is a built-in one, else empty. The app can replace a
-    built-in promise by an invariant of this name."""
+    """Name of the broken promise if it is one that every app makes, else empty. The app can replace
+    such a promise by an invariant of this name."""
     actions: tuple[tuple[str, int, int], ...] = ()
     """Each action, with the number of successful calls and the number of refused calls."""
 
@@ -134,9 +134,8 @@ class Audit(Shown):
 def audit(app: type[PooledApp], *, seed: int = 1, effort: int = 1, progress: bool = True) -> Audit:
     """Simulate random calls of an app. Then repeat the search with one rule removed at a time.
 
-    The audit sends nothing to any network. It tries six seeds in a row, beginning with `seed`. With
-    `effort=3`, it tries 18 seeds. Raises `InvalidInput` if nobody can deploy the app, or if its
-    code uses unsupported Python.
+    The audit sends nothing to any network. It tries 6 * `effort` random seeds, from `seed` upwards.
+    Raises `InvalidInput` if nobody can deploy the app, or if the app uses unsupported Python.
     """
     if whole(effort, "times") < 1:
         raise InvalidInput(
@@ -207,7 +206,6 @@ def _flows(chain: Chain, deed: Deed, done: Done) -> list[str]:
 
 
 def _flow(chain: Chain, numbers: Sequence[int]) -> str:
-    """Describe what somebody gets, and what they pay for it."""
     units = list(zip(numbers, chain.units, strict=True))
     gets = " and ".join(amount(number, unit) for number, unit in units if number > 0)
     pays = " and ".join(amount(-number, unit) for number, unit in units if number < 0)
@@ -215,7 +213,6 @@ def _flow(chain: Chain, numbers: Sequence[int]) -> str:
 
 
 def _shown(chain: Chain, value: Value) -> str:
-    """Return an argument as text."""
     match value:
         case CoinRef(kind=kind, serial=serial):
             return f"{chain.layout.classes[kind].__name__} {serial}"

@@ -1,8 +1,8 @@
 """Finds the rules in an app's source, and copies the app with one rule removed, for the audit.
 
-A rule is a statement that requires, assigns, pays, opens or closes something. Each side of an
-`and`, the condition of an `if`, and the limit in a `min` or `max` are rules too. A calculation
-alone is not a rule.
+A rule is an `assert`, a call such as `tx.require(..)`, or an assignment to a field. Each side of an
+`and`, the condition of an `if`, and the limit in a `min` or `max` are rules too. An assignment to a
+local variable is not a rule.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def without(app: type[PooledApp], rule: Rule, function: FunctionType) -> type[Po
 
 
 def _with_helper(app: type[PooledApp], name: str, function: FunctionType) -> type[PooledApp]:
-    """Copy the app, so that its code finds this function under `name`."""
+    """Copy the app, with this function in place of the module-level function `name`."""
     beside = dict(function.__globals__)
     for other, value in list(beside.items()):
         if isinstance(value, FunctionType) and value.__globals__ is function.__globals__:
@@ -142,8 +142,8 @@ def _source(function: FunctionType) -> ast.FunctionDef:
 
 
 LeftOut = tuple[Any, str, Sequence[ast.AST]]
-"""A rule inside a syntax node, as a tuple: the node that gives the rule's line number, the rule's
-text, and versions of the outer node without the rule."""
+"""A rule that `_left_out` found in a syntax node: the part of the node that has the rule's line
+number, the rule's text, and replacements for the node that lack the rule."""
 
 
 def _left_out(node: ast.AST) -> Iterator[LeftOut]:
@@ -218,7 +218,6 @@ def _acts(node: ast.AST) -> bool:
 
 
 def _block(body: Sequence[ast.stmt]) -> ast.stmt:
-    """Combine several statements into one."""
     return ast.If(ast.Constant(value=True), list(body) or [ast.Pass()], [])
 
 
@@ -229,7 +228,6 @@ class _Put(ast.NodeTransformer):
         self.old, self.new = old, new
 
     def visit(self, node: ast.AST) -> Any:
-        """Return the new node in place of the old node."""
         return self.new if node is self.old else self.generic_visit(node)
 
 

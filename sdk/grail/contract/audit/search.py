@@ -5,8 +5,8 @@ of an action, or time passing. A game is a run of random deeds. A story is the l
 from the deployment to some state.
 
 First, the search plays games with all rules of the app. It remembers the states that it reaches,
-and the deeds that each line of the app refused. After leaving out a line, the search first tries
-the deeds that this line refused.
+and the deeds that each rule refused. Then it removes one rule at a time, and begins with the deeds
+that this rule refused.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ LATEST = 3
 The search tries more, as a safety margin."""
 
 EDGES = 0.2
-"""Fraction of deeds whose numbers are moved to the boundary of what the app allows."""
+"""Fraction of deeds whose arguments are moved to the boundary of what the app allows."""
 
 REPLAYED = 150
 """Maximum number of known deeds that are tried again after a rule is removed."""
@@ -71,8 +71,8 @@ class Moment:
     deed: Deed
     before: Moment | None
     mark: tuple[object, ...] = ()
-    """Similar moments have equal marks: the same actions were called, and the same deadlines have
-    passed."""
+    """A summary of the moment: which actions were called, which deadlines have passed, and the
+    pool's boolean fields. The search stores one moment for each summary."""
     steps: int = 0
 
     def story(self) -> list[Deed]:
@@ -134,8 +134,8 @@ class Search:
     def broken(self, state: State, deed: Deed, done: Done) -> Promise | None:
         """Return the promise that a step breaks, or None.
 
-        If the app saw an outdated height, the promises are also checked with that height. The step
-        breaks a promise only if both checks fail.
+        If the app saw an outdated height, the promises are checked at that height and at the real
+        one. The step breaks a promise only if both checks fail.
         """
         found: Promise | None = None
         for late in {0, deed.late}:
@@ -151,7 +151,7 @@ class Search:
     def play(self) -> Iterator[Breach | None]:
         """Play games with all rules of the app in place.
 
-        Yields a breach or None for each game, and ends at a breach.
+        Yields None after each game that breaks no promise, and stops after yielding a breach.
         """
         if breach := self._begun(self.chain):
             yield breach
@@ -187,7 +187,7 @@ class Search:
         return None
 
     def _marked(self, before: Moment, deed: Deed, state: State) -> Moment:
-        """Return a game's next moment. Also store it, so that other games can continue there."""
+        """Return a game's next moment. It may be stored, so that other games continue there."""
         names, chain = list(self.players.actions), self.chain
         done = [*before.mark[: len(names)]] or [0] * len(names)
         if deed.action:
@@ -273,10 +273,9 @@ class Search:
         return deed
 
     def _pushed(self, chain: Chain, moment: Moment, deed: Deed) -> Iterator[Deed]:
-        """Yield the deed, then copies in which more and more numbers are at their limit.
+        """Yield the deed, then copies with more and more arguments moved by `_to_the_edge`.
 
-        The arguments are moved to their limits one by one: from first to last, and then, starting
-        again from the deed, from last to first.
+        The order of the moves matters, so the arguments are taken both forwards and backwards.
         """
         yield deed
         given = list(deed.given)
@@ -296,7 +295,7 @@ class Search:
     # ---- the app without a rule
 
     def missed(self, rule: Rule) -> Breach | str | None:
-        """Remove a rule. Returns a breach, a description of what no longer works, or None."""
+        """Search without this rule. Returns a breach, a text on what no longer works, or None."""
         said: Breach | str | None = None
         for function in rule.without:
             found = self._without(rule, function)
@@ -333,7 +332,7 @@ class Search:
         return later or (f"{rule.name} {REFUSES}" if seen[REFUSES] else None)
 
     def _from_the_start(self, chain: Chain) -> Breach | str | None:
-        """Repeat known stories on a copy of the app whose `start` lacks one rule."""
+        """Replay known stories on a copy of the app whose method `start` lacks one rule."""
         allowed = [each for deeds in self.accepted.values() for each in deeds]
         refused: Deed | None = None
         for moment, deed in self._some(allowed):
@@ -357,7 +356,7 @@ class Search:
         return WORKS if flows or changes or not deed.action else IDLE
 
     def _earlier(self, chain: Chain, moment: Moment, deed: Deed) -> Breach | None:
-        """Repeat an allowed deed without the rule, with prices that are one block older."""
+        """Repeat an allowed deed with prices that are one block older. `chain` lacks one rule."""
         given = {
             name: replace(value, age=value.age + 1) if isinstance(value, Quote) else value
             for name, value in deed.given.items()
@@ -460,7 +459,7 @@ class Search:
 
 
 def _phase(end: int, height: int) -> int:
-    """Return 0 if `end` is in the future, 1 if it is in the last `LATEST` blocks, else 2."""
+    """Return 0 before the deadline `end`, 1 in the `LATEST` blocks from it on, and 2 later."""
     return (end <= height) + (end + LATEST <= height)
 
 
@@ -480,10 +479,7 @@ def _with(deed: Deed, name: str, number: int) -> Deed:
 
 
 def _renumbered(deed: Deed, last: int, fewer: int) -> Deed:
-    """Return the deed as if some coins up to serial number `last` had not been opened.
-
-    The serial numbers of later coins are then smaller by `fewer`.
-    """
+    """Return the deed with `fewer` subtracted from each coin's serial number above `last`."""
 
     def moved(value: Any) -> Any:
         if isinstance(value, tuple):

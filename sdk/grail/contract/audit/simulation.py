@@ -2,7 +2,7 @@
 
 The audit uses this simulation. The app's methods run on constant values of the same classes that
 the compiler uses, so they compute the same numbers as the circuits. Users have unlimited tokens and
-sats, but only the shares that they got from the app.
+sats, but only those shares (units of the app's own token) that they got from the app.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ NOTHING = as_number(0)
 
 
 class Named(int):
-    """The number of an owner, a token or a key, together with a name."""
+    """An integer that stands for an owner, a token or a key, and prints as its name."""
 
     name: str
 
@@ -146,7 +146,7 @@ class Coin:
 class State:
     """The app at one point in time. A state is equal only to itself.
 
-    `got` has everything that each person has got from the app so far, minus all payments. The
+    `got` has what each person has got from the app so far, minus what that person has paid. The
     numbers are in the order of `Coin.holds`.
     """
 
@@ -173,7 +173,7 @@ def escrows(deed: Deed) -> list[Left]:
 
 
 class Refusal(Exception):
-    """The app refuses a call at this line. `off` is left minus right of the failed comparison."""
+    """The app refuses a call. If a comparison failed, `off` is its left side minus its right."""
 
     def __init__(self, message: str, file: str = "", line: int = 0, off: int | None = None) -> None:
         super().__init__(message)
@@ -223,7 +223,7 @@ class Given:
         return Field.constant(known.get(fact.number, 1))
 
     def parts(self, fact: Fact, count: int, _: int = 0) -> Sequence[Field]:
-        """Return the fact that describes the deed's escrows, in the layout of `draft.app_call`."""
+        """Return the fact that lists the deed's escrows, as `AppOnChain._rows` lays it out."""
         assert fact.number is Name.ROWS
         left = escrows(self.deed)
         values = [len(left)]
@@ -236,7 +236,7 @@ class Given:
         return list(map(Field.constant, values))
 
     def private_field(self, name: str) -> Field:
-        """Return the caller's argument. A secret has two: `name.number` and `name.salt`."""
+        """Return an argument by name. The parts of a `Secret` x are `x.number` and `x.salt`."""
         name, _, part = name.partition(".")
         value = self.deed.given[name]
         return Field.constant(value[part] if isinstance(value, Secret) else cast(int, value))
@@ -284,7 +284,6 @@ class PlainCall(Call):
 
 
 def _distance(values: Mapping[str, int] | None) -> int | None:
-    """Return the difference of two numbers, or None unless there are two."""
     numbers = list((values or {}).values())
     return numbers[0] - numbers[1] if len(numbers) == 2 else None
 
@@ -328,7 +327,7 @@ class Chain:
         return coin.fields[self.names[coin.kind].index("serial")]
 
     def owners(self, coin: Coin) -> list[Named]:
-        """Return the owners that a coin's fields name."""
+        """Return the users who are in a coin's fields of type `Owner`."""
         types = self.types[coin.kind].values()
         numbers = [n for n, type_ in zip(coin.fields, types, strict=True) if type_ is Owner]
         return [each for each in OWNERS if each in numbers]
@@ -407,7 +406,7 @@ class Chain:
     def _settled(
         self, deed: Deed, state: State | None, call: PlainCall, coins: Sequence[Coin]
     ) -> Done:
-        """Return a run's result. The sender gets what is left over, and pays what is missing."""
+        """Return a run's result. The sender gets or pays whatever balances inputs and outputs."""
         assert deed.by is not None
         gets: dict[int, list[int]] = defaultdict(lambda: [0] * len(self._tokens))
         mine = gets[deed.by]
