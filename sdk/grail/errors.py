@@ -24,7 +24,7 @@ class GrailError(Exception):
         self.__notes__ = [f"hint: {text}"] if text else []
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Pickle the whole error, since some subclasses need more than a message to be created."""
+        """Let pickle skip `__init__`, which in some subclasses needs more than a message."""
         return _made_again, (type(self), self.args), vars(self)
 
     def _repr_html_(self) -> str:
@@ -97,7 +97,7 @@ class NotCanonical(DecodeError):
 
 
 class Indefinite(NotCanonical):
-    """The length of a string, an array or a map is not given."""
+    """A CBOR string, array or map does not begin with its length."""
 
 
 class InsufficientFunds(InvalidInput):
@@ -266,4 +266,4 @@ class SourceUnfit(Unavailable):
 
 
 class StoreTaken(Unavailable):
-    """Another enclave of the same operator has opened its stored records, so this one must stop."""
+    """This enclave must stop, because another one has opened their operator's stored records."""

@@ -1,8 +1,8 @@
 """The HTTP client for nodes and operators. It limits the time and the size of each answer.
 
 The client of httpx checks all of its open connections for each request, which takes 2 ms of CPU. A
-swap makes approximately a hundred requests. So this module manages its own connections, which take
-a third of that time. The library h11 reads and writes HTTP.
+swap makes approximately a hundred requests. So this module manages the connections itself, which
+takes a third of the CPU time. The library h11 reads and writes HTTP.
 """
 
 from __future__ import annotations
@@ -146,8 +146,8 @@ class Connections(httpx.AsyncBaseTransport):
 class HttpClient:
     """A client for the servers at `urls`. It follows no redirects and stores no cookies.
 
-    It ignores proxies that environment variables name, because a proxy must not see the access
-    tokens of servers on this machine.
+    It ignores proxy settings in the environment, because a proxy must not see the access tokens of
+    servers on this machine.
     """
 
     def __init__(

@@ -124,8 +124,7 @@ MOVED = {
 """Maps each old name of a module to its current name."""
 
 EMPTY = ("grail.bridge", "grail.exchange", "grail.operators")
-"""Packages that no longer exist. They are imported as empty, so that their old modules are
-found."""
+"""Former packages. They are imported as empty ones, so that the old names below them work."""
 
 
 class _Loader(Loader):

@@ -2,8 +2,8 @@
 
 Only this module and `grail.crypto.frost` import `grail._native`. Every function but `hash256`
 releases the GIL while it works. Arguments of a wrong type raise `TypeError`, since they are bugs.
-In Python, elements of BN254's scalar field are integers from 0 to r - 1. The crate gets them as 32
-big-endian bytes. Larger integers are refused, never reduced modulo r.
+In Python, elements of BN254's scalar field are integers below the field's order r. The crate gets
+them as 32 big-endian bytes. Larger integers are refused, never reduced modulo r.
 """
 
 from __future__ import annotations
@@ -485,7 +485,7 @@ class Prover:
 
 
 class Simulator:
-    """Makes valid proofs quickly from the secrets of a development setup. These stay in Rust."""
+    """Makes valid proofs quickly, for tests, from the secret seed of a circuit's setup."""
 
     def __init__(self, r1cs: bytes, vk: bytes, program: bytes, seed: bytes) -> None:
         with mapped(InvalidInput):

@@ -1,7 +1,7 @@
 """The file that describes a running network: its node, its operators, and their access token.
 
-A devnet writes this file into its own folder, which is in the user's state folder and has mode
-0700. `connect` reads the file there, and never from the current folder (threat D22).
+A devnet writes this file into its own folder, which is below XDG_STATE_HOME and has mode 0700.
+`grail.connect` reads the file there, and never from the current folder (threat D22).
 """
 
 from __future__ import annotations
@@ -266,7 +266,7 @@ def _lives(pid: int) -> bool:
 def place_of(folder: Path) -> int:
     """The inode of a folder, by which a copy of the folder is recognised.
 
-    The inode is needed because the file in a copied folder names the processes of the original.
+    A copy must be recognised because its network file names the processes of the original.
     """
     return folder.stat().st_ino
 

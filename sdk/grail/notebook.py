@@ -31,7 +31,7 @@ class Closable(Protocol):
 
 
 _STARTED: dict[str, tuple[int, WeakSet[Closable]]] = {}
-"""Maps each cell to the number of its last run, and to the networks that this run has started.
+"""Maps each cell to the execution count of its last run, and to the networks that the run started.
 Networks that no longer exist disappear from the set."""
 
 
@@ -100,7 +100,7 @@ def started(network: Closable) -> None:
 
 
 def _cell() -> tuple[str, int]:
-    """The id of the running cell, and the number of this run.
+    """The id of the running cell, and its execution count.
 
     If the cell has no id, its source code is used as the id. Outside of notebooks, the result is
     `("", 0)`.

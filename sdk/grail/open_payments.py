@@ -1,12 +1,12 @@
-"""Keeps the records of payments open until the caller has received the result.
+"""Keeps a payment on the wallet's list of unfinished ones until the caller has the result.
 
 A call can be stopped after it has sent its payment: by Ctrl-C, a signal or a full disk. Then the
 user does not know of the payment, and makes the same call again. This second call has to find the
-record of the first payment. So a record is closed last: after the call has returned, or after the
-command has written its output.
+record of the first payment on that list, or it would pay again. So a record is closed (deleted)
+last: after the call has returned, or after the command has written its output.
 
-Ctrl-C can interrupt the caller's thread between any two steps. So that thread only sets a flag in
-the call's `Answer`. The records are closed later, by `settle`.
+Ctrl-C can interrupt the caller's thread between any two steps. So that thread does not close
+records, but only sets a flag in the call's `Answer`. `settle` closes them later.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ class Answer:
     - `heard`: the caller has received the result
     - `missed`: the call has failed
     - `paid`: the txids that the call has published
-    - `begun`: the transactions that may complete even if the call is stopped. Each txid maps to a
-      message for the user.
+    - `begun`: the transactions that may complete even if the call is stopped. Each txid maps to the
+      message that the user then gets.
     - `pays`: whether the call can make payments
 
     The caller's thread sets `heard` or `missed` as its last step.
@@ -195,7 +195,7 @@ def begin(begun: dict[str, str]) -> None:
 def beginning(txid: str, if_stopped: str) -> Iterator[None]:
     """Record one transaction that may complete, as `begin` does.
 
-    If the block raises an error, the transaction can no longer complete, and the record is removed.
+    If the `with` block raises an error, the transaction can no longer complete, and is forgotten.
     """
     answer = _OWED.get()
     before = {} if answer is None else answer.begun
@@ -240,7 +240,7 @@ def at_end(step: Step) -> None:
 def pays(
     method: Callable[P, Coroutine[Any, Any, T]],
 ) -> Callable[P, Coroutine[Any, Any, T]]:
-    """Decorate a coroutine function that pays. Its errors mention payments that were already sent.
+    """Decorate a coroutine function that pays, so that its errors name the payments it has sent.
 
     `Portal.call` recognises such functions, and tells a user who stops the call whether anything
     was paid.

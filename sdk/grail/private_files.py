@@ -163,7 +163,7 @@ def _half(path: Path) -> tuple[Path, int]:
 
 
 def _sync_folder(folder: Path) -> None:
-    """Write the entries of a folder to the disk, which the `fsync` of a file does not do."""
+    """Flush a folder's list of names to the disk. The `fsync` of a file does not do that."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     try:
         os.fsync(handle)
@@ -174,8 +174,9 @@ def _sync_folder(folder: Path) -> None:
 def sweep(folder: Path) -> None:
     """Delete temporary files whose writers were killed.
 
-    A writer that is still running holds a lock on its file. The process id in the file's name is
-    not enough, since the process of a writer in another container is not visible here.
+    A writer that is still running holds a lock on its file. The process id in the file's name does
+    not show whether the writer still runs, since the process of a writer in another container is
+    not visible here.
     """
     for path in folder.glob(".*"):
         found = HALF.fullmatch(path.name)

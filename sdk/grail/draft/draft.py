@@ -49,9 +49,9 @@ class Purse:
 
     - `keep_at`: the script that gets the change.
     - `rate`: the fee rate in sat/vB.
-    - `waiting`: coins of the same owner that cannot be spent yet. Error messages count them.
-    - `first`: coins that the transaction must spend, so that an earlier transaction for the same
-      payment can no longer confirm.
+    - `waiting`: coins of the same owner that cannot be spent yet. Only error messages use them.
+    - `first`: coins that an earlier transaction for the same payment spends. This transaction must
+      spend them too, so that only one of the two can confirm.
     - `below`: sats to pay in addition, for unconfirmed ancestors whose fee rate is too low.
     """
 
@@ -208,8 +208,7 @@ class Draft:
         """Add coins without charms until they cover the outputs and the fee.
 
         The rest is the change. Change below the dust limit goes to the fee. Raises
-        `InsufficientFunds`, which says how many sats are missing, and how many are in coins with
-        charms.
+        `InsufficientFunds`, which names the missing sats, and the sats in coins with charms.
         """
         try:
             self._fund(purse)
@@ -338,7 +337,7 @@ class Draft:
 
 
 def _raise_missing(sats: int, purse: Purse) -> NoReturn:
-    """Raise `InsufficientFunds`. The error tells if waiting coins have the missing sats."""
+    """Raise `InsufficientFunds`. The error says whether `purse.waiting` has the missing sats."""
     select_sats((), sats, INPUT_VSIZE * purse.rate, purse.waiting)
     raise AssertionError("select_sats must raise when it gets no coins")
 

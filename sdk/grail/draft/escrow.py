@@ -61,8 +61,8 @@ class Terms:
     def of(cls, account: Account, *numbers: int, delay: int = DELAY) -> Terms:
         """Return the terms for an escrow of this account.
 
-        The first number identifies the owner (`mark`). Raises `InvalidInput` if the delay is out of
-        range.
+        A number that identifies the owner (see `mark`) is put before `numbers`. Raises
+        `InvalidInput` if the delay is out of range.
         """
         return cls(account.script, (mark(account.script), *numbers), delay, account.internal_key)
 
@@ -153,7 +153,7 @@ def draft_escrow(
 def open_escrows(
     context: Context, contract: Contract, tokens: set[App], count: int, ledger: Ledger
 ) -> Iterator[OpenEscrow]:
-    """Yield an app's open escrows with `count` numbers in their terms, that hold only `tokens`."""
+    """Yield an app's open escrows that hold only `tokens`, and whose terms have `count` numbers."""
     coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
     for outpoint, coin in sorted(coins.items()):
         tx = ledger.ever_seen(outpoint.txid)

@@ -26,8 +26,8 @@ class FeeLimit:
     """The maximum fee of a transaction.
 
     The fee rate comes from the Bitcoin node, and the wallet cannot verify it. So a limit is needed.
-    `most` is the user's own limit in sats. If `most` is None, the limit is half of the `paid` sats,
-    or `USUAL_RATE` if no sats are paid, but never below `SMALL_FEE`.
+    `most` is the user's own limit in sats. Without it, the limit is half of the `paid` sats, or the
+    fee at `USUAL_RATE` if no sats are paid. This default is never below `SMALL_FEE`.
     """
 
     most: int | None = None
@@ -59,7 +59,7 @@ class FeeLimit:
 def check_worth(what: str, sats: int, fee: int, most: int | None) -> None:
     """Raise `InvalidInput` if moving the user's own sats costs more than half of them.
 
-    If the user sets the limit `most`, the cost may be higher, but not as high as the amount itself.
+    If the user has set a fee limit of their own (`most`), any fee below `sats` passes this check.
     """
     if fee >= sats:
         raise InvalidInput(
@@ -79,9 +79,8 @@ ANY_USUAL = FeeLimit()
 def at_rate(build: Callable[[int], Assembled], rate: int, below: int = 0) -> Assembled:
     """Build a transaction with the smallest fee that pays `rate` sat/vB, plus `below` sats.
 
-    `build` deducts the fee from an amount. This can change the size of the transaction, so it is
-    built again until the fee fits the size. Raises `InvalidInput` if `build` raises it, or if no
-    fee fits.
+    `build` gets a fee, and deducts it from an output. This can change the size of the transaction,
+    so `build` is called again until the fee fits the size. Raises `InvalidInput` if no fee fits.
     """
     if rate < 1:
         raise InvalidInput(f"fee rate of {rate} sat/vB, expected at least 1")

@@ -1,9 +1,9 @@
 """The interface to passkeys, which are in a browser or on a security key.
 
 A passkey belongs to the host name of a web page. Grail's page runs on the user's own machine, so
-its passkeys belong to `localhost`. Any program on this machine can show a page that asks for them.
-The operators accept a passkey's signed answers (WebAuthn assertions) only from the page's exact
-origin, including the port. Still, use passkeys of `localhost` only for development.
+its passkeys belong to `localhost`. Any program on this machine can show a page that asks for them,
+so use them only for development. The operators accept a passkey's signed answers (WebAuthn
+assertions) only from the exact origin of Grail's page, including the port.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
-"""The entries that users store with the operators (docs/protocol.md, section 14).
+"""Entries: the secrets that users store with the operators (docs/protocol.md, section 14).
 
 Each entry has its own key pair, which the writer generates. The public key, called `owner`,
-identifies the entry, and the secret key signs it. The secret key is also in the entry's encrypted
-contents. So only somebody who can open an entry can change its value. The list of readers never
-changes.
+identifies the entry. The secret key signs the entry. The secret key is also in the entry's
+encrypted contents. So only somebody who can open an entry can change its value. The list of readers
+never changes.
 
 The contents are encrypted to a key that depends on the entry's key and on the operators' group key.
 This is a Diffie-Hellman exchange: the writer computes the encryption key from the entry's secret
@@ -97,7 +97,7 @@ class Entry(Wired):
     sealed: Sealed
 
     def check(self, network: bytes) -> None:
-        """Raise `Incorrect` unless the owner signed it for these readers and this network."""
+        """Raise `Incorrect` unless `owner` signed the entry for its readers and this network."""
         if self.sealed.sender != self.owner:
             raise Incorrect("keystore: its owner did not write this entry")
         self.sealed.check(purpose(network, self.version, self.readers))
@@ -121,7 +121,7 @@ class Entry(Wired):
 class Contents(Wired):
     """The encrypted part of an entry.
 
-    It has the entry's secret key, the name that the owner chose, and the value. If `hardened` is
+    It has the entry's secret key, the name that the user chose, and the value. If `hardened` is
     True, the value is also encrypted with a secret of the passkey.
     """
 
@@ -206,9 +206,9 @@ def one_time_digest(network: bytes, key: bytes) -> bytes:
 def challenge(network: bytes, reader: XOnlyKey, reply: bytes, asked: Sequence[bytes]) -> bytes:
     """The digest that a passkey signs, and that an attestation document has to contain.
 
-    It covers the reader's key, the key to which enclaves encrypt their replies, and the one-time
-    keys of all enclaves that are asked. It need not cover the entry, because the reader signs the
-    request (`Question`), and the request contains the entry.
+    `reply` is the key to which enclaves encrypt their replies. `asked` has the one-time keys of all
+    enclaves that are asked. The digest need not cover the entry, because the entry is in the
+    request (`Question`), which `reader` signs.
     """
     return tagged_hash(
         "grail/keystore/challenge/1", network + encode([bytes(reader), reply, list(asked)])
@@ -227,8 +227,8 @@ class Question(Wired):
 
 
 Part = tuple[GroupKey, Annotated[bytes, Most(97)]]
-"""One member's partial decryption of an entry: the dealing that the member's share of the group key
-comes from, and the result that the member computed with this share."""
+"""One member's partial decryption of an entry. The second item is computed with the member's share
+of the group key. The first item says which dealing (distribution of shares) that share is from."""
 
 Parts = Annotated[tuple[Part, ...], Most(1 + 3 * MAX_OPERATORS)]
 

@@ -1,9 +1,9 @@
 """Verifies the answers of passkeys (W3C Web Authentication, level 3, sections 7.1 and 7.2).
 
 An answer is what WebAuthn calls an assertion: a passkey's signature over a challenge. Each enclave
-checks the original bytes of an answer. A passkey answers for one web page only. The page's origin
-has to match exactly, including the port. The host name in the origin is the relying party ID (RP
-ID).
+verifies an answer before it helps to open a user's secret. An answer counts only if it was given on
+a web page with exactly the passkey's origin, including the port. The host name in the origin is the
+relying party ID (RP ID).
 """
 
 from __future__ import annotations

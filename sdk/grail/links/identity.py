@@ -4,12 +4,13 @@
     signature over H("grail/link/identity/1", role || transcript || Schnorr key)
     identity  = canonical CBOR [Schnorr key, signature, document]
 
-H is BIP 340's tagged hash. role is 1 for the initiator and 0 for the responder. The link's
-handshake uses the Noise protocol. transcript is its handshake hash, which covers the Noise keys of
-both ends, the network and the configuration. The Schnorr key is the enclave's key in the roster.
+H is BIP 340's tagged hash. `role` is 1 for the initiator and 0 for the responder. The link's
+handshake uses the Noise protocol. `transcript` is Noise's handshake hash, which covers the Noise
+keys of both ends, the network and the configuration. The Schnorr key is the enclave's key in the
+roster.
 
-document is an attestation document. It has this nonce, and the sender's static Noise key as its
-`public_key`. Its `user_data` is a hash of the Schnorr key, the configuration and the network
+`document` is an attestation document. It has the nonce above, and the sender's static Noise key as
+its `public_key`. Its `user_data` is a hash of the Schnorr key, the configuration and the network
 (attestation/user_data.py). So an identity is valid only for one end of one link. Nobody can use it
 on another link, or send it back to its sender.
 """

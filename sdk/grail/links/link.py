@@ -46,8 +46,7 @@ MAX_MESSAGE: Final = 65_535 - 16 - 1
 """Maximum number of bytes in a message. Noise allows 65,535. Its authentication tag takes 16, and
 the kind of message takes 1."""
 LINK_SECONDS: Final = 3_600.0
-"""Number of seconds for which an attestation is valid, unless a configuration has another number
-(`Attesting`)."""
+"""The default of `Attesting.reattest_seconds`: how long an attestation is valid."""
 
 DATA: Final = b"\x00"
 END: Final = b"\x01"
@@ -71,8 +70,8 @@ class Terms:
     - `clock`: a monotonic clock.
     - `seconds`: how long an attestation is valid. After that, the link ends. A new link has a new
       attestation and new keys.
-    - `date`: raises an error if the time in a peer's document cannot be the present time (threat
-      A11). By default, the time is not checked.
+    - `date`: raises an error if the timestamp of a peer's attestation document is not plausible
+      (threat A11). By default, the time is not checked.
     """
 
     policy: Callable[[], Policy]

@@ -4,11 +4,11 @@ Two enclaves may have two links with each other, one begun by each of them. With
 link, two enclaves that begin a link at the same time could each close a different link, and have
 none left.
 
-An enclave that was restarted has lost its links, so its host begins new ones. The new link replaces
-the old link that the same enclave began. But a host must not be able to cut a working link by
-causing a second one, for example by passing a peer's messages to the wrong enclave (threat R8). So
-the enclave that begins the new link deletes the old one only if an answer on it is overdue. The
-other enclave deletes the old link only when a message arrives on the new one.
+An enclave that was restarted has lost its links, so its host begins new ones. A new link replaces
+the old link that the same enclave began with the same peer. But a host must not be able to cut a
+working link by causing a second one, for example by passing a peer's messages to the wrong enclave
+(threat R8). So the enclave that begins the new link deletes the old one only if an answer on it is
+overdue. The other enclave deletes the old link only when a message arrives on the new one.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from grail.types import XOnlyKey
 MAX_HALF_OPEN: Final = 1_024
 """Maximum number of unfinished links of one kind (`_Line.kind`). At the limit, a new link replaces
 the oldest one, so strangers cannot use up the memory. An honest peer's link is not replaced,
-because the peer sends its second message before this enclave can answer 1,024 other peers."""
+because its handshake goes on before this enclave has had time to answer 1,024 strangers."""
 HANDSHAKE_SECONDS: Final = 10.0
 """Maximum number of seconds for a handshake."""
 ANSWER_SECONDS: Final = 10.0
@@ -51,17 +51,16 @@ class _Line:
     waiting: int = 0
     asked: float | None = None
     spare: bool = False
-    """Whether the peer has an older open link, and no message has arrived on this new one yet."""
+    """Whether this new link waits to replace an older one, which it does with its first message."""
     doubted: bool = False
-    """Whether the link may be dead, because this enclave's host has begun another link to the same
-    peer."""
+    """Whether the link is suspected to be dead, because the host began another one to this peer."""
 
     @property
     def kind(self) -> str | None:
         """The kind of an unfinished link; None for an open link. Each kind has its own limit.
 
-        Strangers can begin any number of links. So they must not be able to replace the links that
-        this enclave began, or links whose handshake is further along.
+        Strangers can begin any number of links. With separate limits, their links cannot push out
+        the links that this enclave began, or links whose handshake is further along.
         """
         if self.spare:
             return "spare"
@@ -190,7 +189,7 @@ class Switchboard:
         return tuple(number for (_, initiator), number in self._open.items() if initiator)
 
     def doubted(self) -> frozenset[int]:
-        """The numbers of links that may be dead, because the host has begun another link.
+        """The numbers of links suspected to be dead, because the host began another to that peer.
 
         The enclave sends its next requests on these links. A link that does not answer is dead.
         """

@@ -35,7 +35,7 @@ class Gate:
     answer.
 
     Other programs can read a browser's command line, so the token must not appear there. The
-    browser is therefore started with an address from `ticket()`, which works only once.
+    browser is started with a path from `ticket()` instead, which redirects to the page only once.
     """
 
     def __init__(self, app: ASGIApp, *, port: int, style_hashes: Sequence[str] = ()) -> None:

@@ -40,7 +40,7 @@ def _kind(session: Session, contract: Contract) -> str:
 
 
 def _name(session: Session, contract: Contract) -> str:
-    """The app's name on this machine, or its full id. A shortened id could match another app."""
+    """The app's name on this machine, or else its full id, since a short id may be ambiguous."""
     shown = session.labels.show(contract.token)
     return str(contract) if shown == str(contract.token) else shown
 
@@ -118,7 +118,7 @@ def _led(session: Session, owner: str) -> str:
 
 
 async def _written(session: Session, contract: Contract) -> list[Html]:
-    """The state, guarded coins and history of an app that is written as one class."""
+    """The state, guarded coins and history of an app other than zkBTC, a pool or a token."""
     try:
         found = await find_app(session, contract)
     except GrailError as exc:

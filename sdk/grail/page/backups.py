@@ -1,7 +1,7 @@
 """Backs up and restores wallets with passkeys.
 
-Passkeys work only on a page at one fixed port (`grail.page.passkeys`). The views of this module
-link to that page, and show the result.
+Passkeys work only at one fixed port, so a separate page asks for them (`grail.page.passkeys`). The
+views of this module link to that page, and show the result.
 """
 
 from __future__ import annotations

@@ -58,10 +58,7 @@ async def _times(session: Session, first: int, last: int) -> dict[int, str]:
 
 
 def _tile(session: Session, name: str, txids: Sequence[Txid], when: str) -> Html:
-    """A block in the row of blocks.
-
-    It has a mark for each transaction. The colour of a mark shows who signed.
-    """
+    """A block in the row of blocks, with a mark for each transaction, coloured by who signed."""
     marks = [tag("i", class_=_look(session, txid)) for txid in txids[:MARKS]]
     count = f"{len(txids):,} transaction{'' if len(txids) == 1 else 's'}"
     waits = {} if when else {"class_": "waits"}

@@ -1,7 +1,7 @@
-"""A page that asks the browser for a passkey while a call waits for the answer.
+"""A page that asks the browser for a passkey, for a call such as a wallet's backup or restore.
 
 The page is always at the same port, because operators accept a passkey's answer for one origin
-only. If you work on another machine by SSH, forward that port (`ssh -L 47245:localhost:47245`), and
+only. If Grail runs on a remote machine, forward that port (`ssh -L 47245:localhost:47245`), and
 open the page on your own machine.
 """
 
@@ -45,8 +45,8 @@ RP_ID: Final = "localhost"
 class PasskeyPage:
     """Creates passkeys and has them sign challenges, on a page in this machine's browser.
 
-    `shown` is called with the address of the page. Without `shown`, the address is printed if the
-    browser cannot be opened.
+    `shown` is called with the address of the page. If `shown` is None and no browser can be opened,
+    the address is printed.
     """
 
     def __init__(

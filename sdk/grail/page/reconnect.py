@@ -1,4 +1,4 @@
-"""Connects to a devnet by its name, and connects again after the devnet was restarted."""
+"""Connects the page's server to a devnet, and connects it again after the devnet's restart."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Serves the page of one network on this machine, in a separate thread.
 
-The server continues when the network stops. The page then says what to do, and works again when the
-network runs again.
+The server outlives a network that stops. Until the network runs again, the page says what to do.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ TABS = 200
 """Maximum number of views that get updates at the same time."""
 
 SHARE = 10
-"""The pause between two updates of a view is at least this many times the time to render the view.
+"""The pause between two updates of a view is at least this many times as long as an update took.
 This leaves processor time for the network's own work."""
 
 STOP_SECONDS = 5.0

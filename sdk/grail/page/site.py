@@ -3,8 +3,8 @@
 To add a view, write a coroutine function that takes a `Visit` and returns a `Sheet`. List it in
 `grail.page.views.VIEWS`.
 
-To handle a form or a script's request, write a coroutine function that takes a `Visit`. It returns
-the path of the next view, or a mapping that the script gets as JSON. List it in
+To handle a form or a request from the page's JavaScript, write a coroutine function that takes a
+`Visit`. It returns the path of the next view, or a mapping that the script gets as JSON. List it in
 `grail.page.views.ACTIONS`. Host, origin and token are checked before it runs
 (`grail.page.access_checks`).
 
@@ -58,7 +58,7 @@ class Sheet:
 class View:
     """A view: its path, and the function that makes its sheet or returns another view's path.
 
-    `menu` is the text of its menu entry, if it has one. The browser gets changes every `seconds`.
+    `menu` is the text of its menu entry, if it has one. `seconds` is the pause between updates.
     """
 
     path: str
@@ -86,7 +86,7 @@ def link(text: str, *to: str, **attributes: str) -> Html:
 
 
 def paged(visit: Visit, found: Iterable[T], most: int) -> tuple[list[T], Html]:
-    """The items on the requested page, and links to the previous and the next page."""
+    """Split a list into pages of `most` items. Returns the requested page, and links to others."""
     try:
         at = min(max(1, int(visit.asked.get("page", 1))), sys.maxsize // (most + 1))
     except ValueError:

@@ -147,7 +147,7 @@ async def transaction(visit: Visit) -> Sheet:
 
 
 def checked(verdict: Judged | None) -> str:
-    """The result of this machine's own check of a spell, by the enclaves' rules (threat D19)."""
+    """What this machine found when it checked a spell as an enclave would (threat D19)."""
     if verdict is None or (
         verdict.checked is None and verdict.refusal is None and not verdict.signed
     ):

@@ -1,4 +1,4 @@
-"""Asks several operators in parallel, and verifies refusals.
+"""Asks several operators in parallel, and verifies the signatures of their refusals.
 
 The caller verifies all other answers. A `Report` records what each operator answered, or that an
 operator did not answer. An operator is given by its index in the roster.
@@ -37,7 +37,8 @@ class Limits:
     """Timeouts in seconds, and numbers of retries. Safety does not depend on them.
 
     - `answer`: timeout for an answer.
-    - `opener`: shorter timeout for the operator that opens a round of voting.
+    - `opener`: shorter timeout for the operator that opens a voting round, and for signature
+      shares.
     - `straggler`: extra time for slow operators after a quorum has answered but does not agree.
     - `tries`: how many times to ask an operator that does not answer.
     - `base`, `cap`: after a failed round, the caller waits for a random time of at most `base`
@@ -55,14 +56,13 @@ class Limits:
 
 
 SLOW_SECONDS = 600.0
-"""For this many seconds, a member or host that did not answer in time is asked after all others."""
+"""Number of seconds for which a member or host counts as slow after it did not answer in time."""
 
 
 class Slow:
     """Remembers the members and hosts that recently did not answer in time.
 
-    Callers ask them after all others. So a dishonest or broken host delays one transaction, but not
-    every transaction.
+    Callers avoid them. So a dishonest or broken host delays one transaction, but not all.
     """
 
     def __init__(self) -> None:
@@ -93,8 +93,8 @@ class Operators:
     def members(self) -> list[int]:
         """The operators whose messages count: all except the expelled ones.
 
-        An operator counts as expelled if more than `scope.spare` others report its expulsion,
-        because at least one of these reporters is honest.
+        An operator counts as expelled if more than `scope.spare` (n - q) others report its
+        expulsion. Among so many reporters, at least one is honest.
         """
         spare = self.scope.spare
         return [at for at in range(self.scope.n) if len(self._accused.get(at, ())) <= spare]
@@ -115,7 +115,7 @@ class Operators:
         - `heard` gets each reply. Refusals are already verified; `heard` has to verify all other
           replies. `heard` raises `Refused` for a valid reply that does not help, and another error
           for an invalid reply.
-        - `hopeless` gets the number of operators that have not answered yet.
+        - `hopeless` tells whether to give up. It gets the number of operators yet to answer.
         - `patient` tells whether slow operators get the full time to answer.
         """
         asked = self.members if operators is None else operators

@@ -64,12 +64,12 @@ async def collect(
     If another user's transaction blocks this one, the other transaction is completed first, and
     passed to `publish`.
 
-    - `renew`: replaces outdated evidence in the other user's signing request.
+    - `renew`: replaces outdated evidence in the signing request of such a blocking transaction.
     - `chance`: random source for pauses and rounds. With a seeded source, they are repeatable.
     - `decided`: votes of a decision for this transaction, if the caller has them.
     - `report`: gets all answers, even if this function raises.
     - `slow`: operators that recently offered to sign, and then sent no signature share. This
-      function adds the operators that do so now.
+      function adds to `slow` each operator that fails in this way.
 
     Raises `Refused` OutpointTaken if the other transaction spends one of the same outpoints. The
     error's `got` is the txid of the other transaction. Raises `QuorumNotReached`, with every
@@ -97,7 +97,7 @@ async def show(
     """Send the ancestors of a transaction to the operators, in advance of its signing request.
 
     The operators check the ancestors, and cache the results. Missing answers and refusals are
-    ignored, because the operators answer again when they get the request itself.
+    ignored, because any problem shows again in the answers to the signing request.
     """
     operators = Operators(scope, transport, limits)
     for part in parts:

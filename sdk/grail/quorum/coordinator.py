@@ -68,8 +68,8 @@ class _Rival:
     """Another transaction that has to be completed first, and the votes that decided it.
 
     `highest` is True if so many operators name this decision that at least one of them is honest.
-    Then no decision of a higher round can be signed. If it is False, the operators that name the
-    decision may all be liars, and the decision may be outdated.
+    Then no decision of a higher round can be signed. If `highest` is False, the operators that name
+    the decision may all be liars, and the decision may be outdated.
     """
 
     proposal: Proposal
@@ -83,8 +83,8 @@ class _Failed:
 
     - `above`: the highest round that an operator promised.
     - `alive`: the number of operators that answered.
-    - `behind`: set if some operators refused the round as too far ahead. This is the highest round
-      that the slowest of them knows.
+    - `behind`: set if some operators refused the round as too far ahead. Each of them names the
+      highest round that it knows, and `behind` is the lowest of these rounds.
     """
 
     above: int
@@ -110,8 +110,8 @@ class Coordinator:
     """Transactions with an input that a block has spent. Operators may still name them, but they
     block nothing."""
     _shown_once: set[Family] = field(default_factory=set, repr=False)
-    """Rivals whose decision a single operator showed. Each of them may delay the coordinator's own
-    transaction only once."""
+    """Rivals whose decision a single operator showed. Each such rival may delay the coordinator's
+    own transaction only once."""
     _under_way: tuple[Family, ...] = field(default=(), repr=False)
 
     async def complete(self, job: SigningJob, decided: Sequence[Vote] = ()) -> GroupSigned:
@@ -131,7 +131,7 @@ class Coordinator:
                 raise
             if not self.operators.too_few_left("InputSpent"):  # these few may all be liars
                 raise QuorumNotReached("QuorumNotReached", exc.detail, replies=exc.replies) from exc
-            # `Refused` tells callers that a retry cannot help. After `QuorumNotReached`, it can.
+            # Raise `Refused`, since `QuorumNotReached` would tell callers that a retry may help.
             raise Refused(exc.rule, exc.detail, hint=SPENT) from exc
 
     async def _complete(self, job: SigningJob, decided: Sequence[Vote]) -> GroupSigned:
@@ -163,8 +163,8 @@ class Coordinator:
                     )
                 number = max(number, outcome.above)
                 if outcome.behind is not None:
-                    # Some operators are so far behind that they refuse this round. So open a round
-                    # that they accept first. That round is chosen at random, because a fixed round
+                    # Some operators are so far behind that they refuse this round. So first open a
+                    # lower round, which they accept. Choose it at random, because a fixed round
                     # would always have the same opener, which may refuse.
                     number = outcome.behind + operators.chance.randrange(self._scope.n)
                 await operators.pause(attempt)
@@ -222,9 +222,9 @@ class Coordinator:
             return known[0]
         if len(votes) >= quorum:
             return check_decision(self._scope, list(votes.values()), proposal)
-        # Some operators may have refused only because a deadline has passed. With more than `spare`
-        # votes, at least one honest operator accepted the request in time. In a later round, that
-        # convinces the refusing operators.
+        # Some operators may have refused only because a deadline has passed. More than `spare`
+        # votes show that an honest operator accepted the request in time. In a later round, the
+        # promises of these voters make the others waive the deadline.
         convincing = len(votes) > spare and len(votes) + len(late) >= quorum
         if not contested and not convincing:
             raise self.operators.report.failure("voted", len(votes), quorum)
@@ -334,7 +334,7 @@ class Coordinator:
         """Complete a rival. Raises `Refused` OutpointTaken if our transaction conflicts with it."""
         name = rival.proposal.family
         if name in self._under_way:
-            if rival.highest:  # we are already completing the rival, and it has beaten ours
+            if rival.highest:  # an outer call is completing the rival, and it has beaten `mine`
                 raise _taken(rival.proposal, mine)
             return
         proven = rival.votes[0].head.roster == self._scope.roster

@@ -7,8 +7,8 @@ The signature scheme is FROST. Each member first sends an offer with nonce commi
 chosen signers then send signature shares. An attempt fails if one of them is silent or lies. The
 next attempt leaves out this signer, and asks the others for new commitments (as in ROAST). So
 signing succeeds if at most n - q of the n operators are faulty, where q is the quorum. For some
-minutes, a signer that did not answer in time is asked only if there is no quorum without it. So one
-slow signer does not delay every transaction.
+minutes, a signer that did not answer in time is chosen only if there is no quorum without it. So
+one slow signer does not delay every transaction.
 
 A dealing is one distribution of shares of the key. Only shares of the same dealing can be combined.
 """
@@ -127,8 +127,8 @@ async def _offers(
 ) -> dict[int, Offer] | Overtaken:
     """Return one offer of each operator, all for the same dealing of the key.
 
-    The result may have fewer offers than a quorum. `last` are slow operators.
-    If a quorum is possible only with them, the others get a little more time to answer.
+    The result may have fewer offers than a quorum. `last` are slow operators. If the offers reach a
+    quorum only with theirs, this function waits a little longer for offers of the others.
     """
     scope = operators.scope
     asked = [operator for operator in operators.members if operator not in without]

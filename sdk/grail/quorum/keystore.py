@@ -1,8 +1,8 @@
 """Asks the operators to store a secret for a user, and to open it (docs/protocol.md, section 14).
 
 A stored secret is called an entry. Silent and dishonest operators do not matter as long as the
-other operators are a quorum. `asking.report` names the silent and dishonest ones. All functions
-raise `QuorumNotReached` if there are too few good answers.
+other operators are a quorum. The argument `asking` records the faulty operators in its `report`.
+All functions raise `QuorumNotReached` if there are too few good answers.
 """
 
 from __future__ import annotations
@@ -119,7 +119,7 @@ class Opening:
         return challenge(network, self.reader.public, self.reply.public, self._asked)
 
     async def opened(self, entry: Entry, answer: Answer | None, document: bytes | None) -> bytes:
-        """Return the secret that decrypts the entry, combined from the operators' answers."""
+        """Combine the operators' answers into the secret that decrypts the entry, and return it."""
         quorum, found = self.asking.scope.quorum, dict[GroupKey, dict[int, bytes]]()
 
         def heard(operator: int, answered: Reply) -> bool:

@@ -1,7 +1,7 @@
 """Queues for pools, so that users do not all try to spend the same output at once.
 
-The host of one operator keeps the queue of a pool. The pool's guard id, a hash of its contract,
-determines which host. If this host is down, the wallet asks the next one.
+The host of one operator keeps the queue of a pool. That host is chosen by the pool's guard id, a
+hash of its contract. If the host is down, the wallet asks the next one.
 
 A queue only avoids wasted work. A swap also works without the queue, because the operators' votes
 decide which transaction is signed (`grail.rounds.acceptor`). A wallet that has waited too long
@@ -26,13 +26,11 @@ ANSWER_SECONDS = 4.0
 """Timeout for one answer. A host may wait for up to a second before it answers (long polling)."""
 
 STUCK_SECONDS = 20.0
-"""A wallet leaves the queue if the pool has not been used for this many seconds.
-
-On an honest host, a turn lasts at most 15 seconds.
-"""
+"""A wallet stops waiting for its turn if nobody has used the pool for this many seconds. On an
+honest host, a turn lasts at most 15 seconds."""
 
 QUEUE_SECONDS = 120.0
-"""Maximum number of seconds in a queue. A dishonest host could let all other wallets go first."""
+"""Maximum number of seconds in a queue, since a dishonest host could let all others go first."""
 
 PAUSE = 0.1
 """Seconds between two requests. Without a pause, a host that answers at once causes a busy loop."""
@@ -91,7 +89,7 @@ class Turns:
                         await self.transport.tell(operator, "turn/done", told)
 
     async def _stay(self, operator: int, asked: dict[str, str | bool]) -> None:
-        """Report regularly that the turn is still in use. Without reports, the host ends it."""
+        """Report regularly that the turn is still in use. Otherwise the host ends the turn."""
         while True:
             await asyncio.sleep(STAY_SECONDS)
             with contextlib.suppress(GrailError):

@@ -28,7 +28,7 @@ from grail.rounds.messages import Blocker, Evidence, LockName, Promise, Promised
 class Promises:
     """The operators' answers to a request for promises, for one transaction.
 
-    - `stops`: tells whether the transaction of a decision can still confirm.
+    - `stops`: tells whether a decision still blocks others, because its transaction can confirm.
     - `above`: the highest round that an operator promised.
     - `refused`: operators whose promise is blocked by another transaction or round.
     - `lagging`: operators that refused this round as too far ahead, each with the highest round
@@ -70,7 +70,7 @@ class Promises:
     def allowing(self, *, doubted: bool = False) -> dict[int, Promise]:
         """Return the promises that together allow votes.
 
-        With `doubted`, promises also count if they name a decision that cannot be verified here.
+        With `doubted`, a promise counts even if it names a decision that cannot be verified here.
         """
         promises = {at: each.promise for at, each in self.promised.items()}
         believed = promises if doubted else _believed(promises, self.scope)
@@ -79,8 +79,8 @@ class Promises:
     def patient(self) -> bool:
         """Whether operators that have not answered yet get the full time to answer.
 
-        They do until a quorum has promised. They also do while only a few operators name a rival,
-        because these few may all be liars.
+        They get it until a quorum has promised. After that, they get it only while a rival blocks
+        the vote, and so few operators name this rival that they may all be liars.
         """
         counted, quorum = len(self.allowing()), self.scope.quorum
         others = len(self.promised) - counted
@@ -141,7 +141,7 @@ class Promises:
         """Return the decisions in a promise, verified as far as a client can.
 
         A client cannot verify decisions of earlier rosters. Enclaves verify those decisions, and
-        the present roster votes again on such a transaction before it is signed.
+        the present roster votes again on their transactions before it signs them.
         """
         found = {}
         for votes in promised.decisions:

@@ -75,8 +75,8 @@ class Report:
     def failure(self, stage: str, good: int, quorum: int) -> QuorumNotReached:
         """Return the error for too few good answers.
 
-        The error names the operators that were silent or lied. If refusals are the cause, the error
-        has the rule by which most operators refused.
+        The error names the operators that were silent or lied. If refusals are the cause, the
+        error's `rule` is the rule that most refusals name.
         """
         rules = Counter(
             answer.text.partition(":")[0]

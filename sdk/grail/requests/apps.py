@@ -38,7 +38,7 @@ def read_ask(body: bytes) -> tuple[bytes, Part]:
 
 
 def keep(txid: Txid, bundle: bytes, packed: bytes) -> bytes:
-    """Return the body of an upload. The transaction proves that the app is used."""
+    """Return the body of an upload. `txid` names a transaction that proves the app is in use."""
     return codec.encode([bytes(txid), bundle, packed])
 
 

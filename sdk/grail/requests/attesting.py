@@ -47,8 +47,8 @@ class Attesting:
     - `root`: the SHA-256 of the only trusted root certificate.
     - `images`: the builds that the first roster accepts. Each later roster lists its own builds, in
       its roster text.
-    - `fresh_seconds`: an enclave signs only while it has heartbeats of a quorum that are at most
-      this old.
+    - `fresh_seconds`: an enclave signs only while heartbeats show that a quorum was alive at most
+      this long ago.
     - `reattest_seconds`: how long an attestation is valid. After that time the link between the two
       enclaves ends, and a new link needs a new document.
     - `silent_seconds`: a member without a heartbeat for this time is shown as silent.

@@ -92,13 +92,12 @@ class Configuration:
     - `max_ancestors`: the maximum number of ancestors in one request.
     - `max_unconfirmed`: the maximum number of unconfirmed ancestors.
     - `header_lag`: an operator signs only if its chain is at most this many blocks behind the chain
-      that the voters report. The distance is measured in proof of work.
+      that the other operators report in their votes. The distance is measured in proof of work.
     - `void_depth`: operators refuse a transaction once a conflicting one is this many blocks deep.
     - `single_party`: accept proving keys that one party made alone, although that party could forge
       proofs. Only devnets set this.
     - `successor`: has no effect. Only networks of the first release used it.
-    - `attesting`: which enclaves are accepted. With None, the members of the first roster are
-      accepted.
+    - `attesting`: which enclaves are accepted. None accepts the members of the first roster.
     """
 
     network: Network
@@ -151,9 +150,9 @@ class Configuration:
     def places(self, own: int) -> int:
         """Return the maximum number of unconfirmed ancestors for a signing request.
 
-        `own` is the number of ancestors that the user's own coins add. Only a request in which
-        `own` is 0 may have `max_unconfirmed` ancestors. Other requests may have a third fewer. If
-        `own` is above `own_ancestors`, the result is 0.
+        `own` is the number of unconfirmed ancestors that the user's own coins add to those of the
+        app's coins. If `own` is 0, the result is `max_unconfirmed`. Otherwise it is a third less,
+        which leaves room for other users. If `own` is above `own_ancestors`, the result is 0.
         """
         if own > self.own_ancestors:
             return 0

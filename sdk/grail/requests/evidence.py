@@ -24,12 +24,12 @@ Each input of the PSBT needs its full previous transaction. If this transaction 
 inclusion nor prevouts, it can be in the PSBT's `non_witness_utxo` instead of the evidence.
 
 The frame `record` tells an enclave about a confirmed spend of the Grail NFT, the charm that holds
-the roster. The first spend is the deploy. Each later spend names a new roster.
+the roster. The first such spend is the deploy of zkBTC. Each later one names a new roster.
 
     DeployRecord   = {"tx": raw, "inclusion": inclusion, "bundles": [bytes..], "evidence": [..]}
 
-This evidence is for the inputs of `tx`, as above. The frames `history` and `ancestors` have
-transactions that the enclave checks separately from any request:
+Its `evidence` is for the inputs of `tx`, by the rules above. The frames `history` and `ancestors`
+have transactions that the enclave checks separately from any request:
 
     HistoryPart    = {"bundles": [bytes..], "evidence": [..]}
 
@@ -175,8 +175,8 @@ class DeployRecord(Named):
 class HistoryPart(Named):
     """A batch of ancestors. The enclave checks those transactions that have an inclusion.
 
-    Transactions without an inclusion only show the outputs that the checked transactions spend. If
-    such a transaction has a spell, the enclave knows its charms from an earlier part.
+    The other transactions are there only to show the outputs that the checked ones spend. If such a
+    transaction has a spell, the enclave knows its charms from an earlier part.
     """
 
     bundles: Bundles
@@ -237,7 +237,7 @@ def has_spell(tx: Tx) -> bool:
 
 
 def missing(psbt: Psbt, known: KnownChain) -> frozenset[Txid]:
-    """Return the transactions to fetch next. Confirmed transactions also need their inclusion.
+    """Return the transactions to fetch next. For a confirmed one, fetch its inclusion too.
 
     A fetched transaction may need further transactions. So call this function after each fetch,
     until the result is empty.

@@ -48,8 +48,8 @@ spend, in order. The id of a roster is the outpoint of the Grail NFT at the time
 epoch began. An enclave has a separate voting state for each roster.
 
 `epoch/told` asks for an operator's closing message, which lists the operator's locks at the end of
-an epoch. A member that was offline when its epoch began gets these messages from the other members.
-Those members also have the messages of operators that have left since then.
+an epoch. A member that was offline when the next epoch began gets these messages from the other
+members, who also keep the messages of operators that have left since then.
 
 The frames from `link/dial` to `roster/view` are for enclaves that attest to each other
 (link_frames.py). The replies contain messages, which the host carries to the other end of the link.
@@ -57,19 +57,19 @@ Other operators may send `link/answer`, `link/carry` and `roster/view`. Only the
 may send the other frames of this group.
 
 `spent` gives the enclave a transaction in a block (docs/protocol.md, section 10, rule 6). The list
-has the unconfirmed transactions that this transaction makes invalid: first a conflicting
-transaction, then its descendants. The list is empty if the enclave knows the conflicting
-transaction.
+in the body has the unconfirmed transactions that can no longer confirm because of it: first a
+conflicting transaction, then the descendants of that one. The list is empty if the enclave knows
+the conflicting transaction.
 
 `history` makes the enclave check transactions in full, back to those that minted the tokens. If a
 quorum signed an incorrect transaction, the reply has its txid, and the enclave signs nothing from
-then on. `ancestors` makes the enclave check ancestors that do not fit into a request. As in a
-request, the enclave trusts transactions that a quorum signed.
+then on. `ancestors` makes the enclave check ancestors that do not fit into a request. Unlike
+`history`, it trusts transactions that a quorum signed.
 
-`request` is a serialized signing request (evidence.py). Signed messages are serialized, too. A
-family is a transaction in all its versions that differ only in their change. docs/glossary.md
-explains the other terms. The length of a frame is checked before memory is allocated for it (threat
-A14).
+In the table, `request` is a signing request (evidence.py) as bytes. Signed messages, such as a
+Vote, are bytes too. A family is a transaction in all its versions that differ only in their change.
+docs/glossary.md explains the other terms. The length of a frame is checked before memory is
+allocated for it (threat A14).
 """
 
 from __future__ import annotations
@@ -191,7 +191,7 @@ class Frame:
 
     @cached_property
     def raw(self) -> bytes:
-        """The canonical bytes without the length. They are computed once for all operators."""
+        """The canonical bytes without the length. Cached, since a frame goes to many operators."""
         return encode([self.kind, self.body])
 
     def serialize(self) -> bytes:

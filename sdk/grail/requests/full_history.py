@@ -1,8 +1,8 @@
 """Divides a long history into parts, which an enclave checks one after the other.
 
 A history is the ancestors through which a transaction's charms came. Each part has transactions
-with a spell, parents first. The enclave stores its results. So if a later part repeats a
-transaction, that is only to provide outputs which the later part spends.
+with a spell, parents first. The enclave stores its results. So a later part repeats a transaction
+only to show the outputs that are spent in this later part.
 
 Full checks of a history use this module, and so do requests with too many ancestors.
 """
@@ -41,7 +41,7 @@ for Merkle proofs and for one large transaction."""
 def fitted(
     request: SigningRequest, known: KnownChain, most: int = PART
 ) -> tuple[SigningRequest, list[HistoryPart]]:
-    """Shrink a request to its size limits. Also returns the removed history, to be sent first.
+    """Return the request, shrunk to the size limits, and the removed history, to be sent first.
 
     If the request is within all limits, it is returned unchanged, without any parts. One of these
     limits is `most`, the maximum number of transactions with a spell. Raises `InvalidInput` if a

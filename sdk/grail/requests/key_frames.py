@@ -21,16 +21,17 @@
 The first three frames create the key. Only an enclave's own host sends them. The frames after them,
 up to epoch/close, pass the key on to the next roster, and the host of any member may send them.
 
-A host sends the frames from key/join to key/take to other members' enclaves, too. The member whose
-host does that is called the carrier. The carrier's host wraps each of these frames in a key/carried
-frame, with a signature that permits it to send frames to this receiver. The host gets that
-signature from its own enclave (key/carrier).
+One member, the carrier, has its host send key/join, key/reshare, key/check and key/take to the
+other members' enclaves, too. The host wraps each of these frames in a key/carried frame. That frame
+has a signature of the carrier's enclave, which permits the host to send frames to this receiver.
+The host gets the signature with key/carrier.
 
 - SignedFirst is [first, signature, document], where `first` is a member's first message of the key
-  generation. It is empty if a new member did not answer. A message without a valid signature of its
-  member counts as empty, too.
-- A member's share is made from one part of each sender. A packet has one such part, encrypted for
-  the receiving member, and the sender's signature. A sender's packet for itself is empty.
+  generation. `first` is empty if a new member did not answer. It also counts as empty if it has no
+  valid signature of its member.
+- Each member gives every member a part, and a member's share is computed from the parts it got. A
+  packet has one part, encrypted for its receiver, and the sender's signature. A sender's packet for
+  itself is empty.
 - A dealer is a member of the old roster that passes on its share. `key/check` returns the dealers
   whose part for the checking member is valid. In `key/take`, all members get the same dealers.
 - In `epoch/close`, the signatures of a quorum are enough. The other members' signatures are empty.
@@ -125,7 +126,7 @@ class KeyTerms(Wired):
     def first_digest(self, network: bytes, configuration: bytes, first: bytes) -> bytes:
         """Return H("grail/key/first/1", NET || [configuration, keys, quorum, first]).
 
-        A member signs this digest to prove that `first` is its own message.
+        A member signs this digest to prove that `first`, its first message, is its own.
         """
         return tagged_hash(
             "grail/key/first/1", network + encode([configuration, *self.fields(), first])
@@ -144,8 +145,8 @@ class KeyTerms(Wired):
         """Return H("grail/key/held/1", NET || [keys, quorum, epoch, group key]).
 
         A member signs this digest to confirm that it has a share of this group key. `epoch` is the
-        newest epoch that the member knows. The signature does not count for later rosters (threat
-        F16).
+        newest epoch that the member knows. So the signature cannot be reused for later rosters
+        (threat F16).
         """
         covered = encode([*self.fields(), epoch, group])
         return tagged_hash("grail/key/held/1", network + covered)
@@ -226,8 +227,8 @@ _Sizes = Annotated[tuple[tuple[Blob, object], ...], Most(MAX_DEALINGS)]
 def read_offers(value: Any, members: int = MAX_OPERATORS) -> tuple[Offer, ...]:
     """Read the answer to `commit` in a roster with `members` members.
 
-    It takes 0.1 s to check a group key of 64 members. So an answer is refused by its size if it has
-    more group keys, or larger ones, than this roster can have. Raises `DecodeError` or
+    It takes 0.1 s to check a group key of 64 members. So an answer is refused before that check if
+    it has more group keys, or larger ones, than this roster can have. Raises `DecodeError` or
     `InvalidInput`.
     """
     raw = read(_Sizes, value, "offers")

@@ -39,7 +39,7 @@ class Tick(Wired):
     - `alive`: the number of members with a recent heartbeat.
     - `members`: the number of all members.
     - `links`: the number of open links.
-    - `dialled`: the open links that this enclave began.
+    - `dialled`: the link numbers of the open links that this enclave began.
     - `out`: the messages that the host has to carry.
     """
 

@@ -4,8 +4,8 @@ All members sign the first roster (docs/protocol.md, section 11). The signatures
 the configuration, the sorted keys, the quorum and the group key. An enclave accepts a first roster
 only once, and only if its own key is in the roster.
 
-The new members of a next roster sign it in the same way. These signatures do not activate the
-roster. The chain alone decides when the next roster takes over.
+A later roster is signed in the same way, but only its new members have to sign. These signatures do
+not activate the roster. The chain alone decides when the next roster takes over.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def first_roster_digest(
 
 
 def roster_fields(roster: Roster) -> list[Any]:
-    """Return the wire form of a roster of epoch 0: [[key..], quorum, internal key, text]."""
+    """Return the wire form of a roster without its epoch: [[key..], quorum, internal key, text]."""
     return list(written([roster.keys, roster.quorum, roster.internal_key, roster.text]))
 
 

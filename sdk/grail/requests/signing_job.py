@@ -70,7 +70,7 @@ class SigningJob:
         return cls(proposal, witnessed(psbt, prevouts), prevouts, roots)
 
     def finalised(self, signatures: Mapping[int, bytes]) -> Tx:
-        """Return the transaction with the quorum's signature on each of its inputs."""
+        """Return the transaction with the quorum's signatures, which are given by input index."""
         inputs = list(self.tx.inputs)
         for index, signature in signatures.items():
             inputs[index] = replace(inputs[index], witness=(signature,))
@@ -108,7 +108,7 @@ def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
 
 
 def witnessed(psbt: Psbt, prevouts: Sequence[TxOut]) -> Tx:
-    """Return the transaction with the witnesses of the PSBT, after the same check as in an enclave.
+    """Check the PSBT's witnesses as an enclave does, and return the transaction with them.
 
     Raises `Incorrect` unless each witness is a valid signature of its user.
     """
@@ -124,9 +124,9 @@ def spent_outputs(psbt: Psbt, request: SigningRequest) -> tuple[TxOut, ...]:
     """Return the output that each input spends, read from its full previous transaction.
 
     A `witness_utxo` alone is not enough, because no txid covers it. Somebody who forwards a request
-    could change its amount, and every honest signature would then look false. Raises `InvalidInput`
-    if the previous transaction is missing or has another txid, or if the `witness_utxo` is another
-    output.
+    could change the amount in it, and every honest signature would then look false. Raises
+    `InvalidInput` if the previous transaction is missing or has another txid, or if the
+    `witness_utxo` is another output.
     """
     evidence: dict[Txid, Tx] = {}
     if any(known.non_witness_utxo is None for known in psbt.inputs):

@@ -2,7 +2,7 @@
 
 Each seat names its owner (the person or company that runs the operator), a cloud account and a
 zone. Each enclave checks these rules before it votes for the transaction that installs the roster.
-So neither a host nor the owner of a few seats can make a change that the rules forbid.
+So neither a host nor somebody who owns a few seats can make a change that the rules forbid.
 """
 
 from __future__ import annotations

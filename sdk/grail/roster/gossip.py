@@ -52,7 +52,7 @@ class Question(Wired):
 
 @dataclass(frozen=True, slots=True)
 class Talk(Wired):
-    """Message `number` of an exchange: data that the receiver lacks, and a question."""
+    """One of the three messages of an exchange: data that the receiver lacks, and a question."""
 
     number: U8
     question: Question | None

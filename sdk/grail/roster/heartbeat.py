@@ -8,8 +8,8 @@ A member signs:
 A host can deliver messages to its enclave days late, so the time of arrival proves nothing.
 Therefore each heartbeat contains an echo of the newest heartbeat of every other member. An echo is
 the first 16 bytes of that heartbeat's signature. Nobody can guess these bytes before the heartbeat
-exists, because signatures are randomised. If an enclave receives an echo of its own heartbeat, the
-sender was alive after this heartbeat was made (threat R8).
+exists, because signatures are randomised. So a member that echoes a heartbeat was alive after that
+heartbeat was made (threat R8).
 
 Each process of an enclave generates a random id, `start`, and counts its heartbeats. If two
 different heartbeats have the same start and the same count, their sender told members different

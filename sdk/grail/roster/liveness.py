@@ -23,7 +23,7 @@ from grail.rounds.messages import BestHeader
 from grail.types import XOnlyKey
 
 FRESH_SECONDS: Final = 60.0
-"""By default, a member counts as alive for this many seconds after the heartbeat that it echoed."""
+"""By default, a member counts as alive if it has echoed a heartbeat that is at most this old."""
 REMEMBERED: Final = 256
 """Number of this enclave's newest heartbeats whose echoes are recognised. With one heartbeat every
 two seconds, they cover eight minutes."""
@@ -73,7 +73,7 @@ class Pulse:
         return made
 
     def take(self, heartbeat: Heartbeat) -> bool:
-        """Store another member's heartbeat. Returns whether the heartbeat said anything new.
+        """Store another member's heartbeat. Returns whether it is newer, or proves a lie.
 
         Heartbeats of keys without a seat are ignored: they may belong to an earlier roster, or to
         one that this enclave does not know yet. Raises `SignatureInvalid` unless the member signed
@@ -212,9 +212,8 @@ class Pulse:
 
     @staticmethod
     def _name(heartbeat: Heartbeat) -> bytes:
-        # The signature identifies a heartbeat, because it is randomised. Two processes with the
-        # same key could make heartbeats with equal fields, and an echo of one heartbeat must not
-        # count for the other.
+        # Two processes with the same key could make heartbeats with equal fields, and an echo of
+        # one must not count for the other. Their signatures differ, because signing is randomised.
         return heartbeat.signature[:ECHO]
 
     def _echo(self, key: XOnlyKey) -> bytes:

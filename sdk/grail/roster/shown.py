@@ -28,8 +28,8 @@ class Sight(Wired):
       replaced.
     - `height`: height of the member's best block, from its newest heartbeat.
     - `leaving`: whether the member wants to leave, from its newest heartbeat.
-    - `image`, `machine`: PCR0 and the machine, from the attestation document of the member's open
-      link. For the reporting enclave itself, both come from its own security module.
+    - `image`, `machine`: the member's PCR0 and machine, from the attestation document that it sent
+      on its open link. For the reporting enclave itself, both come from its own security module.
     - `linked`: the member has an open link, and no answer on it is overdue.
     """
 

@@ -38,8 +38,8 @@ class Seat(Wired):
 
     The owner is the person or company that runs the operator. An operator with enclaves in several
     zones lists all these zones (`zone_text`). The names are for people, and for the limits on seats
-    in `grail.roster.allowed_changes`. The names are not verified; a quorum of the previous roster
-    only voted for them.
+    in `grail.roster.allowed_changes`. Nothing proves that the names are true, except that a quorum
+    of the previous roster voted for them.
     """
 
     key: XOnlyKey
@@ -96,7 +96,7 @@ class RosterState(Wired):
 
     @property
     def number(self) -> int:
-        """The epoch. Earlier versions used this name."""
+        """The name that `epoch` had in earlier versions."""
         return self.epoch
 
     @cached_property

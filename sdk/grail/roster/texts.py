@@ -42,7 +42,7 @@ class RosterTexts:
 
     @property
     def state(self) -> RosterState | None:
-        """The newest roster's text. While this text is missing, the text of an earlier roster."""
+        """The newest roster's text, or an earlier roster's text while the newest is missing."""
         return self._last
 
     @property

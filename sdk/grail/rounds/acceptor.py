@@ -8,13 +8,14 @@ decision: it stores the decision, and signs nothing else for the same outputs un
 higher decision.
 
 Operators vote for a family: all versions of a transaction that differ only in the amount of the
-change. Guarded outpoints are those that only the quorum can spend. Each call acts on all guarded
-outpoints of its transaction, or on none. A refusal changes nothing (threat S34). The same request
-gets the same answer again.
+change. Guarded outpoints are those that only the quorum can spend. A vote, promise or lock covers
+all guarded outpoints of its transaction, or none is made. A refusal changes nothing (threat S34).
+The same request gets the same answer again.
 
 Voting begins in round 0. Before a later round, operators promise to vote in no lower ballot. The
 answer to a request is a signed message or a `Blocker`. A `Blocker` names the ballot or the rival (a
-conflicting transaction) that blocks the request, and has the data to complete the rival.
+conflicting transaction) that blocks the request, and has what the caller needs to get the rival
+signed.
 
 `take_changes` returns what a call has changed. The enclave stores these changes before it sends the
 answer, and `restore` loads them after a restart. So a restart forgets no vote, promise or lock, and
@@ -158,12 +159,12 @@ class Acceptor:
     def promise(
         self, opened: Open, proposal: Proposal, best: BestHeader, shown: Sequence[Promise] = ()
     ) -> Promised | Blocker:
-        """Rule 2: promise a ballot that is higher than all earlier ones, and name the locks.
+        """Rule 2: promise a ballot higher than all earlier ones, and name this operator's locks.
 
-        If the round is more than n above the highest round known here, the request must prove that
-        others have come that far. For this, `shown` must have promises by more than n - q members,
-        so that at least one promise is from an honest member. Raises `Refused` NotOpened if
-        `opened` is invalid or for another transaction.
+        If the round's number exceeds the highest one known here by more than n, the request must
+        prove that others are that far ahead. For this, `shown` must have the promises of more than
+        n - q members, so that at least one promise is from an honest member. Raises `Refused`
+        NotOpened if `opened` is invalid or for another transaction.
         """
         self._check_open(opened, proposal)
         self._check_going_on()
@@ -278,7 +279,7 @@ class Acceptor:
         return self._proven_round(for_it, proposal) > 0
 
     def body(self, family: Family) -> Blocker | None:
-        """Return a transaction's signing request and decision, so that a client can complete it."""
+        """Return a transaction's signing request and decision, so that anyone can get it signed."""
         if family not in self.memory.known:
             return None
         return self._told("Body", 0, family)
@@ -302,7 +303,7 @@ class Acceptor:
             raise _spent(f"block {block}")
 
     def record_spends(self, spends: Iterable[Spend]) -> None:
-        """Record spends in blocks, and delete the transactions whose outcome is now final."""
+        """Record confirmed spends, and delete the transactions whose outcome is now final."""
         concerned, known = self.concerned(), self.memory.known
         news = [self.log.note(spend, concerned, known) for spend in spends]
         if any(news):
@@ -331,7 +332,7 @@ class Acceptor:
 
         The list includes locks of earlier epochs. Returns the same message each time, and an
         equivalent message after a restart. Raises `Refused` Busy if the message would be too long.
-        In this case, blocks must first confirm some of the decisions.
+        The list gets shorter when blocks confirm some of the locked transactions.
         """
         if self.closing is None:
             live = [lock for lock in self.memory.locks.values() if self._stops(lock)]

@@ -77,7 +77,7 @@ def _family(network: bytes, tx: Tx, n_outs: int) -> Family:
 
 @dataclass(frozen=True)
 class Proposal:
-    """A transaction to vote on, which has passed all checks.
+    """A transaction to vote on. An enclave votes only after the transaction has passed its checks.
 
     - `outpoints`: the guarded outpoints that it spends, sorted.
     - `body`: its signing request.
@@ -167,7 +167,7 @@ def check_decision(
 
 
 def proven(scopes: Sequence[Scope], votes: Sequence[Vote]) -> Decision:
-    """Return the decision that votes of any known epoch prove. Raises `Refused` NotDecided.
+    """Return the decision that these votes prove, in any known epoch. Raises `Refused` NotDecided.
 
     Votes of members that were expelled later still count.
     """
@@ -284,7 +284,7 @@ def highest_rival(
     wanted: Family,
     stops: Callable[[Decision], bool] = lambda _: True,
 ) -> Decision | None:
-    """Return the highest decision for another family in these promises, which blocks `wanted`."""
+    """Return the highest decision in these promises that blocks the family `wanted`, or None."""
     locks = _highest_locks(promises, decisions, stops).values()
     rivals = [lock for lock in locks if lock.family != wanted]
     return max(rivals, key=lambda lock: lock.ballot, default=None)

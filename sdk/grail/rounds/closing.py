@@ -1,16 +1,15 @@
 """Closing messages: at the end of an epoch, each member lists the decisions that it has locked.
 
-The next roster must not contradict a decision whose transaction may still be signed and is in no
-block yet. A transaction is signed only after a quorum has locked its decision. So among the closing
-messages of any quorum, at least one is from an honest member that names this decision. The next
-roster begins with the named decisions as its locks, the highest one on each outpoint. It lists them
-again in its own closing messages.
+The next roster must not contradict a decision (a quorum's votes for one transaction) whose
+transaction may still be signed and is in no block yet. A transaction is signed only after a quorum
+has locked its decision. So among the closing messages of any quorum, at least one is from an honest
+member that names this decision. The next roster takes the highest named decision on each outpoint
+as its lock. Its members list these locks again when their own epoch ends.
 
-A member may name a decision that no quorum locked. A decision that a quorum did lock is named by
-all honest members of that quorum. So the more members have closed, the more of them must name a
-decision. A decision that too few members name is dropped when further members have closed.
-
-docs/glossary.md explains the terms.
+A member may name a decision that no quorum locked, and the next roster need not keep such a
+decision. If a quorum did lock a decision, all honest members of that quorum name it. So a decision
+is kept only if enough members name it: one when a quorum has closed, and one more for each further
+member that has closed.
 """
 
 from __future__ import annotations
