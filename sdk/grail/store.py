@@ -80,7 +80,7 @@ class Store(Protocol):
     def locked(self) -> AbstractContextManager[object]:
         """Lock the store against other programs, while files are read, changed and written.
 
-        Hold the lock only briefly. It cannot be taken again inside the block.
+        Hold the lock only briefly. It cannot be taken again inside the `with` block.
         """
 
     def shown(self, name: str) -> str:
@@ -90,7 +90,7 @@ class Store(Protocol):
 class DiskStore:
     """Files in a folder of the user. Several programs may use them at the same time.
 
-    `open` creates the store of a network. The constructor does not create or check any folder.
+    Use `open` for the store of a network: the constructor does not create or check any folder.
     """
 
     def __init__(self, folder: Path) -> None:

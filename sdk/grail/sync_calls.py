@@ -47,7 +47,7 @@ ENDING_SECONDS = 60.0
 
 SETTLING_SECONDS = (0.002, 0.5)
 """The event loop closes a call's payment records (`grail.open_payments`) this many seconds after
-the call. It tries twice, since the caller may not have the result yet at the first attempt. The
+the call. There are two attempts, because a record stays open until the caller has the result. The
 records should not stay open, because other programs read them too."""
 
 
@@ -66,10 +66,7 @@ class Portal:
         )
 
     def shared(self) -> Portal:
-        """Return a second portal to the same event loop.
-
-        Closing the second portal leaves the loop running.
-        """
+        """Return a second portal to the same event loop. Its `close` leaves the loop running."""
         other = Portal.__new__(Portal)
         other._loop = self._loop  # noqa: SLF001 -- the same class
         other._process = self._process  # noqa: SLF001
@@ -221,10 +218,7 @@ class _Running(Generic[T]):
                 asyncio.get_running_loop().call_later(seconds, open_payments.settle)
 
     def wait(self) -> T:
-        """Return the call's result, or raise its error.
-
-        Raises `CancelledError` if the loop ended.
-        """
+        """Return the call's result, or raise its error: `CancelledError` if the loop has ended."""
         result, error = self._said.get()
         if result:
             return result[0]
@@ -273,7 +267,7 @@ class Face(StaysHere, Generic[Inner_co]):
         self.portal = portal
 
     def _explain(self, error: GrailError) -> None:
-        """Change the text of a call's error for the caller. By default it stays unchanged."""
+        """A hook: a subclass may change an error's text here, before the caller gets the error."""
 
 
 def blocking(
@@ -281,7 +275,7 @@ def blocking(
 ) -> Callable[Concatenate[Face[A], P], T]:
     """Make an ordinary method of a `Face` from a coroutine method. It waits for the result.
 
-    `help` shows the arguments of the coroutine method, and the example.
+    Python's `help()` for the new method shows the coroutine method's arguments, and `example`.
     """
 
     @open_payments.answered

@@ -81,10 +81,10 @@ def whole(number: object, unit: str = "sats") -> int:
     or `WrongArguments` if the value is not a number, such as a wallet.
     """
     if isinstance(number, SupportsIndex) and not isinstance(number, bool):
-        with contextlib.suppress(TypeError):  # an array
+        with contextlib.suppress(TypeError):  # raised by a numpy array
             return operator.index(number)
     if isinstance(number, Decimal) and number.is_finite() and number.as_tuple().exponent == 0:
-        return int(number)  # a number with a decimal point may be in BTC
+        return int(number)  # only without a decimal point: with one, the user may mean BTC
     if isinstance(number, Rational) and not isinstance(number, bool) and number.denominator == 1:
         return int(number.numerator)
     said = f"got {as_given(number)}, expected whole {unit}, digits only"
@@ -142,7 +142,7 @@ def advice(number: object, unit: str = "sats") -> str:
         sats = round(value * COIN)
         if not in_coins and value == int(value):
             return f"write {int(value)}"
-        exact = abs(value * COIN - sats) < Decimal("0.001")  # the error of a float is smaller
+        exact = abs(value * COIN - sats) < Decimal("0.001")  # allows for a float's rounding
         if unit.startswith("sats") and exact and (in_coins or value <= MOST_COINS):
             return f"{(Decimal(sats) / COIN).normalize():f} BTC is {sats} sats: write {sats}"
     return "write it as in 20000: no point, no separator, no quotes"
@@ -152,12 +152,12 @@ def advice(number: object, unit: str = "sats") -> str:
 
 
 def pasted(text: str) -> str:
-    """Remove white space, quotes and invisible characters around a text."""
+    """Remove invisible characters from a text, and the white space and quotes around it."""
     return text.translate(_UNSEEN).strip().strip(_QUOTES).strip()
 
 
 def joined(text: str) -> str:
-    """Remove all white space, and quotes around the text. The text may come from several lines."""
+    """As `pasted`, but also remove the white space inside the text, such as line breaks."""
     return "".join(pasted(text).split())
 
 
@@ -270,7 +270,7 @@ def check_alphabet(name: str) -> None:
 
 
 def at_a_glance(name: str) -> str:
-    """A form that is equal for names that look alike: lower case, with 0 as o, and 1 and i as l."""
+    """Map names that look alike to one text: lower case, 0 becomes o, and 1 and i become l."""
     return name.lower().translate(_ALIKE)
 
 

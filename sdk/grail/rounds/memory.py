@@ -6,11 +6,12 @@ keeps a locked transaction, its votes and its signing request until the spend of
 final.
 
 If the memory is full, the oldest signing requests of transactions without a lock are deleted first.
-Votes and promises stay, because they need only the family. If there are too many outpoints, the
-oldest outpoints without a lock are deleted, with their votes and promises. The memory then keeps
-one ballot, `forgotten`: the highest ballot among the deleted promises. Every unknown outpoint
-counts as promised in this ballot. So the operator never contradicts a vote or promise that it has
-deleted. The price is that requests for new outpoints then succeed only in a later round.
+Their votes and promises stay, because these refer to a family, not to a request. If there are too
+many outpoints, the oldest outpoints without a lock are deleted, with their votes and promises. The
+memory then keeps one ballot, `forgotten`: the highest ballot among the deleted promises. For every
+outpoint that is not in memory, the operator acts as if it had promised this ballot. So the operator
+never contradicts a vote or promise that it has deleted. The price is that requests for new
+outpoints then fail in round 0, and need a later round.
 """
 
 from __future__ import annotations
@@ -29,8 +30,8 @@ MAX_FAMILIES = 4_096
 transactions."""
 
 MAX_PLACES = 200_000
-"""Maximum number of guarded outpoints, which take some 60 MB. Locked outpoints are never deleted to
-make room, so new locks are refused at this number."""
+"""Maximum number of guarded outpoints in memory. That many take some 60 MB. Locked outpoints are
+never deleted to make room, so new locks are refused at this number."""
 
 MAX_BODIES = 128_000_000
 """Maximum number of bytes of signing requests in memory. The limit applies separately to locked and
@@ -55,8 +56,8 @@ class OutpointState:
     - `promised`: the highest promised ballot.
     - `voted`: the family that got the vote of round 0.
     - `lock`: the family whose decision is locked.
-    - `opened`: the highest ballot that this operator opened. It matters only for fairness, and is
-      lost at a restart.
+    - `opened`: the highest ballot that this operator opened, so that no rival gets the same round.
+      Only fairness depends on it, so it is not stored, and is lost at a restart.
     """
 
     promised: tuple[int, Family] = NO_BALLOT
@@ -135,9 +136,9 @@ class Memory:
     ) -> None:
         """Lock a decision on all its outpoints, and set their promise to the ballot `promised`.
 
-        If one of these outpoints has a lock for a lower decision, the lower decision is unlocked on
-        all of its own outpoints. This is safe: either no quorum locked the lower decision, or a
-        block has a transaction that conflicts with it.
+        If one of these outpoints is locked for a decision of a lower ballot, that decision is
+        unlocked on all of its own outpoints. This is safe: either no quorum locked the lower
+        decision, or a block has a transaction that conflicts with it.
         """
         self.locks[decision.family] = decision
         places = self._kept(proposal)
@@ -178,10 +179,10 @@ class Memory:
             self.changed.add(outpoint)
 
     def close(self, gone: Iterable[OutPoint], over: Iterable[Family] = ()) -> None:
-        """Delete outpoints whose spend is final, and all transactions that spend one of them.
+        """Delete the outpoints `gone`, whose spend is final, and all transactions that spend them.
 
-        `over` are further transactions that can never confirm, although their guarded outpoints are
-        unspent.
+        Also deletes the transactions in `over`. These can never confirm, although their guarded
+        outpoints are unspent.
         """
         settled, lost = set(gone), set(over)
         if not settled and not lost:
@@ -204,7 +205,7 @@ class Memory:
         self.changed |= settled
 
     def state(self) -> list[object]:
-        """Return the state that the rules use, ready for CBOR."""
+        """Return all that voting depends on, ready for CBOR. `Acceptor.state_hash` hashes it."""
         places = [
             [o.serialize(), list(p.promised), p.voted, p.lock, list(p.opened)]
             for o, p in sorted(self.outpoints.items())

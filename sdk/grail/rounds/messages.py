@@ -51,9 +51,9 @@ MAX_OUTPOINTS = 128
 each contract (docs/glossary.md)."""
 
 Round = Annotated[int, Bits(31)]
-"""A round number. Rounds rise by at most n at once, so honest operators never reach the limit of 31
-bits. Messages have 32 bits for a round, so there are always higher rounds than any that a liar can
-name here."""
+"""A round that an operator reports to others. It has 31 bits, but the round of a new vote or
+promise has 32. So there is always a higher round than any that a liar can report. Honest operators
+never reach the limit, because rounds rise by at most n at once."""
 
 MAX_MESSAGE = 64 * 1024
 """Maximum number of bytes of a signed message. A commit for `MAX_OUTPOINTS` takes 14 KB, and the
@@ -313,7 +313,7 @@ class Promised(Wired):
 
 @dataclass(frozen=True, slots=True)
 class Evidence(Wired):
-    """What others said about a transaction: promises for it, or the votes of its decision."""
+    """Other operators' promises for a transaction, or the votes of its decision."""
 
     promises: Promises = ()
     votes: Votes = ()
@@ -383,7 +383,8 @@ class Blocker(Wired):
     - `body`: the signing request of the blocking transaction. It is empty if the operator deleted
       it to save memory.
 
-    The answer to a `body` frame has the same form, but is about the requested transaction.
+    An operator also answers with a `Blocker` when it is asked for a stored signing request (a
+    `body` frame). The fields then describe the transaction of that request.
     """
 
     rule: Text

@@ -35,8 +35,8 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 MAX_MARKS = 100_000
-"""Maximum number of outpoints with a stored spender, which take some 30 MB. The oldest one is
-deleted first. A deleted spend is not lost: hosts look for such spends on their Bitcoin nodes, and
+"""Maximum number of outpoints whose spender is recorded. That many take some 30 MB. The oldest
+record is deleted first. It can be restored: hosts look for such spends on their Bitcoin nodes, and
 anybody can send a spend to the enclave again."""
 
 MAX_LOST = 4_096
@@ -44,13 +44,13 @@ MAX_LOST = 4_096
 
 MAX_PATH = 512
 """Maximum length of a chain of unconfirmed transactions, from a conflicting transaction to its last
-descendant. Nodes allow 20, but a reorganisation can make the transactions of several blocks
-unconfirmed again."""
+descendant. A mempool allows a few dozen, but a reorganisation can make the transactions of several
+blocks unconfirmed again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lost:
-    """An unconfirmed transaction that a spend makes invalid.
+    """An unconfirmed transaction that a transaction in a block makes invalid.
 
     `family` is None if other versions of the transaction can still confirm.
     """
@@ -80,7 +80,7 @@ class Mark:
 
 
 def family_of(network: bytes, tx: Tx) -> Family:
-    """Return F(T) of a transaction, with or without a spell. Raises `InvalidInput`."""
+    """Return the family of a transaction, with or without a spell. Raises `InvalidInput`."""
     found = spell.readable(tx)
     return family(network, tx, len(found.outs) if found else len(tx.outputs))
 
@@ -123,8 +123,8 @@ class SpentLog:
     """The spends in blocks that one enclave knows.
 
     - `depth`: returns a block's depth, or 0 if the block is not on the heaviest chain.
-    - `shared`: returns a block's depth in the part of the chain that a quorum has. None if enclaves
-      do not report their chains.
+    - `shared`: returns a block's depth in the part of the chain that a quorum has. `shared` is None
+      if enclaves do not report their chains.
     """
 
     depth: Callable[[BlockHash], int]
@@ -156,11 +156,11 @@ class SpentLog:
     def note(
         self, spend: Spend, concerned: Collection[OutPoint], known: Collection[Family]
     ) -> bool:
-        """Record a spend: its inputs in `concerned`, and the transactions that it makes invalid.
+        """Record those inputs of a spend that are in `concerned`, and what the spend makes invalid.
 
-        Returns True if the spend is new and affects one of the `known` families. Anybody can invent
-        transactions that a spend makes invalid. So a transaction that has nothing to do with the
-        known families does not make the result True (threat S33).
+        Returns True if the spend is new and affects one of the `known` families. The caller then
+        checks these families again. Other families do not count, because anybody could invent
+        invalid transactions just to cause this work (threat S33).
         """
         mark, new = Mark(spend.txid, spend.family, spend.block), False
         for outpoint in spend.inputs:
@@ -181,7 +181,7 @@ class SpentLog:
         self._mark(self._dead, name, block)
 
     def _mark(self, table: OrderedDict[K, BlockHash], name: K, block: BlockHash) -> bool:
-        """Record the block that makes `name` invalid. Returns False if one as deep is known."""
+        """Record the block that makes `name` invalid, unless a block at least as deep does so."""
         known = table.get(name)
         deeper = known is None or self.depth(known) < self.depth(block)
         if deeper:
@@ -189,7 +189,10 @@ class SpentLog:
         return deeper
 
     def conflict(self, proposal: Proposal, shown: Sequence[Spend] = ()) -> BlockHash | None:
-        """Return the block because of which a transaction cannot confirm, or None."""
+        """Return the block because of which a transaction cannot confirm, or None.
+
+        `shown` are spends that came with the request, and need not be recorded here.
+        """
         for spend in shown:
             rival = spend.family != proposal.family and self._void(spend.block)
             if rival and not proposal.spends.isdisjoint(spend.inputs):

@@ -48,7 +48,7 @@ class _Lock(Wired):
 
 
 def taken(memory: Memory) -> dict[bytes, bytes | None]:
-    """Return the changed values by name, for storage. None stands for a deleted value."""
+    """Return the values that changed since the last call, by name. None means deleted."""
     values: dict[bytes, bytes | None] = {}
     for outpoint in memory.changed:
         place = memory.outpoints.get(outpoint)

@@ -42,7 +42,7 @@ class Fund(grail.PooledApp):
     def give(self, tx: Call, sats: U64) -> None:
         """Give some sats, until the last block."""
         tx.require(tx.height <= self.until, "it is over")
-        tx.require(not self.collected, "it was collected")  # this gift could not be taken back
+        tx.require(not self.collected, "it was collected")  # a gift now could not be taken back
         tx.require(sats != 0, "a gift of nothing")
         tx.pay_in(SATS, sats)
         tx.open(self.Gift(owner=tx.sender, sats=sats))
@@ -51,12 +51,12 @@ class Fund(grail.PooledApp):
     @action
     def take_back(self, tx: Call, gift: Gift) -> None:
         """Take a gift back: after the end, or a week later if the goal was met."""
-        tx.pay_out(SATS, gift.sats)  # first, so that a collected fund fails here, as empty
+        tx.pay_out(SATS, gift.sats)  # first, so that a collected fund's error says it is empty
         last = self.until + where(self.given < self.goal, 0, WEEK)
         tx.require(tx.height > last, "it is not over yet")
         tx.require(tx.sender == gift.owner, "only who gave it takes it back")
         tx.close(gift)
-        self.given -= gift.sats  # tx.height may lag, so a `give` can still follow this
+        self.given -= gift.sats  # needed even now: tx.height may lag, so a `give` can follow
 
     @action
     def collect(self, tx: Call) -> None:

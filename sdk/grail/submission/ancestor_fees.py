@@ -1,8 +1,8 @@
 """Raises a transaction's fee if its unconfirmed ancestors pay too little.
 
 A pool's newest output may come from a swap with a very low fee, which only the owner of that swap
-can raise. If the chain is busy, all later uses of the pool would have to wait with this swap. So
-each use of the pool also pays the fees that its ancestors lack.
+can raise. If blocks are full, all later uses of the pool would have to wait with this swap. So each
+use of the pool also pays the fees that its ancestors lack.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ async def built(
     """Build a transaction that also pays the fees that its unconfirmed ancestors lack.
 
     This at most doubles the fee, unless the user set a higher limit. Operators allow at most `last`
-    unconfirmed ancestors. A transaction with exactly `last` ancestors has to pay as much as all of
-    them together. To have fewer ancestors, the transaction spends only confirmed coins of the user
-    if they are enough.
+    unconfirmed ancestors. A transaction with exactly `last` ancestors must pay as high a fee as all
+    of them together. To have fewer ancestors, the transaction leaves out the user's unconfirmed
+    coins if the confirmed ones are enough.
     """
     made = build(purse)
     if own_ancestors(ledger, made):

@@ -20,7 +20,7 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
 
     `at` is the state's present output. If the state has never been in a block, the result is the
     output that first held it. With `or_own`, unconfirmed transactions of this machine's wallets
-    count as if they were in a block, because their owner knows them.
+    count as if they were in a block, because they are the user's own, and so no attack.
     """
     while session.ledger.confirmed_at(at.txid) is None:
         if or_own and session.outbox.get(at.txid) is not None:

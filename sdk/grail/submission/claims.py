@@ -4,9 +4,9 @@ Several threads and programs can use the same wallet at once. A call claims the 
 transaction before it proves, signs or sends the transaction. Other calls then choose other coins. A
 claim ends when the call returns or fails, or when its process ends.
 
-A program normally finishes the transaction of an interrupted call when the user repeats that call.
-It does not finish a transaction whose coins are still claimed. So two equal calls that run at the
-same time are two payments, on purpose.
+If the user repeats an interrupted call, the new call finishes the old transaction, and builds no
+new one. But a call that still has its claim is running, not interrupted. So if two equal calls run
+at the same time, each makes a payment of its own. This is intended.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Draws the coins of a transaction as bands, as in a Sankey diagram. Receipts show it.
+"""Draws the coins of a transaction as bands, as in a Sankey diagram. Receipts show this picture.
 
 The width of a band is proportional to the coin's sats. The bands run from the earlier owners on the
 left, through the transaction, to the new owners on the right. Names and amounts are ordinary text
@@ -24,7 +24,7 @@ THINNEST = 1.5
 """Minimum width of a band in pixels, for coins with very few sats."""
 
 COLUMNS = 20
-"""Number of characters after which the style sheet breaks an address."""
+"""Number of characters after which the style sheet wraps an address to the next line."""
 
 IN, OUT = 38, 62
 """The left and right edge of the transaction, in percent of the picture's width."""

@@ -122,7 +122,7 @@ class Fate(Shown):
 
 
 class Outlook:
-    """Computes the state of a transaction whenever it is read, as of the network's last refresh.
+    """A transaction's state, computed anew at each read from the last `NetworkAccess.refresh`.
 
     Reading the state sends no request to the node. A pickled copy keeps the state of the moment
     when it was made.

@@ -1,7 +1,7 @@
 """Raises the fee of an unconfirmed transaction, by a child or by a replacement.
 
-A child spends an output that the wallet owns, with its charms, and pays the fee for both
-transactions (CPFP). A child is preferred, because the first transaction stays as it is.
+A child sends the wallet's own output back to the wallet, with any charms on it, and pays the fee
+for both transactions (CPFP). A child is preferred, because the first transaction stays as it is.
 
 A replacement is the same transaction with less change (BIP 125). The operators sign it without a
 new vote, because it belongs to the same family (threat G9). Transactions that spend outputs of the
@@ -76,7 +76,7 @@ async def raise_fee(
 
 
 def newest_use(session: Session, account: Account, app: Contract) -> Txid:
-    """Return the newest unconfirmed use of an app that has an output to this wallet.
+    """Return the newest unconfirmed transaction that uses the app and pays to this wallet.
 
     A child of that transaction also raises the fee of all earlier uses. Raises `InvalidInput` if
     there is none.
@@ -206,7 +206,7 @@ class _Raising:
             )
 
     def _paid_to_others(self) -> int | None:
-        """Return the sats that the transaction pays to others, or None if it moves tokens."""
+        """Return the sats that the transaction pays to others; None if 0, or if it moves tokens."""
         if spells.parse(self.tx) is not None:
             return None
         return sum(out.sats for out in self.tx.outputs if out.script != self.account.script) or None

@@ -1,4 +1,4 @@
-"""Waits for a wallet's turn to spend an app's coin, which all users of the app share."""
+"""Waits for a wallet's turn to use an app. Each use spends the one coin with the app's state."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ async def in_turn(
     """Call `attempt` when it is this wallet's turn, and return its result.
 
     A proof is for one particular coin of the app. Without turns, another user could spend that coin
-    first, and the wallet would have to prove again. If the app allows no further unconfirmed uses,
+    first, and the wallet would have to prove again. If too many uses of the app are unconfirmed,
     this function waits up to `patience` seconds for a block, and then raises `ChainFull`.
     """
     until = anyio.current_time() + patience
@@ -59,7 +59,7 @@ async def _catch_up(session: Session, last: str) -> None:
 
 
 async def _new_block(session: Session, until: float) -> bool:
-    """Wait for the next block. Returns False if there is none until the time `until`."""
+    """Wait for the next block. Returns False if none comes before the time `until`."""
     height, tip = session.ledger.height, await session.node.getbestblockhash()
     while anyio.current_time() < until:
         await anyio.sleep(BLOCK_PAUSE)

@@ -114,8 +114,9 @@ class KnownApps:
         """Upload an app's bundle and description to all hosts. Returns how many hosts stored them.
 
         A host stores an app only if its operator has signed for the app, or if the transaction
-        `txid` names the app. Hosts keep only the apps that were used last. So this method uploads
-        an app once, and again if a random host no longer has it.
+        `txid` names the app. Hosts keep only the apps that were used most recently. So after the
+        first upload, this method asks one random host, and uploads again only if that host no
+        longer has the app.
 
         The user waits for a receipt meanwhile, so the timeout is short. A full disk is ignored: the
         upload is then repeated at the next use of the app.
@@ -154,7 +155,7 @@ class KnownApps:
 
 
 async def _answers(hosts: HostTransport, body: bytes, vk: bytes) -> AsyncIterator[bytes]:
-    """Yield the hosts' answers, one after the other. The vk determines the first host."""
+    """Yield the hosts' answers, one after the other. The vk decides which host is asked first."""
     count = len(hosts.hosts)
     for step in range(count):
         operator = (int.from_bytes(vk[:8], "big") + step) % count

@@ -1,7 +1,7 @@
 """Reads a network's state for a user: the chain, the operators, and the user's coins.
 
-`Session` extends `NetworkAccess` with signing and publishing. The network's file lists the
-addresses of the node and of the operators.
+`Session` extends `NetworkAccess` with signing and publishing. The network's file
+(`grail.network_file`) lists the addresses of the node and of the operators.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ class NetworkAccess:
             await transport.aclose()
 
     def check_roster(self) -> None:
-        """Raise `Incorrect` unless the network's file has all operators of the roster on the chain.
+        """Raise `Incorrect` unless the network's file lists all operators of the present roster.
 
         The file may also have operators of earlier rosters, and operators that will join later.
         """
@@ -171,7 +171,7 @@ class NetworkAccess:
         return self._transports[hosts]
 
     async def refresh(self) -> Context:
-        """Read new blocks, and send dropped transactions again. Returns the context for a draft."""
+        """Read new blocks, and send dropped transactions again. Returns the new `context()`."""
         async with self._lock:
             sent = frozenset(self._just_sent)
             await self.ledger.follow()
@@ -253,7 +253,7 @@ class NetworkAccess:
     def spender_outlook(self, at: OutPoint) -> Outlook:
         """Return the state of the transaction that spends an output, or the state "unspent".
 
-        `why` is "served" if that transaction has a spell, which means that operators signed it.
+        The state's `why` is "served" if that transaction has a spell, and so operators signed it.
         """
 
         def look() -> Fate:
@@ -269,7 +269,7 @@ class NetworkAccess:
         return Outlook(look)
 
     def context(self) -> Context:
-        """Return the context for a draft, as of the last `refresh`."""
+        """Return what is needed to draft a transaction, as of the last `refresh`."""
         return Context(
             self.network, self.ledger.record, self.ledger.height + 1, self.ledger.bundles
         )
@@ -358,7 +358,7 @@ class NetworkAccess:
     def scopes(self) -> list[Scope]:
         """Return the `Scope` of each epoch, the oldest first. Raises `Incorrect`.
 
-        In the signing rounds, a roster's id is the outpoint of the Grail NFT when its epoch began.
+        In the signing rounds, a roster's id is the first outpoint of the Grail NFT in that epoch.
         """
         ports = self.nft_ports()
         began: dict[int, OutPoint] = {}

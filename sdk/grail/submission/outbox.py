@@ -3,7 +3,7 @@
 A node can forget a transaction because of a restart, an expiry, a full mempool or a reorganisation.
 So the wallet stores each transaction until it is final (k blocks deep). At every refresh, the
 wallet checks whether the chain or the mempool still has the transaction. If not, the wallet sends
-it again, unless another transaction has spent the same output.
+it again, unless another transaction has spent one of its inputs.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ MAX_FILE = 4_500_000
 transaction."""
 
 GIVEN_UP = 1_008
-"""Number of blocks after which a lost or dropped transaction is deleted: a week."""
+"""A lost or dropped transaction is deleted this many blocks (a week) after it was published."""
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ class Sent:
 
 
 class Outbox:
-    """The transactions that one network's users have published. Each has its own file."""
+    """The transactions that this machine has published in one network. Each has its own file."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -122,8 +122,8 @@ class Outbox:
         """Delete transactions that are `depth` blocks deep, and send dropped ones again.
 
         Returns True if the node accepted a transaction that was sent again. A transaction that
-        waits for room in the mempool is never deleted. If a transaction was replaced, its txid
-        stays in the file of its replacement, because the user may have a receipt with this txid.
+        waits for room in the mempool is never deleted. Neither is a confirmed replacement for the
+        same payment: its file names the replaced txid, for which the user may have a receipt.
         Raises `Unavailable` if the node is down.
         """
         missing: dict[Txid, Tx] = {}

@@ -33,7 +33,7 @@ def intent_of(what: str, details: Sequence[object], once: str | None = None) -> 
 
 
 def under_key(once: object, call: bytes) -> bytes:
-    """Return the bytes that identify a payment with a key.
+    """Return the intent of an encoded call that has the idempotency key `once`.
 
     Raises `InvalidInput` for an invalid key. Whitespace around a key is ignored. Different Unicode
     forms of the same letters are the same key.
@@ -48,7 +48,7 @@ def under_key(once: object, call: bytes) -> bytes:
 
 
 def key_of(intent: bytes) -> str | None:
-    """Return the user's key in the bytes that `intent_of` returned, or None if there is none."""
+    """Return the idempotency key in an intent, or None if there is none."""
     if not intent.startswith(_BEGINS):
         return None
     match codec.decode(intent, max_bytes=len(intent)):
@@ -61,7 +61,7 @@ _BEGINS = codec.encode(["once", "", b""])[:6]
 
 
 class PaidOnce:
-    """The payments with a key in one network. Each has its own file."""
+    """One network's payments that have an idempotency key. Each payment has its own file."""
 
     def __init__(self, store: Store) -> None:
         self._store = store

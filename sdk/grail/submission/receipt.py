@@ -80,7 +80,8 @@ class Receipt(Shown):
             rows.append(("final", now.finality))
             if now.state == REPLACED and now.by:
                 rows.append(("replaced by", Id(now.by)))
-            if self.signers and now.state == WAITING:  # other receivers have to wait for a block
+            # Receivers other than the wallets that signed have to wait for a block.
+            if self.signers and now.state == WAITING:
                 owners = self.flow.owners if self.flow else ()
                 rows.append(("usable", " ".join(["now", *(f"by {who}" for who in owners)])))
         raised = self.outlook.now.fee if self.outlook else None
@@ -93,16 +94,16 @@ class Receipt(Shown):
             rows.append(("proved in", _span(self.proving_seconds)))
         if self.signers:
             rows.append(("signed in", _span(self.signing_seconds)))
-        # Operators' names are in the second column, because a txid beside them would not fit into
-        # 80 columns. Each error is shown only up to the first colon, because the rest may reveal
-        # details of this machine, and people share their notebooks.
+        # Operators' names would widen the first column, so that a txid no longer fits into 80
+        # characters. So they are in the second. Each error is shown only up to the first colon,
+        # because the rest may reveal details of this machine, and people share their notebooks.
         absent = ((name, said.partition(":")[0]) for name, said in self.absent.items())
         rows += [("no help", f"{name}: {said}") for name, said in absent]
         return rows
 
 
 def _id(made: App | Contract) -> str:
-    """Return the id of a new token or pool. It may be shown shortened only if it has a name."""
+    """Return the id of a new token or pool. Without a name, the id is never shortened."""
     return Id(made) if made.name else str(made)
 
 

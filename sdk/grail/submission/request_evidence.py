@@ -25,8 +25,8 @@ async def request_for(
 
     That history is divided into parts, which operators must check before they get the request.
 
-    - `bundles`: bundles that the ledger may not have. Operators refuse unnecessary bundles, so the
-      request gets only the bundles of apps that its transactions use.
+    - `bundles`: further bundles, in case the ledger lacks them. Operators refuse unnecessary
+      bundles, so the request gets only the bundles of apps that its transactions use.
     - `most`: maximum number of ancestors in a request.
 
     Raises `NodeError` for an input that neither the chain nor the mempool has.

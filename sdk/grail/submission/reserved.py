@@ -3,8 +3,8 @@
 An unfinished transaction is one whose call failed or was interrupted after others may have received
 the transaction. It may still complete, until a conflicting transaction confirms. So its coins are
 not used for other payments. If the user makes the same payment again, the new transaction spends
-one of these coins on purpose, so that only one of the two transactions can confirm. An intent is
-the bytes by which a repeated call is recognised.
+one of these coins on purpose, so that only one of the two transactions can confirm. A repeated call
+is recognised by its intent (docs/glossary.md).
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Reserved:
         return claimed if give_up else claimed | self._kept_for(self._unreplaced(), intent)
 
     def could_give_up(self, script: bytes) -> bool:
-        """Whether giving up unfinished transactions would free coins of this script."""
+        """Whether cancelling unfinished transactions would free coins of this script."""
         more = self.coins() - self.coins(give_up=True)
         return any(coin.outpoint in more for coin in self.ledger.coins(script))
 
@@ -55,12 +55,15 @@ class Reserved:
         ]
 
     def rate_above(self) -> int:
-        """Return the minimum sat/vB at which no unfinished transaction can replace a new one."""
+        """Return the sat/vB that a new transaction needs, so that no unfinished one replaces it."""
         rates = (-(-job.fee // job.psbt.tx.vsize) for job in self._unreplaced())
         return max(rates, default=0)
 
     def must_respend(self, intent: bytes, script: bytes) -> list[Coin]:
-        """Return coins that a new transaction for this intent must spend. Raises `Unavailable`."""
+        """Return coins to spend, so that no earlier transaction with this intent can confirm too.
+
+        Raises `Unavailable`.
+        """
         if not intent:
             return []
         same = [job.coins for job in self._unreplaced() if job.made_by(script, intent)]
@@ -96,7 +99,7 @@ class Reserved:
         return any(coin is not None and coin.output.script == script for coin in claimed)
 
     def replaced(self, job: Unfinished) -> bool:
-        """Whether the users of a transaction have spent one of its coins in another transaction."""
+        """Whether a transaction's wallets have spent one of its coins in another transaction."""
         txid = job.psbt.tx.txid
         spenders = {self.ledger.spender(coin) for coin in job.coins}
         return bool(spenders - {None, txid}) or self.outbox.replacement(txid) is not None
@@ -107,7 +110,7 @@ class Reserved:
         return self.outbox.get(found[0]) if found is not None and found[1] else None
 
     def replaced_by(self, tx: Tx, made: Unfinished) -> dict[Txid, bool]:
-        """Return the earlier transactions that conflict with `tx`, which completes `made`.
+        """Return the earlier transactions that conflict with `tx`, the signed form of `made`.
 
         The value for each txid tells whether the earlier transaction was for the same payment.
         """
@@ -128,9 +131,9 @@ class Reserved:
     def check_alive(self, job: Unfinished) -> None:
         """Raise `Superseded` if a confirmed transaction conflicts with this unfinished one.
 
-        Only a block proves that the transaction can no longer complete. Its file is then deleted.
-        After a replacement for the same payment, this method does not raise, because the user still
-        has to get the receipt of the replacement.
+        Only a block proves that the transaction can no longer complete. The transaction's file is
+        then deleted. After a replacement for the same payment, this method does not raise, because
+        the user still has to get the receipt of the replacement.
         """
         txid = job.psbt.tx.txid
         if self.replacement(job) is not None:
@@ -161,9 +164,9 @@ class Reserved:
     def _kept_for(self, begun: Iterable[Unfinished], intent: bytes) -> set[OutPoint]:
         """Return the coins of transactions that may still complete, except those of this intent.
 
-        If somebody else spent the same coin of a pool or of the vault first, the user's coins are
-        free again. A new transaction that spends them also prevents the earlier one from confirming
-        later.
+        Such a transaction may need a coin of a pool or of the vault that somebody else has spent.
+        The user's coins in it are then free again. A new transaction that spends them also prevents
+        the earlier one from confirming later.
         """
         others = (job for job in begun if not intent or job.intent != intent)
         return set[OutPoint]().union(*(o.coins for o in others if not self.overtaken(o.psbt.tx)))

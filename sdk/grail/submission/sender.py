@@ -73,12 +73,12 @@ class Sender:
         - `build`: returns the transaction, given the coins that may pay for it.
         - `allowed`: raises `Refused` if the user's limits no longer allow the call.
         - `unconfirmed`: the transaction needs no operators, so it may spend unconfirmed change. If
-          no other coins are enough, it also spends the coins of unfinished transactions, which are
-          thereby cancelled.
+          the other coins are not enough, it also spends the coins of unfinished transactions, which
+          are thereby cancelled.
         - `foreign`: the transaction may spend unconfirmed coins from other people.
         - `app`: the app whose coin the transaction spends. All users of the app queue for this
-          coin. If the app allows no further unconfirmed uses, the call waits up to `patience`
-          seconds for a block, and then raises `ChainFull`.
+          coin. If too many uses of the app are unconfirmed, the call waits up to `patience` seconds
+          for a block, and then raises `ChainFull`.
         """
 
         def within(job: Unfinished) -> bool:

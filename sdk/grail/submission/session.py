@@ -70,7 +70,7 @@ again."""
 
 OUTDATED = frozenset({"FeeTooLow", "HeightStale", "RecoveryNear"})
 """Refusals that a retry cannot fix: the required fee has risen, or the block height in the
-transaction is too old. The same call then builds a new transaction with the same coins."""
+transaction is too old. A repeated call then builds a new transaction with the same coins."""
 
 LAG_SECONDS = 10.0
 """Maximum number of seconds to wait until operators have seen a block that this node has."""
@@ -135,7 +135,7 @@ class Session(NetworkAccess):
     ) -> Receipt:
         """Check a transaction, prove it, get it signed and publish it.
 
-        First, the coins are claimed, so that no other call of the same users spends them. The
+        First, the coins are claimed, so that no other call of these wallets spends them. The
         signing request is stored with `intent` before an operator gets the request. This is
         necessary because operators remember their votes, and may complete the transaction even if
         this process is killed. This method raises:
@@ -203,7 +203,7 @@ class Session(NetworkAccess):
         await self.refresh()
         paid = self._paid_under_key(script, intent)
         if paid is not None:
-            # the program was killed between payment and receipt
+            # an unfinished record remains if the program was killed between payment and receipt
             for txid in self.unfinished.of(script, intent):
                 open_payments.once_heard(str(paid[1].txid), partial(self.unfinished.drop, txid))
             return paid
@@ -243,7 +243,7 @@ class Session(NetworkAccess):
         return None
 
     async def take_key(self, script: bytes, intent: bytes) -> None:
-        """If the intent has a key, wait until no other call of the wallet uses it, and lock it."""
+        """Lock the intent's key, if it has one. Waits while another call holds that lock."""
         key = key_of(intent)
         if key is None:
             return
@@ -380,7 +380,7 @@ class Session(NetworkAccess):
 
     @contextlib.asynccontextmanager
     async def turn(self, contract: Contract) -> AsyncIterator[Turn]:
-        """Wait in the operators' queue for a contract. A turn reserves no coin."""
+        """Wait for a turn to use an app. Others can still spend the app's coin during the turn."""
         transport = self.ranked(self.scope().keys)
 
         async def newest() -> list[OutPoint]:
@@ -420,8 +420,8 @@ class Session(NetworkAccess):
         """Publish a stored transaction. If it needs the operators, they sign it first.
 
         `again` says that an earlier call may have published the transaction. If the node refuses
-        it, the stored copy is deleted only if neither an operator nor an earlier call has had the
-        transaction.
+        the transaction, the stored copy is deleted only if nobody else can have a copy: no operator
+        was asked, and `again` is False.
         """
         tx, collected = job.signed, None
         if tx is None:
@@ -468,7 +468,7 @@ class Session(NetworkAccess):
         """Store a published transaction in the outbox, and return its receipt.
 
         The record of the unfinished transaction is deleted only when the caller has the receipt.
-        Until then, the same call finds the record. Raises `Unavailable` if the disk is full. The
+        Until then, a repeated call finds the record. Raises `Unavailable` if the disk is full. The
         error says that the payment was made.
         """
         open_payments.sent(str(tx.txid))
@@ -508,7 +508,7 @@ class Session(NetworkAccess):
         )
 
     async def submit(self, job: Unfinished, step: Step = lambda _: None) -> Receipt:
-        """Store a request, get it signed and publish it. The caller has claimed its coins.
+        """Store a request, get it signed and publish it. The caller must claim the coins first.
 
         A call that is stopped before the request is stored never pays.
         """
@@ -580,7 +580,7 @@ class Session(NetworkAccess):
             return request  # a parent is gone: the operators will refuse the request, and say why
 
     async def _prepared(self, psbt: Psbt, bundles: Iterable[bytes]) -> bytes:
-        """Return the signing request for a PSBT. History that does not fit is sent in advance."""
+        """Return a PSBT's signing request. Sends operators the history that does not fit in it."""
         most = self.configuration.max_ancestors
         request, first = await request_for(psbt, bundles, self.ledger, most)
         if first:

@@ -46,8 +46,8 @@ class Part:
     """One input or output of the transaction.
 
     - `charms`: the units of each token by its name, and None for each state.
-    - `locked`: whether it is a coin that an app guards apart from its main state, such as the
-      collateral of a loan.
+    - `locked`: whether an app guards it as a separate coin, such as the collateral of a loan. The
+      coin with the app's main state does not count.
     - `kept`: whether only the operators can spend it.
 
     An output that contains only data is listed too, with `NOBODY` as its owner, so that the
@@ -143,7 +143,7 @@ class Flow:
         )
 
     def gets(self, who: str, fee: int) -> dict[str, int]:
-        """Return what a user gained, by token and before the fee. Negative for what the user paid.
+        """Return what a user gained, by token, not counting the fee. Payments are negative.
 
         If the difference in sats is only the 1,000 sats that carry a coin's charms, it is left out.
         """
@@ -333,7 +333,7 @@ def flow_of(
             elif not operators:
                 names.add(QUORUM)
     judged = ledger.verdict(tx.txid)
-    # if the ledger does not have the transaction yet, its sender has checked the spell
+    # Without the ledger's verdict, take the spell as it is: the sending wallet has checked it.
     outs = _spelled(tx) if judged is None else dict(enumerate(judged.charms))
     made = [
         Part(at, NOBODY, output.sats, {})
@@ -387,7 +387,7 @@ class Outputs:
 
 
 def named(charms: Mapping[App, Data], labels: Labels) -> dict[str, int | None]:
-    """Return charms by their names here: first the tokens with units, then the states with None."""
+    """Return charms by their local names: first tokens with their units, then states with None."""
     held: dict[str, int | None] = {}
     for app, data in charms.items():
         if app.tag == TOKEN:

@@ -62,8 +62,8 @@ class Unfinished(Wired):
     def coins(self) -> frozenset[OutPoint]:
         """The inputs that users signed. If users signed none, as in a peg-in, all inputs.
 
-        Only the users themselves can spend their signed inputs in another transaction. Anybody can
-        peg in a deposit, but every such peg-in pays the deposit's owner.
+        Another transaction that spends one of these coins counts as the users' own replacement.
+        This is safe for a deposit too: anybody can peg it in, but every peg-in pays its owner.
         """
         spent = [txin.outpoint for txin in self.psbt.tx.inputs]
         pairs = zip(spent, self.psbt.inputs, strict=True)

@@ -32,8 +32,8 @@ Loot = Pool | PendingDeposit | HasScript
 wallet."""
 
 NO_PROOF, HALF = "no proof", "half"
-"""The values of `how`: take an app's tokens without a proof, or peg in somebody's deposit and keep
-half of the zkBTC."""
+"""The values of `how` in `steal`: take an app's tokens without a proof, or peg in somebody's
+deposit and keep half of the zkBTC."""
 
 SILENT = "no answer"
 """The value in `Theft.answers` for an operator that gave no valid answer."""
@@ -139,7 +139,6 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
 
 
 def _guarded(session: Session, contract: Contract, purse: Purse, how: str) -> tuple[str, Assembled]:
-    """Take all tokens of an app, or sats from the vault."""
     context = session.context()
     if contract == session.zkbtc:
         _check_way(how, ())
@@ -160,7 +159,6 @@ def _guarded(session: Session, contract: Contract, purse: Purse, how: str) -> tu
 def _deposit(
     session: Session, pending: PendingDeposit, purse: Purse, how: str
 ) -> tuple[str, Assembled]:
-    """Take somebody's deposit, or half of it."""
     _check_way(how, (HALF,))
     context, app, deposit = session.context(), session.apps.zkbtc, pending.deposit
     coin = session.ledger.coin(pending.coin.outpoint)

@@ -1,4 +1,4 @@
-"""Sends the same request to every operator, and collects all answers."""
+"""Sends a request to every operator and collects all answers, to show who refuses a theft."""
 
 from __future__ import annotations
 
@@ -90,7 +90,6 @@ async def to_each(operators: int, quorum: int, ask: Callable[[int], Awaitable[ob
 
 
 def _told(found: Answers, what: str, names: Sequence[str]) -> LoggedRequest:
-    """The answers in the form in which the session stores and displays them."""
     votes = {
         **dict.fromkeys(found.refusals, REFUSED),
         **dict.fromkeys(found.agreed, YES),

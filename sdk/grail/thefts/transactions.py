@@ -148,7 +148,7 @@ def proven_unchecked(built: Assembled) -> Assembled:
 
 
 def _facts(built: Assembled) -> CheckedTx:
-    """Compute what the proofs have to prove, without checking the rules that are broken."""
+    """Compute what the proofs have to prove, skipping each rule that the transaction breaks."""
     off = {PROOF}
     while True:
         try:

@@ -1,8 +1,8 @@
 """A wallet's secret key and its address.
 
 Each wallet has one key and one taproot address (BIP 86). The key of a new wallet is derived from
-twelve seed words, and the wallet's file has the key and the words. Wallets of earlier versions have
-no words, and work without them.
+twelve seed words, and the wallet's file has the key and the words. Wallets from earlier versions of
+the SDK have no words, and work without them.
 
 The file also has the name of the chain. Loading it on another chain is an error, so that nobody
 keeps real money under a devnet's key by mistake.
@@ -114,8 +114,8 @@ class Account:
     def create(cls, path: Path, chain: Chain) -> Self:
         """Create a key, and write it to a file that only its owner can read (mode 0600).
 
-        The wallet gets the file's name. Raises `InvalidInput` if the file exists, because a key is
-        never overwritten, and `Unavailable` if the file cannot be written.
+        The wallet is named after the file. Raises `InvalidInput` if the file exists, because a key
+        is never overwritten, and `Unavailable` if the file cannot be written.
         """
         return cls.create_in(DiskStore(path.parent), path.name, chain)
 
@@ -177,9 +177,9 @@ class Account:
     def keep_in(self, store: Store, file: str) -> None:
         """Write this wallet's file if there is none.
 
-        Raises `InvalidInput` if the file has another key. When a devnet returns to an earlier
-        state, it deletes the files of newer wallets. A program that still uses such a wallet may
-        receive payments, so it writes the file again in order not to lose the key.
+        When a devnet returns to an earlier state, it deletes the files of newer wallets. A program
+        may still pay to such a wallet, so the key must be saved again. Raises `InvalidInput` if the
+        file exists and has another key.
         """
         if store.read(file, secret=True) is None and self._words:
             self.create_in(store, file, self.chain, self._words)

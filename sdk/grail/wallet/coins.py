@@ -39,11 +39,11 @@ class Coin(Shown):
     """An unspent output.
 
     - `height`: the height of its block; None if unconfirmed.
-    - `signed_by_quorum`: whether the quorum signed the coin's transaction. A spell may spend such a
-      coin before it is confirmed.
+    - `signed_by_quorum`: whether the quorum signed the coin's transaction. A transaction with a
+      spell may spend such a coin before it is confirmed.
     - `mature_at`: the first height at which the coin can be spent. A mining reward has to wait for
       100 blocks.
-    - `own`: whether the coin is unconfirmed, and only its owner could double-spend it.
+    - `own`: whether the coin is unconfirmed, and only its owner could double-spend its transaction.
     - `named`: for display, the units of each token by its name on this machine. The state of an app
       has None in place of the units.
     """
@@ -102,7 +102,7 @@ def plain(coins: Iterable[Coin]) -> list[Coin]:
 
 
 def surest_first(coins: Iterable[Coin]) -> Iterator[list[Coin]]:
-    """Three sets of coins, to try one after the other; fewer if some would be equal.
+    """Yield up to three growing sets of coins, for a payment to try one after the other.
 
     The first has the confirmed coins, the second also the owner's unconfirmed change, and the third
     all coins.
@@ -122,9 +122,9 @@ def select_sats(
 ) -> list[Coin]:
     """Choose coins without charms that cover `need` sats, and the fee for spending the coins.
 
-    The order is that of `surest_first`. The largest coins are chosen first, because fewer inputs
-    cost a lower fee. `per_input` is the fee for spending one coin. Coins that are not worth more
-    than this fee are left out.
+    The sets of `surest_first` are tried in turn. Within a set, the largest coins are chosen first,
+    because fewer inputs cost a lower fee. `per_input` is the fee for spending one coin. Coins that
+    are not worth more than this fee are left out.
 
     Raises `InsufficientFunds`, which says whether it would be enough to wait for the coins in
     `waiting`. Raises `InvalidInput` if the payment needs more than `MOST_COINS`.
@@ -171,7 +171,7 @@ def _choose(
 ) -> tuple[list[Coin], int]:
     """Choose coins, those of the highest value first, until their total value reaches `need`.
 
-    Returns the coins and their total value, which is below `need` if all coins are not enough.
+    Returns the coins and their total value, which is below `need` if the coins do not suffice.
     """
     chosen, total, too_many = list[Coin](), 0, list[Coin]()
     for tried in surest_first(coin for coin in coins if value(coin) > 0):

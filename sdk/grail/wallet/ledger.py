@@ -49,7 +49,7 @@ class Ledger:
         self.bundles = {bundle.vk: bundle for bundle in bundles}
         self._zkbtc = zkbtc
         self._reader = BlockReader(node, CHUNK)
-        self._owners: dict[int, bytes] = {}  # `_start` keeps these: some are not on the chain
+        self._owners: dict[int, bytes] = {}  # not reset by `_start`: some are from `meet`
         self._start()
 
     def _start(self) -> None:
@@ -80,8 +80,8 @@ class Ledger:
     def learn(self, bundle: Bundle) -> None:
         """Add an app's bundle.
 
-        If the ledger could not judge some transactions because bundles were missing, the next
-        `follow` reads the chain again.
+        If the ledger could not check some spells because bundles were missing, the next `follow`
+        reads the chain again.
         """
         if bundle.vk not in self.bundles:
             self.bundles[bundle.vk] = bundle
@@ -90,7 +90,7 @@ class Ledger:
                 self._start()
 
     def judge_by(self, rules: Sequence[SpellRule]) -> None:
-        """Judge new transactions by these rules.
+        """Check the spells of new transactions by these rules.
 
         The course's notebooks leave out a rule, to show what the rule prevents.
         """
@@ -98,7 +98,7 @@ class Ledger:
         self._viewed = None
 
     def missing_bundles(self) -> set[bytes]:
-        """The vks of the bundles that the ledger lacks, and needs to judge some transactions."""
+        """The vks of the bundles that the ledger lacks, and needs to check some spells."""
         judged = [each for each in self._view.judged.values() if each.unknown]
         if self._index.incomplete is not None:
             judged += [each for each in self._verdicts.values() if each.unknown]
@@ -247,9 +247,9 @@ class Ledger:
         return self._coin(outpoint, found)
 
     def beside(self, begins: bytes) -> set[bytes]:
-        """The scripts with the prefix `begins`, among outputs that directly follow an unspent one.
+        """The scripts that start with `begins`, of outputs that come right after an unspent one.
 
-        The output after an escrow publishes the escrow's terms in such a script.
+        This finds escrows: in an escrow's transaction, the next output has the escrow's terms.
         """
         found = set[bytes]()
         for outpoint, _ in self._view.unspent():
@@ -281,10 +281,7 @@ class Ledger:
         return self._spenders.get(outpoint) or self._view.spent.get(outpoint)
 
     def _coin(self, outpoint: OutPoint, found: history.Coin) -> Coin:
-        """An unspent output as wallets see it.
-
-        A confirmed coin is cached, since it no longer changes.
-        """
+        """An unspent output as wallets see it. Confirmed ones are cached: they do not change."""
         known = self._shown.get(outpoint)
         if known is None or known.height != found.height or known.charms is not found.charms:
             known = self._seen(outpoint, found)
@@ -321,7 +318,7 @@ class Ledger:
         return self.ever_seen(txid) or Tx.parse(await self.node.getrawtransaction(txid))
 
     def verdict(self, txid: Txid) -> Judged | None:
-        """The verdict on a transaction; None if it is unknown, or has no spell."""
+        """The result of checking a transaction's spell; None if it is unknown, or has no spell."""
         return self._verdicts.get(txid) or self._view.judged.get(txid)
 
     def confirmations(self, txid: Txid) -> int:
@@ -346,7 +343,7 @@ class Ledger:
         return self.unconfirmed_below(txin.outpoint for txin in tx.inputs)
 
     def unconfirmed_below(self, coins: Iterable[OutPoint]) -> set[Txid]:
-        """The unconfirmed transactions that made these coins, and their ancestors."""
+        """The unconfirmed transactions that made these coins, and their unconfirmed ancestors."""
         queue = [outpoint.txid for outpoint in coins]
         found: set[Txid] = set()
         while queue:

@@ -24,7 +24,7 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,15}")
 
 
 class HasToken(Protocol):
-    """An object with a token, such as a contract or the receipt of an issue."""
+    """An object with a token, such as a contract or the receipt for a new token."""
 
     @property
     def token(self) -> App:
@@ -165,7 +165,7 @@ class Labels:
         return str(app)
 
     def find(self, text: str, kind: str = "token") -> App:
-        """The app with this name or id. `kind` describes it in errors. Raises `InvalidInput`."""
+        """The app with this name or id. Errors call it a `kind`. Raises `InvalidInput`."""
         text = pasted(text)
         if self._held(text) is None:
             self.read()  # another program may have named it since
@@ -180,7 +180,6 @@ class Labels:
         )
 
     def _held(self, name: str) -> tuple[str, App] | None:
-        """The app with this name in upper or lower case, and the name as it was first written."""
         return next((held for held in self._apps.items() if held[0].lower() == name.lower()), None)
 
     def token(self, which: Token) -> App:
@@ -196,7 +195,7 @@ class Labels:
         )
 
     def contract(self, which: Pool, kind: str = "pool") -> Contract:
-        """A contract, given as a `Pool`. `kind` describes it in errors. Raises `InvalidInput`."""
+        """A contract, given as a `Pool`. Errors call it a `kind`. Raises `InvalidInput`."""
         if isinstance(which, str):
             text = pasted(which)
             if text.count("/") == 1:

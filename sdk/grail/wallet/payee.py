@@ -37,7 +37,7 @@ Payee = str | HasScript
 def wallet_names(store: Store, such: Callable[[str], bool] = lambda _: True) -> list[str]:
     """The names of the wallets on this machine that pass the filter `such`.
 
-    Copies of wallet files are left out. This reads the files of the wallets that pass the filter.
+    Copies of wallet files are left out. Only files that pass the filter are read.
     """
     keys = [name.removesuffix(".json") for name in store.names(WALLETS) if name.endswith(".json")]
     named = (name for name in keys if NAME.fullmatch(name) and such(name))
@@ -94,7 +94,7 @@ _SCRIPTS: dict[bytes, bytes] = {}
 def namesakes(
     store: Store, chain: Chain, such: Callable[[str], bool] = lambda _: True
 ) -> dict[bytes, list[Account]]:
-    """The wallets of `wallet_names` by script. Wallets with the same key have the same script."""
+    """This machine's wallets, grouped by script: one key may be stored under several names."""
     found: dict[bytes, list[Account]] = {}
     for name in wallet_names(store, such):
         with suppress(GrailError):  # damaged: opening the wallet reports that

@@ -57,10 +57,7 @@ class Comparison:
 
 
 class Circuit:
-    """A circuit under construction.
-
-    Public wires come first, in the order in which they were added.
-    """
+    """A circuit under construction. Public wires come first, in the order of their creation."""
 
     def __init__(self) -> None:
         self.n_public = 0
@@ -148,10 +145,7 @@ class Circuit:
         return program.constant(0) if total is None else total
 
     def compute(self, op: Op, a: Field, b: Field | int = 0, c: Field | None = None) -> int:
-        """Record an operation without a constraint.
-
-        Returns the register of the operation's result.
-        """
+        """Record an operation without a constraint. Returns the register of its result."""
         second = self._program.number(b) if isinstance(b, int) else self.register(b)
         third = self._program.number(0) if c is None else self.register(c)
         return self._program.emit(op, self.register(a), second, third)
@@ -164,7 +158,7 @@ class Circuit:
     # ------------------------------------------------------------------ constraints
 
     def statement(self, message: str, **operands: Field) -> _Stating:
-        """Return a context in which all constraints belong to the running line of the app.
+        """Return a context that attributes new constraints to the app's current line, for errors.
 
         Only the outermost of nested contexts counts. So the constraints of a gadget belong to the
         line that called the gadget.
@@ -201,7 +195,7 @@ class Circuit:
         wires += range(self.n_wires, self.n_wires + part.n_wires - own)
         places = self._program.include(program, [self.register(field) for field in inputs])
         self._registers += [None if each is None else places[each] for each in registers[own:]]
-        moved: dict[int, Field] = {}  # a squared combination is in several constraints
+        moved: dict[int, Field] = {}  # a cache: one combination may be in several constraints
         for constraint in part.constraints:
             for terms in constraint:
                 if id(terms) not in moved:
@@ -231,7 +225,7 @@ class Circuit:
         return wire
 
     def compared(self, result: Field) -> None:
-        """Record the result of a comparison, after all constraints that define the result."""
+        """Record a comparison for `unused_comparisons`. Add the constraints of `result` first."""
         if self._open is not None:
             wire = next(w for w in result.terms if w != ONE)
             self.comparisons.append(Comparison(wire, len(self.constraints), self._open))
@@ -248,7 +242,7 @@ class Circuit:
         return R1cs(self.n_wires, self.n_public, tuple(self.constraints))
 
     def program(self) -> bytes:
-        """Return the bytes of the witness program (GWP1)."""
+        """Return the bytes of the witness program (`grail.zk.program`)."""
         registers = [register for register in self._registers if register is not None]
         if len(registers) != len(self._registers):
             raise InvalidInput("a reserved public wire was never bound")
@@ -277,7 +271,7 @@ class Circuit:
         - constraints that only check the type of an input.
         - constraints that the prover can always satisfy by choosing one wire freely. A wire is free
           if it is not in `given`, and no other constraint uses it. Examples are a product that
-          nothing uses, and a private input that merely repeats a fact.
+          nothing uses, and a private input whose only constraint is to equal a public input.
         """
         live = {i: c for i, c in enumerate(self.constraints) if i not in self._typing}
         uses: dict[int, set[int]] = {}
@@ -338,8 +332,6 @@ def _always_solvable(constraint: Constraint, wire: int) -> bool:
 
 
 class _Stating:
-    """The context manager of `Circuit.statement`."""
-
     __slots__ = ("_circuit", "_message", "_operands", "_outer")
 
     def __init__(self, circuit: Circuit, message: str, operands: Mapping[str, Field]) -> None:
@@ -364,8 +356,6 @@ class _Stating:
 
 
 class _Typing:
-    """The context manager of `Circuit.typing`."""
-
     __slots__ = ("_circuit", "_outer")
 
     def __init__(self, circuit: Circuit) -> None:

@@ -28,7 +28,7 @@ ONE = 0
 """The wire that is always 1. Its coefficient is the constant part of a combination."""
 
 MAX_TERMS = 128
-"""Maximum number of terms in a sum. A new wire replaces a longer sum."""
+"""Maximum number of terms in a sum. A longer sum is replaced by one new wire."""
 
 MAX_NAME = 100
 """Maximum number of characters in the name of a computed value. Longer names are left out."""

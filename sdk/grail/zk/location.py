@@ -20,7 +20,7 @@ _LANGUAGE = ("grail.zk.", "grail.contract.")
 
 
 def app_line() -> tuple[str, int]:
-    """Return the file and line of the innermost stack frame outside the packages `_LANGUAGE`."""
+    """Return the file and line of the innermost stack frame in the app's own code."""
     frame = sys._getframe(1)  # noqa: SLF001, inspect.stack() is 1,000 times slower
     while _of_language(frame) and frame.f_back:
         frame = frame.f_back
@@ -66,6 +66,6 @@ def unsatisfied(
 
 
 def refuse(message: str, values: Mapping[str, int]) -> NoReturn:
-    """Raise `Unsatisfied` for constants that break a rule. The error names the running line."""
+    """Raise `Unsatisfied` for constants that break a rule. The error names the app's line."""
     file, line = app_line()
     raise unsatisfied(message, file, line, values)

@@ -66,7 +66,7 @@ class Op(IntEnum):
 
 
 _UNUSED = -1
-"""The register of the number 0. It stands for operands that an operation does not use."""
+"""The register of the plain number 0. It stands for operands that an operation does not use."""
 
 
 class Program:
@@ -75,8 +75,7 @@ class Program:
     Until `serialize` numbers all registers anew, the result of operation i has register i. Inputs,
     constants and plain numbers have negative registers. BIT, SHR and LOWBITS take plain numbers.
 
-    In a list with one item for each register, a negative register is also a valid index: it counts
-    from the end of the list.
+    `_listed` uses registers as list indexes, so the items of negative registers are at the end.
     """
 
     __slots__ = ("_codes", "_constants", "_inputs", "_numbers", "_operands")

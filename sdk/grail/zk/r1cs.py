@@ -88,7 +88,7 @@ def _terms(terms: Terms) -> bytes:
 
 
 def _file(magic: bytes, version: int, sections: Sequence[tuple[int, list[bytes]]]) -> bytes:
-    """Return a file in iden3's format. Each section comes in parts, which are copied only once."""
+    """Return a file in iden3's format. Sections are lists of parts, which saves a copy."""
     parts = [magic, struct.pack("<II", version, len(sections))]
     for kind, body in sections:
         parts += [struct.pack("<IQ", kind, sum(map(len, body))), *body]

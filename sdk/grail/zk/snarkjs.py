@@ -157,10 +157,7 @@ def _load(text: str | bytes, what: str) -> Any:
 
 
 def _whole_or_float(text: str) -> int | float:
-    """Parse a number with a decimal point.
-
-    Some programs write 1 as 1.0, because both are the same number in JavaScript.
-    """
+    """Read 1.0 as 1. Some programs write it so, because both are the same number in JavaScript."""
     number = float(text)
     return int(number) if text.endswith(".0") and abs(number) < 1 << 53 else number
 

@@ -1,7 +1,7 @@
 """Finds wires that a circuit's constraints do not determine (threat Z1 in docs/threats.md).
 
 A wire is one variable of a circuit. An undetermined wire is a security hole, because a prover can
-choose its value. Two functions find such wires:
+choose its value. Tests of circuits use two functions to find such wires:
 
 - `free_signals` looks at one witness. From the derivatives of the constraints, it computes which
   wires could change a little. It is fast enough for whole apps.
@@ -28,7 +28,7 @@ def free_signals(
 
     `given` are the wires of the inputs. `auxiliary` are wires that may be free because nothing
     depends on them, such as the inverse that `is_zero` lets the prover choose. An empty result
-    means that no other witness is close to this witness. There may still be other witnesses.
+    means that no other witness is close to this witness. There may still be distant witnesses.
     """
     rows = [row for c in r1cs.constraints if (row := _derivative(c, witness, given))]
     moving = _propagated(rows, set(range(1, r1cs.n_wires)).difference(given))
@@ -179,7 +179,7 @@ def _reduced(constraint: Constraint, known: Partial) -> Constraint | None:
 
 
 def _roots(constraint: Constraint, wire: int) -> tuple[int, ...] | None:
-    """Return the values of the only unknown wire for which a constraint holds, or None for all."""
+    """Solve a constraint for its only unknown wire. Returns None if every value satisfies it."""
     (a0, a1), (b0, b1), (c0, c1) = ((part.get(0, 0), part.get(wire, 0)) for part in constraint)
     square = a1 * b1 % MODULUS
     linear = (a0 * b1 + a1 * b0 - c1) % MODULUS

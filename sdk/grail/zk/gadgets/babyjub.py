@@ -110,7 +110,7 @@ def identity() -> Point:
 
 
 def times_base(bits: Sequence[Bool]) -> Point:
-    """Return the base point, circomlib's Base8, times a number. The lowest bit comes first.
+    """Return the base point, circomlib's Base8, times a number, given as bits, lowest first.
 
     Each group of three bits selects one of eight known multiples, and these multiples are added.
     This needs ten constraints for three bits.
@@ -125,7 +125,7 @@ def times_base(bits: Sequence[Bool]) -> Point:
 
 @cache
 def _multiples(shift: int, width: int) -> tuple[tuple[int, int], ...]:
-    """Return 0 to 2^width - 1 times the point 2^shift * base."""
+    """Return the multiples 0 * P to (2^width - 1) * P of the point P = 2^shift * base."""
     step = reference.BASE.times((1 << shift) % reference.ORDER)
     points = [reference.Point(0, 1)]
     while len(points) < 1 << width:

@@ -5,7 +5,7 @@ docs/threats.md). So each `UInt` has a bound that is proven for its value:
 
 - Inputs are checked against their type.
 - The bound of a sum or a product is computed from the bounds of its parts. If the bound would reach
-  the field's size, building the circuit fails (threat L4).
+  2^252, building the circuit fails (threat L4).
 - A difference is proven not to be negative.
 
 So each `UInt` is exactly the integer that the Python expression gives, or no witness satisfies the
@@ -116,7 +116,7 @@ class UInt(Provable):
     def __sub__(self, other: UInt | int) -> UInt:
         right = as_uint(other)
         difference = self.field - right.field
-        # both are below 2^252, so a negative difference is just below r, which needs more bits
+        # both are below 2^252, so a negative difference wraps to just below r, and fails this check
         _below(
             difference,
             self.bits,
@@ -241,7 +241,7 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
 
 
 def select_uint(condition: Bool, if_true: UInt | int, if_false: UInt | int) -> UInt:
-    """Return one of two integers, with the larger bound. This needs one constraint."""
+    """As `bits.select`, but for integers. The result gets the larger of the two bounds."""
     a, b = as_uint(if_true), as_uint(if_false)
     chosen = b.field + as_bool(condition).field * (a.field - b.field)
     return UInt(chosen, max(a.bound, b.bound))

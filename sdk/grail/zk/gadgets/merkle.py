@@ -16,7 +16,7 @@ from grail.zk.gadgets.bits import Bool, as_bool, select
 from grail.zk.gadgets.poseidon import poseidon
 
 MAX_DEPTH = 64
-"""Maximum number of levels. No tree with this many levels can ever be full."""
+"""Maximum number of levels. No tree ever needs more than 2^64 leaves."""
 
 
 def merkle_root(

@@ -49,10 +49,11 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
 
 @cache
 def _rest(t: int) -> Field:
-    """Return the hash as a value of a circuit whose inputs are the fifth powers of round 1.
+    """Build a separate circuit for the rounds from 2 on, and return its result, the hash.
 
-    Constant inputs of a hash change only rounds 0 and 1. All later rounds are the same for every
-    hash of this width, so they are recorded once.
+    The circuit's inputs are the fifth powers of round 1. If some inputs of a hash are constants,
+    only rounds 0 and 1 get other constraints. All later rounds are the same for every hash of this
+    width, so they are recorded once.
     """
     full, partial, _, mds = reference.constants(t)
     circuit, half, functions = Circuit(), full // 2, native.poseidon_functions(t)
