@@ -180,33 +180,37 @@ class MemoryStore:
     def read(self, name: str, *, secret: bool = False) -> bytes | None:  # noqa: ARG002
         """See `Store.read`. Other users cannot read these files."""
         with self._lock:
-            return self._beside(name).get(name)
+            files, file = self._place(name)
+            return files.get(file)
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:  # noqa: ARG002
         """See `Store.write`. All files are lost when the process ends."""
         with self._lock:
-            self._beside(name)[name] = data
+            files, file = self._place(name)
+            files[file] = data
 
     def create(self, name: str, data: bytes) -> None:
         """See `Store.create`."""
         with self._lock:
-            if name in self._beside(name):
+            if self.read(name) is not None:
                 raise FileExistsError(name)
-            self._beside(name)[name] = data
+            self.write(name, data)
 
     def remove(self, name: str) -> None:
         """See `Store.remove`."""
         with self._lock:
-            self._beside(name).pop(name, None)
+            files, file = self._place(name)
+            files.pop(file, None)
 
     def names(self, folder: str) -> list[str]:
         """See `Store.names`."""
         with self._lock:
-            return sorted(name.rpartition("/")[2] for name in self._folders.get(folder, ()))
+            return sorted(self._folders.get(folder, ()))
 
-    def _beside(self, name: str) -> dict[str, bytes]:
-        """The files that are in the same folder as this one, by their full names."""
-        return self._folders.setdefault(name.rpartition("/")[0], {})
+    def _place(self, name: str) -> tuple[dict[str, bytes], str]:
+        """The files of the folder that has this file, and the file's name in that folder."""
+        folder, _, file = name.rpartition("/")
+        return self._folders.setdefault(folder, {}), file
 
     def locked(self) -> AbstractContextManager[object]:
         """See `Store.locked`. The lock is for the threads of this process."""

@@ -11,6 +11,7 @@ coin, the caller passes this coin with the block.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TypeVar
 
@@ -48,7 +49,6 @@ class _Undo:
     made: tuple[OutPoint, ...]
     spent: tuple[tuple[OutPoint, Coin], ...]
     record: Record
-    incomplete: bool
 
 
 class Unspent:
@@ -168,6 +168,7 @@ class CharmIndex:
         self._bundles = bundles
         self._coins = Unspent()
         self._undo: list[_Undo] = []
+        self._incomplete: list[int] = []  # the heights of blocks that left charms unknown
         self.record = Record(zkbtc)
         self.height: int | None = None
 
@@ -182,10 +183,9 @@ class CharmIndex:
 
         Blocks that can no longer be undone do not count.
         """
-        if self.height is None:
-            return None
-        first = self.height - len(self._undo) + 1
-        return next((first + i for i, undo in enumerate(self._undo) if undo.incomplete), None)
+        first = (self.height or 0) - len(self._undo) + 1
+        at = bisect_left(self._incomplete, first)
+        return self._incomplete[at] if at < len(self._incomplete) else None
 
     def judge_by(self, rules: Sequence[SpellRule]) -> None:
         """Use these rules for all later transactions. Earlier verdicts stay as they are."""
@@ -206,7 +206,7 @@ class CharmIndex:
         """
         if self.height is not None and height != self.height + 1:
             raise InvalidInput(f"block: got height {height}, expected {self.height + 1}")
-        before, incomplete = self.record, False
+        before = self.record
         spent: list[tuple[OutPoint, Coin]] = []
         made: list[OutPoint] = []
         verdicts: list[Judged] = []
@@ -224,10 +224,9 @@ class CharmIndex:
             made += self._coins.make(tx, judged.charms, height)
             if judged.checked is not None or judged.refusal is not None or judged.signed:
                 verdicts.append(judged)
-                incomplete = incomplete or judged.unknown
-        self._undo.append(
-            _Undo(block_hash, self.height, tuple(made), tuple(spent), before, incomplete)
-        )
+        if verdicts and any(judged.unknown for judged in verdicts):
+            self._incomplete.append(height)
+        self._undo.append(_Undo(block_hash, self.height, tuple(made), tuple(spent), before))
         del self._undo[:-MAX_UNDO]
         self.height = height
         return tuple(verdicts)
@@ -240,6 +239,8 @@ class CharmIndex:
         if not self._undo:
             raise InvalidInput("no block to undo", hint="scan again from the index's first block")
         undo = self._undo.pop()
+        if self._incomplete[-1:] == [self.height]:
+            self._incomplete.pop()
         # A coin that this block made and spent is in both lists, so remove `made` last.
         for outpoint, coin in undo.spent:
             self._coins.add(outpoint, coin)

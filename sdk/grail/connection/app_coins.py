@@ -22,7 +22,7 @@ from grail.draft.escrow import OpenEscrow
 from grail.submission.session import Session
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
-from grail.wallet.payee import accounts
+from grail.wallet.payee import scripts
 
 
 @dataclass(frozen=True, repr=False)
@@ -182,8 +182,8 @@ class CoinViews:
     @cached_property
     def _wallets(self) -> dict[int, str]:
         """The names of this machine's wallets, by the hash of their scripts."""
-        found = accounts(self._session.store, self._session.network.chain)
-        return {script_fe(account.script): account.name for account in found}
+        found = scripts(self._session.store, self._session.network.chain)
+        return {script_fe(script): name for script, name in found.items()}
 
     def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
         """An output's units by token name, and its sats beyond the 1,000 that carry charms."""

@@ -559,8 +559,8 @@ class AsyncDeployedApp:
     def _script_of(self, owner: int) -> bytes:
         if script := self.session.ledger.owner_script(owner):
             return script
-        if account := owner_here(owner, self.session.store, self.session.network.chain):
-            return account.script
+        if script := owner_here(owner, self.session.store, self.session.network.chain):
+            return script
         raise InvalidInput(
             f"{self.name} would pay an owner whose address is unknown: it was never used, and the "
             f"app has only its hash, {owner:064x}",

@@ -15,7 +15,7 @@ from grail.charms.app import TOKEN, App
 from grail.dataclasses import dataclass, field
 from grail.display import Cell, Id, Shown, amount
 from grail.errors import InsufficientFunds, InvalidInput, WouldBurn
-from grail.types import OutPoint, TxOut
+from grail.types import OutPoint, Txid, TxOut
 
 WAIT = (
     "wait for a block; on a devnet: net.mine(), or `grail devnet mine`. Until then the sender of "
@@ -96,9 +96,14 @@ class Coin(Shown):
         return self.mature_at <= height
 
 
+def place(coin: Coin) -> tuple[Txid, int]:
+    """A key that sorts coins as their outpoints do, several times faster."""
+    return coin.outpoint.txid, coin.outpoint.vout
+
+
 def plain(coins: Iterable[Coin]) -> list[Coin]:
     """The coins without charms, largest first. Coins of the same size are ordered by outpoint."""
-    return sorted((c for c in coins if not c.charms), key=lambda c: (-c.sats, c.outpoint))
+    return sorted((c for c in coins if not c.charms), key=lambda c: (-c.sats, *place(c)))
 
 
 def surest_first(coins: Iterable[Coin]) -> Iterator[list[Coin]]:
@@ -176,7 +181,7 @@ def _choose(
     chosen, total, too_many = list[Coin](), 0, list[Coin]()
     for tried in surest_first(coin for coin in coins if value(coin) > 0):
         chosen, total = [], 0
-        for coin in sorted(tried, key=lambda coin: (-value(coin), coin.outpoint)):
+        for coin in sorted(tried, key=lambda coin: (-value(coin), *place(coin))):
             if total >= need:
                 break
             chosen.append(coin)

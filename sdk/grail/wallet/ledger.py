@@ -26,7 +26,7 @@ from grail.charms.rule import SpellRule
 from grail.errors import InvalidInput, NodeError, NodeUnfit, Unavailable
 from grail.gc_pause import all_stays
 from grail.types import BlockHash, OutPoint, Txid, TxOut
-from grail.wallet.coins import Coin
+from grail.wallet.coins import Coin, place
 
 CHUNK = 128
 """The number of blocks requested from the node at once."""
@@ -221,7 +221,7 @@ class Ledger:
                 for outpoint, coin in self._view.at(script)
                 if coin.charms is not None
             ),
-            key=_place,
+            key=place,
         )
 
     def unchecked(self, script: bytes) -> dict[App, int]:
@@ -262,7 +262,7 @@ class Ledger:
         """The coins, confirmed or not, with a charm of this app that passes the filter `such`."""
         found = self._view.holding(app)
         held = [self._coin(at, coin) for at, coin in found if such((coin.charms or {})[app])]
-        return sorted(held, key=_place)
+        return sorted(held, key=place)
 
     def meet(self, script: bytes) -> None:
         """Remember a script for `owner_script`, which otherwise knows only scripts of outputs."""
@@ -418,11 +418,6 @@ class Ledger:
         txids = self._txids[height]
         coinbase = self._transactions[txids[0]].serialize()
         return prove_inclusion(self._hashes[height], txids, txid, coinbase)
-
-
-def _place(coin: Coin) -> tuple[Txid, int]:
-    """A sort key that orders coins by outpoint, several times faster than comparing outpoints."""
-    return coin.outpoint.txid, coin.outpoint.vout
 
 
 def parents_first(txs: Mapping[Txid, Tx]) -> dict[Txid, Tx]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from hashlib import sha256
 from typing import Protocol, runtime_checkable
@@ -40,7 +40,7 @@ def wallet_names(store: Store, such: Callable[[str], bool] = lambda _: True) -> 
     Copies of wallet files are left out. Only files that pass the filter are read.
     """
     keys = [name.removesuffix(".json") for name in store.names(WALLETS) if name.endswith(".json")]
-    named = (name for name in keys if NAME.fullmatch(name) and such(name))
+    named = (name for name in keys if such(name) and NAME.fullmatch(name))
     return [name for name in named if not _is_copy(store, name)]
 
 
@@ -54,49 +54,45 @@ def _is_copy(store: Store, name: str) -> bool:
     return isinstance(found, str) and found != name
 
 
-def owner_here(owner: int, store: Store, chain: Chain) -> Account | None:
-    """The wallet of this machine whose script has the hash `owner`; None if there is none."""
-    return next((each for each in accounts(store, chain) if script_fe(each.script) == owner), None)
+def owner_here(owner: int, store: Store, chain: Chain) -> bytes | None:
+    """The script with the hash `owner`, if a wallet of this machine has it."""
+    return next((script for script in scripts(store, chain) if script_fe(script) == owner), None)
 
 
 def learn_owners(labels: Labels, chain: Chain) -> None:
     """Add the names of this machine's wallets to `labels.owners`. Reads each file only once."""
     if new := set(labels.store.names(WALLETS)) - labels.seen:
         labels.seen |= new
-        found = namesakes(labels.store, chain, lambda name: f"{name}.json" in new)
-        for script, (first, *_) in found.items():
-            labels.owners.setdefault(script, first.name)
+        for script, name in scripts(labels.store, chain, sorted(new)).items():
+            labels.owners.setdefault(script, name)
 
 
-def accounts(store: Store, chain: Chain) -> Iterator[Account]:
-    """The wallets of this machine. A wallet with two names is listed once."""
-    return (named[0] for named in namesakes(store, chain).values())
+def scripts(store: Store, chain: Chain, files: Sequence[str] | None = None) -> dict[bytes, str]:
+    """The names of this machine's wallets by their scripts, or only of those in `files`.
 
-
-def scripts(store: Store, chain: Chain) -> set[bytes]:
-    """The scripts of this machine's wallets. Derives the key in each file only once."""
-    found = set()
-    for name in store.names(WALLETS):
-        if name.endswith(".json"):
+    A wallet with two names has the first one. The key in each file is derived only once.
+    """
+    found: dict[bytes, str] = {}
+    for file in store.names(WALLETS) if files is None else files:
+        if file.endswith(".json"):
             with suppress(GrailError):  # damaged, or a copy under another name
-                raw = store.read(f"{WALLETS}/{name}", secret=True) or b""
-                digest = sha256(chain.name.encode() + raw).digest()
-                if digest not in _SCRIPTS:
-                    _SCRIPTS[digest] = Account.parse(name[: -len(".json")], raw, chain).script
-                found.add(_SCRIPTS[digest])
+                raw = store.read(f"{WALLETS}/{file}", secret=True) or b""
+                name = file.removesuffix(".json")
+                known = chain.name, name, sha256(raw).digest()
+                if known not in _SCRIPTS:
+                    _SCRIPTS[known] = Account.parse(name, raw, chain).script
+                found.setdefault(_SCRIPTS[known], name)
     return found
 
 
-_SCRIPTS: dict[bytes, bytes] = {}
-"""The script of each wallet file that was read, by a digest of the file's bytes."""
+_SCRIPTS: dict[tuple[str, str, bytes], bytes] = {}
+"""The script of each wallet file that was read, by chain, name and SHA-256 of the file."""
 
 
-def namesakes(
-    store: Store, chain: Chain, such: Callable[[str], bool] = lambda _: True
-) -> dict[bytes, list[Account]]:
+def namesakes(store: Store, chain: Chain) -> dict[bytes, list[Account]]:
     """This machine's wallets, grouped by script: one key may be stored under several names."""
     found: dict[bytes, list[Account]] = {}
-    for name in wallet_names(store, such):
+    for name in wallet_names(store):
         with suppress(GrailError):  # damaged: opening the wallet reports that
             if account := Account.find(store, f"{WALLETS}/{name}.json", chain):
                 found.setdefault(account.script, []).append(account)
