@@ -118,14 +118,15 @@ class LocalConnection(Connection):
         signed in the `with` block stay valid after it, so put an `undo()` around it. Raises
         `InvalidInput` for a rule that cannot be switched off.
         """
-        self.network.switch_off(rules)
+        before = self.network.switched_off
+        self.network.switch_off((*before, *rules))
         try:
             yield
         finally:
-            self.network.switch_off(())
+            self.network.switch_off(before)
 
     def corrupt(self, operators: int) -> None:
-        """Have this many operators sign every request, even two that spend the same coin.
+        """Have this many operators ignore the apps' rules, and vote for double spends.
 
         The other operators are honest. With 0, all operators are honest again. Raises
         `InvalidInput`.

@@ -102,6 +102,7 @@ class LocalNetwork:
         self.connections: list[LocalConnection] = []
         self.traces = Traces()
         self._rules = shared_rules()
+        self.switched_off: tuple[str, ...] = ()
         self._shown: ShownHeaders = {}
         self._undone: dict[str, bytes] = {}
         self._ahead = 0.0
@@ -279,8 +280,10 @@ class LocalNetwork:
 
     async def _follow(self, shared: tuple[RequestRule, ...], off: Sequence[str]) -> None:
         self._rules = shared
+        self.switched_off = tuple(off)
         for operator in self.operators:
-            operator.line.follow(shared)
+            if not operator.line.lies:  # a corrupt operator goes on skipping all these rules
+                operator.line.follow(shared)
         for connection in self.connections:
             connection.session.ledger.judge_by([each for each in RULES if each.name not in off])
 

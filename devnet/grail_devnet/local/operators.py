@@ -46,6 +46,11 @@ class EnclaveHere(EnclaveLine):
     def __init__(self, enclave: Enclave) -> None:
         self.enclave: Enclave | None = enclave
 
+    @property
+    def lies(self) -> bool:
+        """Whether the enclave runs, and is corrupt."""
+        return isinstance(self.enclave, SharingEnclave) and self.enclave.lies
+
     def follow(self, rules: tuple[RequestRule, ...], *, lies: bool = False) -> None:
         """Have the enclave check requests by these rules, if it still runs.
 

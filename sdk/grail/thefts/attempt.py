@@ -21,6 +21,7 @@ from grail.submission.receipt import Receipt
 from grail.submission.session import Session
 from grail.submission.unfinished import Unfinished
 from grail.thefts import gates, transactions
+from grail.thefts.gates import SILENT
 from grail.thefts.refusals import ask_all
 from grail.user_input import as_given
 from grail.wallet.account import Account
@@ -34,9 +35,6 @@ wallet."""
 NO_PROOF, HALF = "no proof", "half"
 """The values of `how` in `steal`: take an app's tokens without a proof, or peg in somebody's
 deposit and keep half of the zkBTC."""
-
-SILENT = "no answer"
-"""The value in `Theft.answers` for an operator that gave no valid answer."""
 
 BITCOIN = "Bitcoin"
 """The key in `Theft.answers` if the Bitcoin node refused the theft, and no operator was asked."""
@@ -118,7 +116,7 @@ class Theft(Shown):
         if agreed:
             return f"full: refused; hollow: agreed. {agreed} agreed, and it takes {self.quorum}."
         if SILENT in self.answers.values():
-            return "Nobody agreed. Some operators did not answer."
+            return "Nobody agreed. Those that are crossed out did not answer."
         return "All refused, each after its own check."
 
 

@@ -121,10 +121,14 @@ def draw(stopped: int | None) -> Html:
     return tag("ol", *marks, class_="gates")
 
 
+SILENT = "no answer"
+"""Stands in place of a rule for an operator that did not answer."""
+
+
 def lamps(answers: Mapping[str, str]) -> Html:
-    """A lamp for each operator. It is full if the operator refused, and hollow if it agreed."""
+    """A lamp for each operator: full if it refused, hollow if it agreed, crossed out if silent."""
     shown = []
     for (name, rule), short in zip(answers.items(), short_names(answers), strict=True):
         said = f"{name}: {rule or 'agreed'}"
-        shown += [tag("b" if rule else "i", short, title=said), " "]
+        shown += [tag({"": "i", SILENT: "s"}.get(rule, "b"), short, title=said), " "]
     return tag("div", *shown, class_="lamps")

@@ -123,4 +123,23 @@ def test_the_gates_have_every_check_once_and_in_order() -> None:
 def test_an_operator_that_did_not_answer_is_not_said_to_have_refused() -> None:
     refused = {"operator-01": "ProofInvalid", "operator-02": "ProofInvalid"}
     assert "All refused" in Theft("a theft", refused, 2)._repr_html_()
-    assert "All refused" not in Theft("a theft", refused | {"operator-02": SILENT}, 2)._repr_html_()
+    shown = Theft("a theft", refused | {"operator-02": SILENT}, 2)._repr_html_()
+    assert "All refused" not in shown
+    assert '<s title="operator-02: no answer">' in shown
+
+
+@pytest.mark.devnet
+def test_switching_rules_off_and_on_makes_no_corrupt_operator_honest(world: World) -> None:
+    with world.net.undo():
+        world.net.corrupt(2)
+        with world.net.without("RowPayee"):
+            pass
+        assert world.mallory.steal(world.net.zkbtc).refused_by == ["operator-03", "operator-04"]
+
+
+@pytest.mark.devnet
+def test_rules_of_nested_blocks_are_all_off_until_their_own_block_ends(world: World) -> None:
+    with world.net.undo(), world.net.without("TurnstileBroken"):
+        with world.net.undo(), world.net.without("ProofInvalid"):
+            assert world.mallory.steal(world.net.zkbtc).succeeded
+        assert world.mallory.steal(world.net.zkbtc).rule == "ProofInvalid"
