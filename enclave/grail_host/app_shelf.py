@@ -43,13 +43,13 @@ class AppShelf:
             self._read(path)
 
     def _read(self, path: Path) -> None:
-        """Read a bundle and its description. If either is damaged, delete the bundle's file."""
+        """Read a bundle and its description. A damaged file is deleted."""
         try:
             bundle = Bundle.parse(path.read_bytes())
             self._bundles[bundle.vk] = bundle
-            about = path.with_suffix(".about")
-            if about.exists():
-                self.keep(bundle.vk, about.read_bytes())
+            path = path.with_suffix(".about")
+            if path.exists():
+                self.keep(bundle.vk, path.read_bytes())
         except (OSError, GrailError) as exc:
             log.warning("%s: %s", path.name, exc)
             path.unlink(missing_ok=True)

@@ -249,7 +249,9 @@ async def _taken(parts: _Parts, after: Members, own: int) -> Held:
         able = {seat for seat in good if wanted <= good[seat] and new.keys[seat - 1] not in liars}
         # Ask only if enough members can take shares, because an enclave accepts new shares from the
         # same host only a few times.
-        _enough(able if own in able else (), after, "can take their shares")
+        if own not in able:
+            raise Unavailable("this host's enclave cannot take its share from the chosen dealers")
+        _enough(able, after, "can take their shares")
         body = [old.fields(), parts.firsts, [each.fields() for each in chosen]]
         words = await after.ask(Frame(KEY_TAKE, body), read_word)
         made, _ = words.get(own, (b"", b""))
@@ -366,6 +368,6 @@ def _began(status: Status, ended: OutPoint) -> bool:
 def _enough(answers: Sized, members: Members, what: str) -> None:
     if len(answers) < members.terms.quorum:
         raise Unavailable(
-            f"only {len(answers)} of {members.terms.quorum} members {what}",
+            f"only {len(answers)} members {what}, expected {members.terms.quorum}",
             hint="read the hosts' logs: grail devnet logs operator-01",
         )

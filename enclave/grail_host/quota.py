@@ -38,13 +38,13 @@ class Quota:
             for want, had, full in zip(wanted, filled, self._full, strict=True)
             if want > had
         ]
+        taken = (0.0, 0.0) if short else wanted
+        self._left[requester] = (now, filled[0] - taken[0], filled[1] - taken[1])
+        if len(self._left) > MAX_REQUESTERS:
+            self._left.popitem(last=False)
         if short:
-            self._left[requester] = (now, filled[0], filled[1])
             raise Refused(
                 "QuotaExceeded",
                 "this requester has exceeded its quota per minute",
                 hint=f"wait {max(short):.0f} s",
             )
-        self._left[requester] = (now, filled[0] - wanted[0], filled[1] - wanted[1])
-        if len(self._left) > MAX_REQUESTERS:
-            self._left.popitem(last=False)

@@ -134,3 +134,13 @@ def test_the_least_used_app_makes_room(monkeypatch: pytest.MonkeyPatch, tmp_path
         shelf.take([each.serialize()])
     assert [shelf.part(each.vk, "bundle") is not None for each in (a, b, c)] == [True, False, True]
     assert len(list((tmp_path / "apps").iterdir())) == 2
+
+
+def test_a_damaged_description_does_not_cost_its_bundle(tmp_path: Path) -> None:
+    shelf, mine = AppShelf(tmp_path / "apps"), app()
+    shelf.take([mine.serialize()])
+    (tmp_path / "apps" / f"{mine.vk.hex()}.about").write_bytes(b"damaged")
+    for _restart in range(2):
+        again = AppShelf(tmp_path / "apps")
+        assert again.part(mine.vk, "bundle") == mine.serialize()
+        assert again.part(mine.vk, "description") is None

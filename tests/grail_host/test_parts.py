@@ -327,6 +327,9 @@ def test_S33_a_quota_remembers_a_bounded_number():
     for number in range(MAX_REQUESTERS + 10):
         quota.take(str(number), 1)
     assert len(quota._left) == MAX_REQUESTERS
+    with pytest.raises(Refused, match="QuotaExceeded"):
+        quota.take("a stranger whose first request is too large", 101)
+    assert len(quota._left) == MAX_REQUESTERS
 
 
 # Settings
