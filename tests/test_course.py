@@ -15,7 +15,7 @@ import pytest
 import grail
 from grail import U64, Owner, PooledApp, Token, action, course
 from grail.course.exercise import Exercise, Result
-from grail.course.results import FILE
+from grail.course.results import FILE, ClassResults
 from grail.errors import InvalidInput
 
 LESSONS = sorted((Path(__file__).parents[1] / "notebooks" / "course").glob("*.ipynb"))
@@ -208,3 +208,8 @@ def test_a_teacher_sees_who_solved_what(tmp_path: Path, monkeypatch: Any) -> Non
     assert "cy" in str(found), "a file that cannot be read is named"
     with pytest.raises(InvalidInput, match=r"course-results\.json"):
         course.collect(tmp_path / "nobody")
+
+
+def test_a_teacher_sees_lesson_10_after_lesson_9() -> None:
+    tried = {"ann": {"10a lock": {}, "9a bytes": {}}, "bo": {"1b choose": {}, "1a count": {}}}
+    assert ClassResults(tried, {}).exercises == ["1a count", "1b choose", "9a bytes", "10a lock"]

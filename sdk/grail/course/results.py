@@ -10,6 +10,7 @@ import os
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from string import digits
 from typing import Any
 
 from grail import notebook
@@ -61,8 +62,9 @@ class ClassResults(Table):
 
     @property
     def exercises(self) -> list[str]:
-        """All exercises that somebody has tried, sorted by name."""
-        return sorted({name for done in self.students.values() for name in done})
+        """All exercises that somebody has tried, in the order of the lessons."""
+        names = {name for done in self.students.values() for name in done}
+        return sorted(names, key=lambda name: (len(name) - len(name.lstrip(digits)), name))
 
     def _title(self) -> str:
         missing = [f"\n{path} cannot be read: {why}" for path, why in self.unread.items()]
