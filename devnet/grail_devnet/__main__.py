@@ -74,7 +74,7 @@ def main() -> int:
         _tell(ready=devnet.name, folder=str(devnet.folder.path))
         write_to(devnet.folder.path / "logs" / "manager.log")  # nobody reads the pipe any more
         for lack in lacks(devnet.folder.sandbox):
-            print(f"enclaves are not kept apart from this machine: {lack}", flush=True)  # noqa: T201
+            print(f"enclaves are not isolated from this machine: {lack}", flush=True)  # noqa: T201
         while devnet.folder.is_ours and not stop:  # without its folder, the network is unusable
             devnet.processes()  # reaps children that ended
             devnet.serve_requests()

@@ -711,7 +711,7 @@ def _show_builds(state: RosterState, *, as_json: bool) -> None:
     emit(
         {"number": state.number, "builds": builds},
         as_json=as_json,
-        text=f"state {state.number} of the roster accepts {count} (PCR0): "
+        text=f"the roster of epoch {state.number} accepts {count} (PCR0): "
         + ", ".join(build[:12] for build in builds),
     )
 

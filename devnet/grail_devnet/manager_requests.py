@@ -50,7 +50,7 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
             raise kind(told["message"], hint=told["hint"])
         time.sleep(0.02)
     request.unlink(missing_ok=True)
-    raise Unavailable(f"the manager did not {what} {about} in {seconds:.0f} s")
+    raise Unavailable(f"the manager did not finish `{what} {about}` in {seconds:.0f} s")
 
 
 def serve_requests(folder: StateFolder, does: Mapping[str, Callable[[Any], object]]) -> None:

@@ -463,7 +463,7 @@ class ProcessBackend:
             # A process stops only when it next runs, or returns from the kernel.
             while process.alive and not process.paused:
                 if time.monotonic() > deadline:
-                    raise Unavailable(f"{process.name} could not be stopped")
+                    raise Unavailable(f"{process.name} could not be paused")
                 time.sleep(0.005)
 
     def _signal(self, name: str, number: signal.Signals) -> None:

@@ -178,7 +178,7 @@ class Started:
         for rogue in launcher.others:
             self.progress(f"{rogue} runs a second build with a fault, which this network accepts")
         for lack in launcher.sandbox.missing:
-            self.progress(f"enclaves are not kept apart from this machine: {lack}")
+            self.progress(f"enclaves are not isolated from this machine: {lack}")
         return app, faucet, launcher
 
     async def _coins(self, node: Node, binary: Path) -> Faucet:

@@ -131,7 +131,7 @@ class Status(Table):
                 f"grail devnet restart {each}"
                 for each in self.modules_down
             ),
-            *(f"enclaves are not kept apart from this machine: {why}" for why in self.unconfined),
+            *(f"enclaves are not isolated from this machine: {why}" for why in self.unconfined),
         ]
         return "\n".join(lines)
 

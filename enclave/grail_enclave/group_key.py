@@ -360,7 +360,7 @@ class GroupKeys:
             if joining.taken >= DEALINGS_EACH:
                 raise Refused(
                     "Busy",
-                    "this host has had the key dealt too often to the same roster",
+                    "this host has started too many handovers to the same roster",
                     got=f"{joining.taken} times",
                     expected=f"at most {DEALINGS_EACH}",
                     hint="let another member's host start the handover, or wait for a new roster",

@@ -44,7 +44,7 @@ def broken() -> tuple[Callable[[], Draft], ...]:
     folder = str(Path(__file__).parents[1] / "grail" / "charms")
     if folder not in sys.path:
         sys.path.append(folder)
-    names = ("guard_rules", "kept_rules", "vault_rules", "spell_rules")
+    names = ("guard_rules", "action_rules", "vault_rules", "spell_rules")
     found = [entry for name in names for entry in importlib.import_module(f"test_{name}").case.all]
     by_rule: dict[str, list[Callable[[], Draft]]] = {}
     for entry in found:

@@ -166,7 +166,7 @@ def test_D16_without_bubblewrap_it_runs_and_says_so(monkeypatch: pytest.MonkeyPa
     told: list[str] = []
     with Devnet(operators=1, quorum=1, progress=told.append) as net:
         assert net.status().unconfined == (lack,)
-        assert f"enclaves are not kept apart from this machine: {lack}" in told
+        assert f"enclaves are not isolated from this machine: {lack}" in told
         if os.geteuid() == 0:
             known = image_files(net)
             for pid in enclaves(net):

@@ -230,7 +230,9 @@ def _recipient(given: Any, root: Root) -> tuple[dict[str, str], RSAPublicKey | N
         raise Complaint("ValidationException", f"Recipient: {exc}") from exc
     algorithm = given.get("KeyEncryptionAlgorithm")
     if not isinstance(key, RSAPublicKey) or algorithm != "RSAES_OAEP_SHA_256":
-        raise Complaint("ValidationException", "Recipient: an RSA key and RSAES_OAEP_SHA_256")
+        raise Complaint(
+            "ValidationException", "Recipient: expected an RSA key and RSAES_OAEP_SHA_256"
+        )
     pcrs = {f"kms:RecipientAttestation:PCR{index}": pcr.hex() for index, pcr in found.pcrs.items()}
     return pcrs, key
 

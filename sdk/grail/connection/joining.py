@@ -48,7 +48,7 @@ def join(line: str, *, funds: int = FUNDS) -> Connection:
     found = LINE.fullmatch(line.strip().strip("\"'"))
     if found is None:
         raise InvalidInput(
-            f"got {line!r:.80}, expected the teacher's whole line",
+            f"got {line!r:.80}, expected the teacher's whole URL",
             hint="copy all of it, as in http://192.168.1.5:8765/#aB3dE6gH",
         )
     url, code = found[1], found[2]

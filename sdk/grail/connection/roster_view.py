@@ -140,7 +140,9 @@ class RosterView(Table):
         deaf = f"\nnothing is signed now: {hearing} operators hear a quorum of the others"
         stuck = deaf if hearing < state.quorum else ""
         machine = f", one machine {largest['machine']}" if largest["machine"] > 1 else ""
-        zone = f"one zone {largest['zone']}" if largest["zone"] else "none is lost with its zone"
+        zone = (
+            f"one zone {largest['zone']}" if largest["zone"] else "no operator depends on one zone"
+        )
         return (
             f"roster of epoch {state.epoch}: any {state.quorum} of {seats} "
             f"operators sign\none owner has at most {largest['owner']} of {seats} seats, one "

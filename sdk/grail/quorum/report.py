@@ -78,11 +78,8 @@ class Report:
         The error names the operators that were silent or lied. If refusals are the cause, the
         error's `rule` is the rule that most refusals name.
         """
-        rules = Counter(
-            answer.text.partition(":")[0]
-            for answer in self.latest.values()
-            if answer.stage == stage and answer.verdict == REFUSED
-        )
+        refusals = [a for a in self.latest.values() if a.stage == stage and a.verdict == REFUSED]
+        rules = Counter(answer.text.partition(":")[0] for answer in refusals)
         asked = sum(answer.stage == stage for answer in self.latest.values())
         text = f"{good} operators {stage}, {quorum} are needed"
         for words, names in (("no answer from", self.dead), ("false answers from", self.lying)):
@@ -91,7 +88,7 @@ class Report:
         rule = "QuorumNotReached"
         if rules and sum(rules.values()) > asked - quorum:
             rule = rules.most_common(1)[0][0]
-            example = next(a for a in self.latest.values() if a.text.startswith(rule))
+            example = next(a for a in refusals if a.text.partition(":")[0] == rule)
             text += f"; {sum(rules.values())} refused, {name(example.operator)}: {example.text}"
         return QuorumNotReached(rule, text, replies=self.replies)
 

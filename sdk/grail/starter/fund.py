@@ -1,4 +1,4 @@
-"""A crowdfunding app. If the goal is not met by a certain block, givers take their gifts back.
+"""Collects gifts for a goal. If it is not met by a certain block, givers take their gifts back.
 
 Beware: the receiver can add to the fund himself, from another wallet. So a met goal does not prove
 that many people gave.

@@ -372,10 +372,9 @@ class Session(NetworkAccess):
             if assembled.fee < paid:
                 raise ChainFull(
                     f"{len(found)} earlier transactions wait for a block, and the last place is "
-                    "for whoever "
-                    f"pays as much as all of them: {amount(paid)}",
-                    hint=f"{ROOM_HINT}; or allow that fee with fee_limit={paid * 11 // 10} or "
-                    "--fee-limit",
+                    f"for whoever pays as much as all of them: {amount(paid)}",
+                    hint=f"{ROOM_HINT}; or allow that fee with fee_limit={paid * 11 // 10}, "
+                    "or --fee-limit",
                 )
 
     @contextlib.asynccontextmanager
@@ -528,8 +527,7 @@ class Session(NetworkAccess):
             if is_first_format(self.ledger.record):
                 raise QuorumNotReached(
                     "QuorumNotReached",
-                    "0 operators: this network has the first format, from the first release, and "
-                    "nothing is signed on it any more",
+                    "this network is from the first release: no operator signs on it any more",
                     replies={},
                     hint="transfer what your wallets hold, or take deposits back: both still work",
                 )
@@ -622,7 +620,7 @@ class Session(NetworkAccess):
         except NodeError as exc:
             if says(exc, NO_ROOM):
                 raise ChainFull(
-                    f"the node allows no longer chain of unconfirmed transactions: {exc}",
+                    f"the chain of unconfirmed transactions is too long for the node: {exc}",
                     hint=ROOM_HINT,
                 ) from exc
             if exc.code != ALREADY_CONFIRMED and not await self.node.has(tx):

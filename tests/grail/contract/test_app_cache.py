@@ -88,9 +88,9 @@ def test_it_is_compiled_once_and_is_the_same_afterwards(compiled: list[str]) -> 
     assert app_bytes.serialize(found) == app_bytes.serialize(made)
     # the line is the same, and so is what a proof of nonsense says
     assert refusal(found) == refusal(made)
-    assert refusal(found).startswith("test_earlier.py:")
+    assert refusal(found).startswith("test_app_cache.py:")
     circuit = found.compiled.circuits["take"]
-    with pytest.raises(Unsatisfied, match=r"test_earlier\.py:\d+"):
+    with pytest.raises(Unsatisfied, match=r"test_app_cache\.py:\d+"):
         circuit.explain([0] * (2 + len(circuit.facts) + len(circuit.private)))
 
 
