@@ -25,6 +25,9 @@ from grail.http_library import httpx
 IDLE_SECONDS: Final = 5.0
 """How long an idle connection can be used again. Servers close it after about 30 seconds."""
 
+MAX_IDLE: Final = 32
+"""Maximum number of idle connections to one server."""
+
 PIECE: Final = 1 << 16
 
 _url = functools.lru_cache(httpx.URL)  # parsing a URL takes as long as the rest of a request
@@ -92,7 +95,8 @@ class Connection(httpx.AsyncByteStream):
 
     async def aclose(self) -> None:
         """Keep the connection for the next request. Close it if the answer was not fully read."""
-        if self._protocol.our_state is self._protocol.their_state is h11.DONE:
+        done = self._protocol.our_state is self._protocol.their_state is h11.DONE
+        if done and len(self._idle) < MAX_IDLE:
             self._protocol.start_next_cycle()
             self._since = time.monotonic()
             self._idle.append(self)
@@ -101,7 +105,10 @@ class Connection(httpx.AsyncByteStream):
 
     async def cut(self) -> None:
         """Close the connection at once."""
-        await anyio.aclose_forcefully(self._stream)
+        # This does not wait for the server. If it were cancelled, anyio 4.9 would leave the socket
+        # open until the server has read the request.
+        with anyio.CancelScope(shield=True):
+            await self._stream.aclose()
 
 
 class Connections(httpx.AsyncBaseTransport):
@@ -130,8 +137,10 @@ class Connections(httpx.AsyncBaseTransport):
 
     async def _connected(self, url: httpx.URL) -> ByteStream:
         host = url.raw_host.decode("ascii")
-        if url.scheme != "https":
+        if url.scheme == "http":
             return await anyio.connect_tcp(host, url.port or 80)
+        if url.scheme != "https":  # a mistyped "https" must not send a token without encryption
+            raise httpx.UnsupportedProtocol(f"got {url.scheme!r}, expected http or https")
         return await anyio.connect_tcp(
             host, url.port or 443, ssl_context=self._tls, tls_standard_compatible=False
         )
@@ -202,8 +211,8 @@ class HttpClient:
         except GrailError:
             raise
         except (
-            *(OSError, anyio.BrokenResourceError, anyio.ClosedResourceError, h11.ProtocolError),
-            *(httpx.HTTPError, httpx.InvalidURL, ValueError),
+            *(OSError, anyio.BrokenResourceError, anyio.ClosedResourceError, anyio.EndOfStream),
+            *(h11.ProtocolError, httpx.HTTPError, httpx.InvalidURL, ValueError),
         ) as exc:
             raise Unavailable(
                 f"{who}: {type(exc).__name__} {exc}".rstrip(),

@@ -17,7 +17,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from grail.errors import TooLarge, Unavailable
-from grail.http_client import Connections, HttpClient
+from grail.http_client import MAX_IDLE, Connections, HttpClient
+from grail.quorum.transport import Host, HttpTransport
 
 WHOLE = b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b"
 
@@ -176,3 +177,55 @@ def test_an_https_server_needs_a_certificate_that_is_trusted(tmp_path: Path) -> 
 
     talk(Server(), refused, tls=tls)
     talk(Server(), answered, tls=tls, trusted=ssl.create_default_context(cadata=made.decode()))
+
+
+def asked_at(scheme: str, answer, token: str = "secret") -> bytes:
+    """Post to a host whose URL has this scheme, and whose connections `answer` serves."""
+
+    async def main() -> bytes:
+        listening = await asyncio.start_server(answer, "127.0.0.1", 0)
+        url = f"{scheme}://127.0.0.1:{listening.sockets[0].getsockname()[1]}"
+        try:
+            async with HttpTransport([Host(url, token)], timeout=5) as transport:
+                return await transport.post(0, "vote", b"1")
+        finally:
+            listening.close()
+            await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()})
+
+    return asyncio.run(main())
+
+
+def test_a_host_that_hangs_up_during_the_tls_handshake_is_unavailable() -> None:
+    """Any other error would end the requests to all other operators, too."""
+
+    async def hang_up(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read(1 << 16)
+        writer.close()
+        await writer.wait_closed()
+
+    with pytest.raises(Unavailable):
+        asked_at("https", hang_up)
+
+
+def test_a_mistyped_scheme_sends_no_token() -> None:
+    server = Server()
+    with pytest.raises(Unavailable, match="got 'htps', expected http or https"):
+        asked_at("htps", server.answer)
+    assert not server.writers
+
+
+def test_a_host_without_a_token_is_asked_without_one() -> None:
+    server = Server(WHOLE % (2, b"ok"))
+    assert asked_at("http", server.answer, token="") == b"ok"
+    assert b"authorization" not in server.requests[0]
+
+
+def test_few_connections_stay_open_after_a_burst() -> None:
+    server, many = Server(), MAX_IDLE + 8
+
+    async def main(ask) -> None:
+        for _ in range(2):
+            await asyncio.gather(*(ask(b"1") for _ in range(many)))
+        assert len(server.writers) == many + 8
+
+    talk(server, main)

@@ -131,7 +131,7 @@ class HttpTransport:
             f"{host.url}/v1/{path}",
             body,
             kind=kind,
-            authorization=f"Bearer {host.token}",
+            authorization=host.token and f"Bearer {host.token}",
             seconds=self._timeout,
             most=MAX_FRAME,
         )
