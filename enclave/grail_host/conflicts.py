@@ -296,7 +296,9 @@ class Conflicts:
         txs = await off_loop(size, lambda: [Tx.parse(raw) for raw in raws])
         # Requests may change the watched transactions, so only this event loop reads them.
         spends = self._spends(txs, set(families))
-        for frame, family in await off_loop(size, _frames, block, raws, txs, spends):
+        # Even a small block can conflict with thousands of watched transactions.
+        work = sum(size + sum(map(len, path)) for _, _, path in spends)
+        for frame, family in await off_loop(work, _frames, block, raws, txs, spends):
             try:
                 (await self._enclave.ask(frame)).unwrap()
             except Refused as exc:
@@ -310,11 +312,13 @@ class Conflicts:
         found = []
         for index, tx in enumerate(txs):
             hits = [txin.outpoint for txin in tx.inputs if txin.outpoint in self._index]
-            own, told = family_of(self._network.id, tx) if hits else None, set[Family]()
+            if not hits:
+                continue
+            own, raw, told = family_of(self._network.id, tx), tx.serialize_unsigned(), set[Family]()
             for outpoint in hits:
                 for family in sorted((self._index[outpoint] & families) - told):
                     path = self._watched[family].paths[outpoint]
-                    if path and family != own and Tx.parse(path[0]).txid == tx.txid:
+                    if path and family != own and path[0] == raw:
                         continue  # an ancestor of the watched transaction has confirmed
                     told.add(family)
                     found.append((index, family, () if family == own else path))
@@ -355,8 +359,6 @@ def _frames(
 ) -> list[tuple[Frame, Family]]:
     """The frames that prove these spends to the enclave, each with its family."""
     txids = [tx.txid for tx in txs]
-    found = []
-    for index, family, path in spends:
-        proof = prove_inclusion(block, txids, txids[index], raws[0])
-        found.append((spent_frame(raws[index], proof, path), family))
-    return found
+    spenders = {index for index, _, _ in spends}
+    proofs = {index: prove_inclusion(block, txids, txids[index], raws[0]) for index in spenders}
+    return [(spent_frame(raws[at], proofs[at], path), family) for at, family, path in spends]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 
 import pytest
 from enclave_world import ALICE, World, acting, rule, two_coins, vote
@@ -90,6 +91,29 @@ def test_requests_change_what_is_watched_while_a_block_is_read(host, world, monk
             assert families(running.enclave) == 0
 
     asyncio.run(main())
+
+
+def test_S33_a_small_block_with_much_to_report_does_not_block_the_host(host, world, monkeypatch):
+    """One block of 30 kB conflicted with 7,600 votes, and stopped every host for 13 s."""
+    _, vault, held = pegged(world)
+    request = world.request(world.peg_out(vault, held, 60_000), ALICE).serialize()
+    prove, threads = conflicts.prove_inclusion, []
+
+    def noted(*args):
+        threads.append(threading.current_thread())
+        return prove(*args)
+
+    async def main() -> None:
+        async with host() as running, running.client() as client:
+            assert (await asked(client, frames.vote_frame(request))).refusal is None
+            monkeypatch.setattr(conflicts, "prove_inclusion", noted)
+            monkeypatch.setattr("grail_host.off_loop.SHORT", 500)  # the block is smaller
+            world.confirm(spending(held.outpoint, vault.outpoint))
+            await running.conflicts.look()
+
+    asyncio.run(main())
+    assert threads
+    assert threading.main_thread() not in threads
 
 
 def test_G11_a_conflict_with_an_unconfirmed_parent_is_shown_with_the_path(host, world):
