@@ -28,8 +28,8 @@ class Holdings(Table):
     - `unchecked`: units of apps whose rules are unknown on this machine.
     - `late`: the unconfirmed coins in `balance` that apps accept only after a confirmation.
     - `dropped`: change coins of payments that the node dropped from its mempool; not in `balance`.
-    - `immature`: sats of recent mining rewards, which can be spent from block `mature_at` on. They
-      are not in `balance`.
+    - `immature`: sats of recent mining rewards, which can all be spent from block `mature_at` on.
+      They are not in `balance`.
     - `also`: the wallet's other names.
     """
 
@@ -103,7 +103,7 @@ class Holdings(Table):
             if n
         ]
         if self.immature:
-            what = f"sats of mined blocks, spendable from block {self.mature_at:,}"
+            what = f"sats of mined blocks, all spendable from block {self.mature_at:,}"
             rows.append((what, self.immature))
         return rows + [  # apps accept unconfirmed coins if the operators signed them
             (f"of {name}, in no block yet{'' if waits else ': usable'}", n)

@@ -65,7 +65,7 @@ def coins_elsewhere(ledger: Ledger, account: Account, words: str) -> str:
         return ""
     places = dict.fromkeys(to_address(coin.output.script, account.chain.hrp) for coin in coins)
     return (
-        f"{amount(sum(coin.sats for coin in coins))} of these words lie at addresses that only "
+        f"{amount(sum(coin.sats for coin in coins))} of this seed are at addresses that only "
         f"other wallet programs use: {', '.join(places)}. With such a program, pay them to "
         f"{account.address}"
     )

@@ -80,7 +80,7 @@ class AsyncWallet(Sender):
         """
         store, name = self.session.store, self.account.name
         if isinstance(store, DiskStore):  # a store in memory cannot lose the file
-            self.account.keep_in(store, f"{WALLETS}/{name}.json")
+            self.account.keep_in(store, f"{WALLETS}/{name}.json", damaged_ok=True)
 
     # ---- backup
 

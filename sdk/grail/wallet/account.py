@@ -174,19 +174,22 @@ class Account:
         account.keep_in(store, file)
         return account
 
-    def keep_in(self, store: Store, file: str) -> None:
+    def keep_in(self, store: Store, file: str, *, damaged_ok: bool = False) -> None:
         """Write this wallet's file if there is none.
 
         When a devnet returns to an earlier state, it deletes the files of newer wallets. A program
         may still pay to such a wallet, so the key must be saved again. Raises `InvalidInput` if the
-        file exists and has another key.
+        file has another key, or if it is damaged and `damaged_ok` is False.
         """
         if store.read(file, secret=True) is None and self._words:
             self.create_in(store, file, self.chain, self._words)
         try:
             found = self.find(store, file, self.chain)
-        except InvalidInput:
-            return  # damaged: `find` reports that when the wallet is opened
+        except InvalidInput as exc:
+            if damaged_ok:
+                return
+            exc.hint = exc.hint or f"choose another name, or move {store.shown(file)} away first"
+            raise
         if found is not None and found.internal_key != self.internal_key:
             raise InvalidInput(
                 f"another wallet is called {self.name!r} here, with another key",

@@ -212,3 +212,17 @@ def test_what_is_no_wallet_restores_none(net: LocalConnection) -> None:
         net.restore("alice", passkey=key)
     with pytest.raises(InvalidInput, match="for 'deploy key', not for 'other'"):
         net.keystore.get("other", key)
+
+
+def test_restoring_over_a_damaged_file_is_refused_though_its_wallet_is_open(
+    net: LocalConnection,
+) -> None:
+    """Otherwise the user would get the open wallet, whose key is another one, and is not stored."""
+    bob, key = net.wallet("bob"), SecurityKey()
+    bob.backup(key)
+    net.wallet("alice")
+    net.session.store.write("wallets/alice.json", b"{")
+    for how in ({"words": bob.inner.account.words()}, {"passkey": key}):
+        with pytest.raises(InvalidInput, match="the file is damaged") as refused:
+            net.restore("alice", **how)
+        assert "choose another name" in refused.value.hint

@@ -233,7 +233,7 @@ def test_coins_that_only_other_wallets_find_are_named_when_words_are_restored(
     *_, secret = secrets_of(words, REGTEST, CHANGE, 3)
     there = Account("x", KeyPair(secret), REGTEST).address
     w.alice.pay(70_000, there)
-    with pytest.warns(UserWarning, match=f"70,000 sats of these words lie at .*{there}"):
+    with pytest.warns(UserWarning, match=f"70,000 sats of this seed are at .*{there}"):
         w.net.restore("found", words)
 
 
