@@ -149,7 +149,7 @@ def guarded(net: LocalConnection, many: int, timed: Timed) -> None:
         net.connect()
 
 
-SMALL = {coins: 1_000, blocks: 1_000, users: 20, apps: 5, guarded: 20}
+SMALL = {coins: 1_000, blocks: 10_000, users: 20, apps: 5, guarded: 100}
 """What is measured, and the smaller size of each."""
 
 

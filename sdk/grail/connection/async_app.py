@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from grail import codec, notebook
 from grail.apps.pool.fairness import check_size
-from grail.charms.app import Contract, Data
+from grail.charms.app import Contract
 from grail.charms.state import kind_of
 from grail.connection.app_arguments import Arguments, CoinHandle, Reader
 from grail.connection.app_coins import (
@@ -246,13 +246,16 @@ class AsyncDeployedApp:
 
     def now(self) -> AppOnChain:
         """The app at the last refresh. Raises `InvalidInput` if it has no pool on this network."""
-        pools = self._guarded(lambda state: kind_of(state) == 0)
-        if len(pools) != 1:
-            raise InvalidInput(
-                f"{self.name} is not on this network",
-                hint="deploy it here: it belongs to another network, or its deployment was undone",
-            )
-        return self._on_chain(pools[0])
+        ledger = self.session.ledger
+        scripts = ledger.record.guarded(self.contract, self.session.network)
+        # Each action makes a new pool, so the search ends after a few of the app's coins.
+        for coin in ledger.newest_holders(self.contract.nft, lambda state: kind_of(state) == 0):
+            if coin.output.script in scripts:
+                return self._on_chain(coin)
+        raise InvalidInput(
+            f"{self.name} is not on this network",
+            hint="deploy it here: it belongs to another network, or its deployment was undone",
+        )
 
     def _or_undone(self) -> AppOnChain:
         """As `now`, but also for an app whose deployment was undone by a reorganisation."""
@@ -263,9 +266,9 @@ class AsyncDeployedApp:
         context, shown = self.session.context(), self.labels.show
         return AppOnChain(self.description, self.contract, context, pool, tokens, shown)
 
-    def _guarded(self, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
+    def _guarded(self) -> list[Coin]:
         scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
-        found = self.session.ledger.holders(self.contract.nft, such)
+        found = self.session.ledger.holders(self.contract.nft)
         return [coin for coin in found if coin.output.script in scripts]
 
     def views(self, chain: AppOnChain) -> CoinViews:
@@ -344,8 +347,8 @@ class AsyncDeployedApp:
             raise InvalidInput(
                 f"{self.name}: one {what} is too old: its owner can soon take it back alone, so "
                 "the operators no longer settle it",
-                hint="leave it out. Its owner can call wallet.take_back(), from the height that "
-                "app.positions shows as take_back_at",
+                hint="leave it out. Its owner can call wallet.take_back(app, escrow), from the "
+                "height that app.positions shows as take_back_at",
             )
         return found
 
