@@ -1,4 +1,4 @@
-"""Runs an enclave once its host lets it work: loads its key and records, and answers frames."""
+"""The main loop of an enclave's process: loads its key and records, and answers frames."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ Answer = Callable[[bytes], bytes]
 
 
 async def nothing_to_keep() -> None:
-    """Return at once. This is the `keep` of a `Server` whose enclave stores nothing."""
+    """Do nothing. A `Server` calls this before each reply if its enclave has no store."""
 
 
 class Server:

@@ -35,8 +35,8 @@ MAX_SMALL = 1_024
 """Maximum number of bytes in the body of a JSON request."""
 
 NO_TOKEN_LIMIT = 120
-"""Maximum number of requests per minute from all callers without a token together. That is enough
-to monitor a host, and too few to slow down the enclave for callers with a token."""
+"""Maximum total number of requests per minute from callers without an access token. That is enough
+to monitor a host, and too few to slow down the enclave for other callers."""
 
 S = TypeVar("S", bound=msgspec.Struct)
 
@@ -137,7 +137,7 @@ class Api:
             ),
             _post(
                 apps.KEEP,
-                "Store an app, if the enclave signed a transaction of it, or the node has one.",
+                "Store an app that is used by a transaction which the enclave or the node knows.",
                 self._of_body(self.service.keep_app),
             ),
             *(_post(kind, summary, self._relay(kind)) for kind, summary in SUMMARIES.items()),
@@ -224,8 +224,8 @@ class Api:
 
         Each token has separate quotas for links, for votes, and for all other requests. So a
         program that sends too many requests does not block the votes of other operators. All
-        callers without a token share one quota. If their requests counted against their IP address,
-        a malicious web page could use a user's browser to exhaust that user's quota.
+        callers without a token share one quota. Quotas are not by IP address, because a malicious
+        web page in a user's browser has the same address as the user.
         """
         known = request.scope.get(KNOWN)
         if known:

@@ -4,8 +4,8 @@ The Grail NFT is the charm that holds the roster. The deploy transaction creates
 transaction that spends it names the next roster. An enclave sees only block headers, so its host
 searches the blocks for these transactions. Once such a transaction is k blocks deep, the host sends
 it to the enclave, with a proof that it is in a block. A new enclave gets all such transactions,
-from the deploy on. If a host withholds one, its enclave never learns of the new roster and cannot
-sign as its member. Safety is not affected.
+from the deploy on. If a host withholds one, its enclave never learns of the new roster, and can
+no longer sign. Safety is not affected.
 """
 
 from __future__ import annotations

@@ -30,8 +30,8 @@ log = logging.getLogger("grail_host")
 
 SUMMARIES = {
     frames.STATUS: "The enclave's status.",
-    frames.FIRST_ROSTER_SIGN: "No longer supported: each operator sends this to its own enclave.",
-    frames.FIRST_ROSTER_ACCEPT: "No longer supported: each operator sends this to its own enclave.",
+    frames.FIRST_ROSTER_SIGN: "Not relayed: each operator sends this to its own enclave.",
+    frames.FIRST_ROSTER_ACCEPT: "Not relayed: each operator sends this to its own enclave.",
     frames.RECORD: "Record the confirmed deploy.",
     frames.VOTE: "Vote for a transaction in round 0.",
     frames.OPEN: "Open a round for a transaction.",
@@ -40,7 +40,7 @@ SUMMARIES = {
     frames.SIGN: "No longer supported: use commit, then share.",
     frames.COMMIT: "Lock a decision, and commit to nonces for it (FROST, round 1).",
     frames.SHARE: "Give signature shares for a decided transaction (FROST, round 2).",
-    frames.KEY_GROUP: "The dealings of the group key of which the enclave holds a share.",
+    frames.KEY_GROUP: "The dealings in which the enclave got a share of the group key.",
     frames.KEY_CARRIED: "A step in passing the group key on, from another member's host.",
     frames.KEY_FORGET: "Delete earlier shares, once every member has a new share.",
     frames.EPOCH_CLOSE: "End an epoch, once the next roster has the key.",
@@ -48,7 +48,7 @@ SUMMARIES = {
     frames.EPOCH_TOLD: "A member's stored closing message, for a member that was away.",
     frames.ANCESTORS: "Check ancestors that do not fit into a signing request.",
     frames.BODY: "The signing request of a family.",
-    frames.SPENT: "Show a spend in a block, and transactions that conflict with it.",
+    frames.SPENT: "Report a confirmed spend to the enclave, and what conflicts with it.",
     frames.GRANT: "No longer supported: a restarted enclave continues from its own records.",
     frames.NEWEST: "No longer supported: an operator keeps its key across restarts.",
     frames.LINK_ANSWER: "The first message of a link that another enclave begins.",
@@ -89,7 +89,7 @@ OWN = (frames.FIRST_ROSTER_SIGN, frames.FIRST_ROSTER_ACCEPT)
 """Frames that choose the first roster. Only the enclave's own operator may send them."""
 
 PRECHECKED = (frames.VOTE, frames.OPEN, frames.PROMISE)
-"""Frames that block outputs for other users. The host first checks that the outputs are unspent."""
+"""Frames that keep others from spending an output. The host first checks that it is unspent."""
 
 
 @dataclass(frozen=True)
@@ -186,7 +186,7 @@ class HostService:
             decided = bool(reply.blocker.decision)
             await self.conflicts.watch(reply.blocker.body, late=True, decided=decided)
         elif reply.refusal is None and frame.kind in REQUESTS:
-            # Later steps may come long after the decision. Then the host must search past blocks
+            # A request to sign may come long after the vote. Then the host must search past blocks
             # again, since one of them may contain a conflicting transaction.
             late = frame.kind not in PRECHECKED
             decided = frame.kind in (frames.COMMIT, frames.SHARE)

@@ -70,7 +70,7 @@ class Attested(Document):
         mode = "debug mode: PCRs prove nothing, its console can be read" if self.debug else "no"
         zero = bytes(PCR_BYTES)
         lines = [
-            "the document is valid at its own time",
+            "the document is valid at the time that it states",
             f"kind        {self.kind}",
             f"debug       {mode}",
             f"module      {self.module_id}",

@@ -106,7 +106,7 @@ class Classes:
 
     @cached_property
     def escrows(self) -> tuple[Place, ...]:
-        """The escrows that the rows spend. A row is left out if its input is not its escrow."""
+        """The escrows among the inputs. Rows that name any other input are left out."""
         return tuple(row.escrow for row in self.rows if row.escrow is not None)
 
     @cached_property

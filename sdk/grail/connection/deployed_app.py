@@ -38,7 +38,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
 
     @property
     def name(self) -> str:
-        """The name of the app's shares on this machine, or else the name of the app's class."""
+        """The name that this machine gave the app. If it gave none, the name of the app's class."""
         return self.inner.name
 
     @property

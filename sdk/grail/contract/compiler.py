@@ -348,7 +348,7 @@ def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
 
 @cache
 def compiler_digest() -> bytes:
-    """Return a hash of the compiler and the project's apps. The cache key of every app has it."""
+    """Return a hash of the compiler and the project's apps, for use in cache keys."""
     folders = (PACKAGE / folder for folder in ("apps", "charms", "contract", "crypto", "zk"))
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
     files = _hash_of(PACKAGE / "codec.py", *sources)

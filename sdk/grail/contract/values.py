@@ -32,9 +32,9 @@ MAX_TEXT = 31
 answering: ContextVar[Callable[[Condition], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
 
-skipping: ContextVar[bool] = ContextVar("an order that is not there is looked at", default=False)
-"""Set while `grail.contract.branches` tests whether empty slots in a list of escrows change what a
-method does. Then `x - 0` and `0 // x` add no constraints."""
+skipping: ContextVar[bool] = ContextVar("skipping", default=False)
+"""A list of escrows has a fixed length, and is padded with zeros. `grail.contract.branches` tests
+whether the padding changes what a method does. Then `x - 0` and `0 // x` add no constraints."""
 
 
 def misused(what: str, instead: str) -> NoReturn:
@@ -63,7 +63,7 @@ class Condition:
     TYPE: ClassVar[FieldType] = "bool"
 
     def __init__(self, yes: Bool, compared: Mapping[str, Field] | None = None) -> None:
-        """`compared` has both sides for errors: `{"got": a, "at least": b}` for `a >= b`."""
+        """`compared` is shown in error messages: `{"got": a, "at least": b}` for `a >= b`."""
         self.yes = yes
         self.compared = compared or {}
         self.answer: bool | None = None
@@ -138,7 +138,7 @@ class Number:
     def uint(self) -> UInt:
         """The integer.
 
-        A quotient's first use fixes its rounding, so that a method sees the amount that is paid.
+        The result of a division is rounded at its first use, and keeps that value afterwards.
         If that use is `rounded_up()`, as in `tx.pay_in`, it is rounded up. Otherwise down.
         """
         if self._paid is not None:
@@ -147,7 +147,7 @@ class Number:
         return self._uint
 
     def rounded_up(self) -> Number:
-        """Return a quotient rounded up. Other numbers, and used quotients, stay as they are."""
+        """Round the result of a division up, unless an earlier use has rounded it down."""
         if self._left_over is None:
             return self
         self._paid = self._uint + UInt((~is_zero(self._left_over)).field, 1)
@@ -362,7 +362,7 @@ class Id:
             )
 
         def __hash__(self) -> int:
-            """Only tokens in the app's fields have a hash, for `tx.open(coin, {token: 5})`."""
+            """Only tokens in the app's fields can be dict keys, as in `{self.token: 5}`."""
             return _no_key(self) if self.ref is None else hash(self.ref)
 
 
@@ -550,7 +550,7 @@ def _called(answer: Bool, written: str, *parts: Bool | UInt) -> Bool:
 
 
 def _name(written: str, *parts: Field) -> str:
-    """Return the formula with its parts' names, or "" for a nameless part or too long a result."""
+    """Put the parts' names into the formula. Returns "" if one has no name, or it gets too long."""
     name = written.format(*(part.name for part in parts))
     return name if all(part.name for part in parts) and len(name) <= MAX_NAME else ""
 

@@ -97,7 +97,7 @@ class Coordinator:
     """Completes one transaction, and before it all transactions that block it.
 
     - `read`: parses a signing request. Raises `InvalidInput`.
-    - `publish`: gets the completed transactions of other users.
+    - `publish`: is called with the completed transactions of other users.
     - `renew`: replaces the evidence in another user's request, which may be older than the newest
       block or roster.
     """
@@ -129,7 +129,7 @@ class Coordinator:
         except QuorumNotReached as exc:
             if exc.rule != "InputSpent":
                 raise
-            if not self.operators.too_few_left("InputSpent"):  # these few may all be liars
+            if not self.operators.too_few_left("InputSpent"):  # all that refused may be liars
                 raise QuorumNotReached("QuorumNotReached", exc.detail, replies=exc.replies) from exc
             # Raise `Refused`, since `QuorumNotReached` would tell callers that a retry may help.
             raise Refused(exc.rule, exc.detail, hint=SPENT) from exc
@@ -222,9 +222,9 @@ class Coordinator:
             return known[0]
         if len(votes) >= quorum:
             return check_decision(self._scope, list(votes.values()), proposal)
-        # Some operators may have refused only because a deadline has passed. More than `spare`
-        # votes show that an honest operator accepted the request in time. In a later round, the
-        # promises of these voters make the others waive the deadline.
+        # Some operators may have refused only because a deadline has passed. At most `spare`
+        # operators (n - q) lie, so more votes than that show that an honest one got the request in
+        # time. In a later round, the promises of these voters make the others waive the deadline.
         convincing = len(votes) > spare and len(votes) + len(late) >= quorum
         if not contested and not convincing:
             raise self.operators.report.failure("voted", len(votes), quorum)

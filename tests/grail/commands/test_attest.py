@@ -68,7 +68,7 @@ def test_a_real_document_is_verified(name: str, nitro: Path, aws: list[str], ver
     assert [found["pcrs"][str(at)] for at in range(3)] == [says[f"pcr{at}"] for at in range(3)]
     code, out, err = verify(nitro / name, *aws, *debug)
     assert (code, err) == (0, "")
-    assert out.startswith("the document is valid at its own time\n")
+    assert out.startswith("the document is valid at the time that it states\n")
     assert says["pcr0"] in out
 
 

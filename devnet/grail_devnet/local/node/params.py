@@ -1,4 +1,4 @@
-"""Reads the parameters of RPC calls. Errors have the same codes as those of bitcoind."""
+"""Reads the parameters of the in-memory node's RPC calls, with the error codes of bitcoind."""
 
 from __future__ import annotations
 
