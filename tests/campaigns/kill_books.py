@@ -107,8 +107,8 @@ async def _fees(session: Session, height: int) -> int:
     """The fees of all confirmed transactions that the miner did not make himself."""
     ledger, faucet = session.ledger, session.faucet().script
     total = 0
-    for block in ledger._blocks[: height + 1]:
-        for txid in block.txids[1:]:
+    for at in range(height + 1):
+        for txid in ledger.block(at)[1][1:]:
             tx = await ledger.transaction(txid)
             spent: list[TxOut] = []
             for txin in tx.inputs:

@@ -41,7 +41,7 @@ def test_a_saved_state_goes_on_beside_the_network_and_a_copied_folder_harms_it_n
             assert grail("devnet", "salvage", "--name", "one").returncode == 0
             assert grail("devnet", "down", "--name", "one").returncode == 0
 
-        with pytest.raises(InvalidInput, match="'one' is there"):
+        with pytest.raises(InvalidInput, match="'one' exists already"):
             Devnet.load("before", "one")
         with pytest.raises(Unavailable, match="no state 'after' is saved") as caught:
             Devnet.load("after", "two")

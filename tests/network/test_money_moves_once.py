@@ -567,7 +567,7 @@ def test_a_payment_that_the_node_dropped_is_no_money_to_spend(net: LocalConnecti
     assert "sats of dropped payments" in str(held)
     with pytest.raises(InsufficientFunds) as caught:
         amy.pay(60_000, ben)
-    assert f"kept for payment {paid.txid}" in caught.value.hint
+    assert f"reserved for payment {paid.txid}" in caught.value.hint
     assert "raise_fee(" in caught.value.hint
     net.mine(1_100)  # a week of full blocks
     blocks_are(net, FULL)

@@ -106,7 +106,9 @@ class Life:
     def until_kept(self, *txids: Txid) -> None:
         """Until hosts saw these in the mempool: they send again nothing else."""
         for txid in txids:
-            until(lambda t=txid: self.said(f"transaction {t} waits") > 0, f"{txid} unseen")
+            until(
+                lambda t=txid: self.said(f"transaction {t} is in the mempool") > 0, f"{txid} unseen"
+            )
 
     def until_signed(self, request: bytes) -> Collected:
         """Once hosts have found the node again: one that has just started is slow to answer."""

@@ -491,7 +491,7 @@ def test_what_no_block_has_is_there_and_waits(w: SimpleNamespace, jars: Any) -> 
     """Who has a bitcoin is not told that he has none."""
     w.alice.transfer(w.usd, 500, w.bob)
     sats = w.alice.balance().sats
-    with pytest.raises(InsufficientFunds, match=f"sats are free; {sats:,} wait for a block"):
+    with pytest.raises(InsufficientFunds, match=f"are available; {sats:,} wait for a block"):
         w.alice.use(jars.save, 100)
     with pytest.raises(InsufficientFunds, match="500 more wait for a block") as refusal:
         w.bob.use(jars.save, 10_400)
