@@ -40,10 +40,10 @@ nitpick_ignore_regex = [
     (r"py:.*", r"(?!grail).*"),  # Python's and other packages'
     (
         r"py:.*",
-        r"grail[\w.]*\.(_\w+|[AMT]|AGuarded|Inner_co|Method|Promise)",
+        r"grail[\w.]*\.(_\w+|[AMT]|AGuarded|AHeld|Inner_co|Method|Promise)",
     ),  # private classes, type variables
     # What apps are planned and audited with: nobody makes these by hand.
-    (r"py:.*", r"grail\.contract\.(audit\.simulation|escrow|several)\..+"),
+    (r"py:.*", r"grail\.contract\.(audit\.simulation|escrow|list_fields)\..+"),
     (r"py:.*", r"grail\.(connection\.app_arguments|draft\.(escrow|app_call))\..+"),
     (r"py:.*", r"grail\.keystore\.entry\..+"),  # how entries are written: docs/protocol.md
     (r"py:.*", r"grail_(enclave|host)\..+"),  # the operators' software, which nobody imports

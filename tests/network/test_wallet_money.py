@@ -654,7 +654,7 @@ def test_a_deposit_that_could_not_be_served_is_not_paid(
     net: Connection, sats: int, terms: dict[str, int]
 ) -> None:
     amy = endowed(net, "amy", 1_000_000)
-    with pytest.raises(InvalidInput, match="too small for a peg-in"):
+    with pytest.raises(InvalidInput, match="does not pay" if terms else "too small for a peg-in"):
         amy.deposit(sats, **terms)
     assert amy.balance().sats == 1_000_000
     assert not amy.deposits()
