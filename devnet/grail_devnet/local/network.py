@@ -266,11 +266,15 @@ class LocalNetwork:
             await asyncio.sleep(0)  # lets Ctrl-C interrupt, and lets hosts read the new blocks
 
     def _mine(self, script: bytes, blocks: int, bitcoin: Bitcoin) -> None:
-        for _ in range(blocks):
-            if self.configuration.attesting is None:
-                self._ahead += BLOCK_SECONDS
-            paid = subsidy(bitcoin.chain.tip.height + 1) or bitcoin.mempool.entries
-            bitcoin.mine(script if paid else NOBODY)
+        apart = BLOCK_SECONDS if self.configuration.attesting is None else 0
+        chain, mempool = bitcoin.chain, bitcoin.mempool
+        for height in range(len(chain.blocks), len(chain.blocks) + blocks):
+            self._ahead += apart
+            if mempool.entries:
+                bitcoin.mine(script)
+            else:  # faster, since there are no transactions to choose from
+                chain.extend(script if subsidy(height) else NOBODY, (), 0, bitcoin.now)
+        mempool.mined((), bitcoin.now)
 
     # ---- rules
 

@@ -107,7 +107,8 @@ def number(n: int) -> bytes:
     if n <= 16:
         return bytes([Op.OP_1 + n - 1])
     # The number needs one more bit, because the top bit of the last byte is the sign.
-    return push(n.to_bytes(n.bit_length() // 8 + 1, "little"))
+    size = n.bit_length() // 8 + 1
+    return (n << 8 | size).to_bytes(size + 1, "little")  # the opcode of a short push is its length
 
 
 def op_return(*pieces: bytes) -> bytes:

@@ -78,7 +78,7 @@ class Chain:
 
         Raises `Rejected` if the new block is identical to one that was invalidated before.
         """
-        tip = self.tip
+        tip = self.blocks[-1]
         height, time = tip.height + 1, max(now, tip.median + 1)
         every = (coinbase(height, subsidy(height) + fees, script, txs), *txs)
         header, name = work(header_of(VERSION, tip.hash, [tx.txid for tx in every], time))
