@@ -42,3 +42,6 @@ def test_R14_several_changes_in_a_row(network: Devnet) -> None:
         assert story.recover() == 2
         found = story.books()
         assert found.supply == found.vault
+        network.change_roster(remove=["operator-08"], quorum=4)
+        network.retire("operator-08")
+        assert network.change_roster(add=1, quorum=5).joined == ("operator-09",), "not 08 again"
