@@ -6,7 +6,7 @@ import pytest
 
 import grail
 from grail import U64, Call, Escrow, PooledApp, Token, action
-from grail.wallet import payee
+from grail.connection import app_coins
 
 
 class Desk(PooledApp):
@@ -47,8 +47,8 @@ def test_one_reward_for_each_order_that_is_there(monkeypatch: pytest.MonkeyPatch
             bob.place(desk, {tickets: 5}, least=50)
             net.mine()
         read: list[object] = []
-        find = payee.namesakes
-        monkeypatch.setattr(payee, "namesakes", lambda *given: read.append(given) or find(*given))
+        find = app_coins.scripts
+        monkeypatch.setattr(app_coins, "scripts", lambda *given: read.append(given) or find(*given))
         assert [order.owner for order in desk.positions] == ["bob"] * 3
         assert len(read) == 1, "the files of all wallets are read once, not for each order"
         assert carol.use(desk.serve, list(desk.positions)[:2]).gets["USD"] == 200
