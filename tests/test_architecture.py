@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 from functools import cache
+from graphlib import TopologicalSorter
 from itertools import pairwise
 from pathlib import Path
 
@@ -87,10 +88,13 @@ MODULES = modules()
 
 
 @cache
-def imports(path: Path) -> set[str]:
-    """Modules of ours that a file imports; what stands under TYPE_CHECKING counts too."""
-    found = set()
-    for node in ast.walk(ast.parse(path.read_text())):
+def imports(path: Path, *, on_load: bool = False) -> set[str]:
+    """Modules of ours that a file imports.
+
+    Imports in functions and under TYPE_CHECKING count too, unless `on_load` is set.
+    """
+    found, tree = set(), ast.parse(path.read_text())
+    for node in tree.body if on_load else ast.walk(tree):
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom):
@@ -119,6 +123,11 @@ def test_imports_point_one_way() -> None:
         if other != "grail._native" and rank(other) > rank(module)
     ]
     assert below == []
+
+
+def test_no_modules_import_each_other_in_a_circle_when_they_load() -> None:
+    loads = {name: imports(path, on_load=True) - {name} for name, path in MODULES.items()}
+    TopologicalSorter(loads).prepare()  # raises CycleError, which names the circle
 
 
 def test_two_modules_import_the_crate() -> None:
