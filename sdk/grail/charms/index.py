@@ -128,11 +128,8 @@ class MempoolCharms:
         return self._left(*(source.at.get(script, {}) for source in (self.coins, self.made)))
 
     def holding(self, app: App) -> Iterator[tuple[OutPoint, Coin]]:
-        """The unspent coins that hold charms of this app, usually the newest first."""
-        for source in (self.made, self.coins):
-            for outpoint, coin in reversed(source.holding.get(app, {}).items()):
-                if outpoint not in self.spent:
-                    yield outpoint, coin
+        """The unspent coins that hold charms of this app."""
+        return self._left(*(source.holding.get(app, {}) for source in (self.coins, self.made)))
 
     def apps(self) -> set[App]:
         """The apps that have charms on unspent coins."""

@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from grail import codec, notebook
 from grail.apps.pool.fairness import check_size
-from grail.charms.app import Contract
+from grail.charms.app import Contract, Data
 from grail.charms.state import kind_of
 from grail.connection.app_arguments import Arguments, CoinHandle, Reader
 from grail.connection.app_coins import (
@@ -246,16 +246,13 @@ class AsyncDeployedApp:
 
     def now(self) -> AppOnChain:
         """The app at the last refresh. Raises `InvalidInput` if it has no pool on this network."""
-        ledger = self.session.ledger
-        scripts = ledger.record.guarded(self.contract, self.session.network)
-        # Each action makes a new pool, so the search ends after a few of the app's coins.
-        for coin in ledger.newest_holders(self.contract.nft, lambda state: kind_of(state) == 0):
-            if coin.output.script in scripts:
-                return self._on_chain(coin)
-        raise InvalidInput(
-            f"{self.name} is not on this network",
-            hint="deploy it here: it belongs to another network, or its deployment was undone",
-        )
+        pools = self._guarded(lambda state: kind_of(state) == 0)
+        if len(pools) != 1:
+            raise InvalidInput(
+                f"{self.name} is not on this network",
+                hint="deploy it here: it belongs to another network, or its deployment was undone",
+            )
+        return self._on_chain(pools[0])
 
     def _or_undone(self) -> AppOnChain:
         """As `now`, but also for an app whose deployment was undone by a reorganisation."""
@@ -266,9 +263,9 @@ class AsyncDeployedApp:
         context, shown = self.session.context(), self.labels.show
         return AppOnChain(self.description, self.contract, context, pool, tokens, shown)
 
-    def _guarded(self) -> list[Coin]:
+    def _guarded(self, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
         scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
-        found = self.session.ledger.holders(self.contract.nft)
+        found = self.session.ledger.holders(self.contract.nft, such)
         return [coin for coin in found if coin.output.script in scripts]
 
     def views(self, chain: AppOnChain) -> CoinViews:

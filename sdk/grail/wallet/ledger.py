@@ -260,12 +260,9 @@ class Ledger:
 
     def holders(self, app: App, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
         """The coins, confirmed or not, with a charm of this app that passes the filter `such`."""
-        return sorted(self.newest_holders(app, such), key=place)
-
-    def newest_holders(self, app: App, such: Callable[[Data], bool]) -> Iterator[Coin]:
-        """The same coins as `holders`, one by one, and usually the newest first."""
         found = self._view.holding(app)
-        return (self._coin(at, coin) for at, coin in found if such((coin.charms or {})[app]))
+        held = [self._coin(at, coin) for at, coin in found if such((coin.charms or {})[app])]
+        return sorted(held, key=place)
 
     def meet(self, script: bytes) -> None:
         """Remember a script for `owner_script`, which otherwise knows only scripts of outputs."""
