@@ -6,7 +6,7 @@ of step 9.
 
 from __future__ import annotations
 
-from grail.bitcoin.tx import MAX_STANDARD_WEIGHT
+from grail.bitcoin.tx import LOCKTIME_THRESHOLD, MAX_STANDARD_WEIGHT
 from grail.charms import rules as spell_rules
 from grail.charms.app import units
 from grail.charms.fact_list import Name
@@ -25,8 +25,6 @@ from grail_enclave.rule_results import (
 )
 from grail_enclave.sizes import check_payable, signed_weight
 
-LOCKTIME_THRESHOLD = 500_000_000
-"""An nLockTime below this value is a block height (consensus)."""
 HEIGHT_WINDOW = 1
 """If an app uses the block height, nLockTime may be at most this many blocks below the tip (step
 15)."""

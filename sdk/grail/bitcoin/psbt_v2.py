@@ -10,14 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from grail.bitcoin.psbt import MAGIC, Pair, Psbt, from_lines, write_map
-from grail.bitcoin.tx import Tx, TxIn
+from grail.bitcoin.tx import LOCKTIME_THRESHOLD, Tx, TxIn
 from grail.codec import MAX_BYTES, Reader
 from grail.dataclasses import dataclass
 from grail.errors import DecodeError, NotCanonical, TooLarge
 from grail.types import MAX_MONEY, OutPoint, Txid, TxOut
-
-TIMES_FROM = 500_000_000
-"""A lock time below this number is a block height. Otherwise it is a time (consensus rule)."""
 
 FINAL = 0xFFFFFFFF
 """The sequence of an input without a sequence field (BIP 370)."""
@@ -140,12 +137,14 @@ def _locktime(whole: _Map, inputs: Iterable[_Map]) -> int:
     """
     wanting = [known for known in inputs if {_TIME, _HEIGHT} & known.new.keys()]
     for known in wanting:
-        if _TIME in known.new and known.number(_TIME) < TIMES_FROM:
+        if _TIME in known.new and known.number(_TIME) < LOCKTIME_THRESHOLD:
             raise DecodeError(
-                f"PSBT: {known.what}: got a time below {TIMES_FROM}, which is a height"
+                f"PSBT: {known.what}: got a time below {LOCKTIME_THRESHOLD}, which is a height"
             )
-        if _HEIGHT in known.new and not 0 < known.number(_HEIGHT) < TIMES_FROM:
-            raise DecodeError(f"PSBT: {known.what}: expected a height from 1 to {TIMES_FROM - 1}")
+        if _HEIGHT in known.new and not 0 < known.number(_HEIGHT) < LOCKTIME_THRESHOLD:
+            raise DecodeError(
+                f"PSBT: {known.what}: expected a height from 1 to {LOCKTIME_THRESHOLD - 1}"
+            )
     if not wanting:
         return whole.number(_FALLBACK) if _FALLBACK in whole.new else 0
     for kind in (_HEIGHT, _TIME):

@@ -18,6 +18,9 @@ from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput
 from grail.types import MAX_MONEY, OutPoint, Txid, TxOut
 
+LOCKTIME_THRESHOLD = 500_000_000
+"""A locktime below this number is a block height. Any other is a time, in seconds since 1970."""
+
 SEQUENCE = 0xFFFFFFFD
 """The default sequence of an input. The transaction can be replaced (BIP 125), its lock time is
 active, and the input has no relative lock time."""

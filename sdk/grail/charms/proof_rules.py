@@ -5,6 +5,7 @@ These rules are steps 11 and 12 of docs/protocol.md, section 9.
 
 from __future__ import annotations
 
+from grail.bitcoin.tx import LOCKTIME_THRESHOLD
 from grail.charms.case import SpellCase
 from grail.charms.fact_list import Name
 from grail.charms.rule import refuse, rule
@@ -12,9 +13,6 @@ from grail.errors import GrailError
 
 SEQUENCE = 0xFFFFFFFD
 """The sequence that enables nLockTime and allows a replacement of the transaction."""
-
-LOCKTIME_THRESHOLD = 500_000_000
-"""nLockTime is a block height below this number. From this number on, it is a time."""
 
 
 @rule("HeightStale", "G12", "S26")

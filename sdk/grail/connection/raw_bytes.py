@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from grail.bitcoin import addresses
 from grail.bitcoin.network import Chain
 from grail.bitcoin.script import Op, ScriptType, classify
-from grail.bitcoin.tx import Tx
+from grail.bitcoin.tx import LOCKTIME_THRESHOLD, Tx
 from grail.codec import compact_size
 from grail.dataclasses import dataclass
 from grail.display import Cell, Html, Shown, amount, tag
@@ -31,8 +31,6 @@ UNREPLACED = 0xFFFFFFFE
 FINAL = 0xFFFFFFFF
 """If all inputs have this sequence number, Bitcoin ignores the transaction's locktime."""
 
-FIRST_TIME = 500_000_000
-"""A locktime below this number is a block height. Any other is a time, in seconds since 1970."""
 
 MOST = 2_000
 """Maximum number of bytes in the coloured hex dump in a notebook. The table is never cut."""
@@ -78,7 +76,7 @@ def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
 def _locktime_in_words(tx: Tx) -> str:
     if not tx.locktime or all(spent.sequence == FINAL for spent in tx.inputs):
         return "may be in any block"
-    if tx.locktime < FIRST_TIME:
+    if tx.locktime < LOCKTIME_THRESHOLD:
         return f"may be in any block after block {tx.locktime:,}"
     time = datetime.fromtimestamp(tx.locktime, UTC)
     return f"may be in any block after {time:%Y-%m-%d %H:%M:%S} UTC"

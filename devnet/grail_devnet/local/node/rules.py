@@ -6,13 +6,11 @@ from collections.abc import Callable, Sequence
 
 from grail.bitcoin.script import ScriptType, classify
 from grail.bitcoin.spv import COINBASE_MATURITY
-from grail.bitcoin.tx import MAX_WEIGHT, Tx, verify_input, verify_inputs
+from grail.bitcoin.tx import LOCKTIME_THRESHOLD, MAX_WEIGHT, Tx, verify_input, verify_inputs
 from grail.errors import Incorrect
 from grail.types import MAX_MONEY
 from grail_devnet.local.node.blocks import COIN, NULL, Block, Coin, wtxid
 
-LOCKTIME_THRESHOLD = 500_000_000
-"""Smaller lock times are block heights. All others are times."""
 FINAL = 0xFFFFFFFF
 """Sequence number of an input that ignores the transaction's lock time."""
 
