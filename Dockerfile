@@ -41,7 +41,7 @@ RUN --mount=type=secret,id=ca,target=/etc/ssl/certs/ca-certificates.crt \
     --mount=type=cache,target=/root/.cargo/registry \
     --mount=type=cache,target=/src/sdk/native/target \
     if [ ! -f /ready/_native.abi3.so ]; then cd sdk/native && PYO3_BUILD_EXTENSION_MODULE=1 cargo build --release --locked \
-        && cp target/release/lib_native.so /ready/_native.abi3.so; fi
+        --features "$(python3 features.py)" && cp target/release/lib_native.so /ready/_native.abi3.so; fi
 
 # The dependencies, as locked, less 100 MB of tests and of maps for JupyterLab's own developers.
 FROM ${BASE} AS python

@@ -8,7 +8,7 @@ unexport PYTHONDONTWRITEBYTECODE
 UNIT := "not devnet and not docs and not ext and not containers and not nightly"
 # The files in which some test has this mark: a worker reads every file that it is given, which takes it seconds.
 MARKED = $(sort $(shell grep -rl --include='test_*.py' 'mark\.$(1)\b' tests))
-CRATE := --manifest-path sdk/native/Cargo.toml --locked
+CRATE := --manifest-path sdk/native/Cargo.toml --locked --features "$$($(PYTHON) sdk/native/features.py)"
 # cargo links its own tests against the interpreter of the virtual environment
 CARGO_ENV = PYO3_PYTHON=$(CURDIR)/$(PYTHON) \
     LD_LIBRARY_PATH=$$($(PYTHON) -c 'import sysconfig; print(sysconfig.get_config_var("LIBDIR"))')

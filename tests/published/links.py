@@ -10,6 +10,7 @@ import subprocess
 import sys
 from functools import cache
 from pathlib import Path
+from runpy import run_path
 
 CRATE = Path(__file__).resolve().parents[2] / "sdk" / "native"
 
@@ -20,6 +21,7 @@ def _running() -> subprocess.Popen[str]:
     # the interpreter that the Makefile names: with another one cargo would build all anew each time
     environment = os.environ | {"PYO3_PYTHON": str(Path(sys.prefix) / "bin" / "python")}
     command = ["cargo", "build", "--release", "--locked", "--quiet", "--example", "links"]
+    command += ["--features", ",".join(run_path(str(CRATE / "features.py"))["features"]())]
     subprocess.run(command, cwd=CRATE, env=environment, check=True)
     program = CRATE / "target" / "release" / "examples" / "links"
     return subprocess.Popen(

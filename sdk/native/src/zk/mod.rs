@@ -41,6 +41,8 @@ mod simd_fq12;
 mod simd_pairing;
 #[cfg(target_arch = "x86_64")]
 mod simd_sums;
+#[cfg(target_arch = "x86_64")]
+mod simd_vectors;
 mod simulator;
 mod sparse;
 mod verifier;

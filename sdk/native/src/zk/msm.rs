@@ -3,7 +3,7 @@
 //! Pippenger's buckets with signed digits, over scalars cut in two (`scalars.rs`). A bucket's
 //! points are added in pairs, in affine coordinates and with one inversion for many pairs: six
 //! multiplications an addition, against eleven for adding to a bucket in Jacobian coordinates
-//! (arkworks 0.5). Processors with AVX2 and FMA add many pairs at a time (`simd_sums.rs`).
+//! (arkworks 0.5). Processors with AVX2 or AVX-512 add many pairs at a time (`simd_sums.rs`).
 
 use ark_bn254::Fr;
 use ark_ec::short_weierstrass::{Affine, Projective};
@@ -58,7 +58,10 @@ pub enum Bases<P: Endomorphism> {
     Plain(Vec<Affine<P>>),
     /// Points in the form for AVX2 and FMA.
     #[cfg(target_arch = "x86_64")]
-    Simd(Table<P>),
+    Avx2(Table<P, pulp::x86::V3>),
+    /// Points in the form for AVX-512.
+    #[cfg(all(target_arch = "x86_64", feature = "avx512"))]
+    Avx512(Table<P, pulp::x86::V4>),
 }
 
 impl<P: Endomorphism> Query<P> {
@@ -76,9 +79,13 @@ impl<P: Endomorphism> Query<P> {
 impl<P: Endomorphism> Bases<P> {
     /// The points must not include the identity.
     pub fn new(points: Vec<Affine<P>>) -> Self {
+        #[cfg(all(target_arch = "x86_64", feature = "avx512"))]
+        if let Some(table) = Table::new(&points) {
+            return Self::Avx512(table);
+        }
         #[cfg(target_arch = "x86_64")]
         if let Some(table) = Table::new(&points) {
-            return Self::Simd(table);
+            return Self::Avx2(table);
         }
         Self::Plain(points)
     }
@@ -88,7 +95,11 @@ impl<P: Endomorphism> Bases<P> {
         let sum = match self {
             Self::Plain(bases) => plainly(bases),
             #[cfg(target_arch = "x86_64")]
-            Self::Simd(table) => sum_by(table, terms, window).or_else(|| plainly(&table.affine())),
+            Self::Avx2(table) => sum_by(table, terms, window).or_else(|| plainly(&table.affine())),
+            #[cfg(all(target_arch = "x86_64", feature = "avx512"))]
+            Self::Avx512(table) => {
+                sum_by(table, terms, window).or_else(|| plainly(&table.affine()))
+            }
         };
         sum.unwrap_or_default() // `Plain` can hold every sum
     }
@@ -99,7 +110,11 @@ impl<P: Endomorphism> Bases<P> {
         let sums = match self {
             Self::Plain(bases) => plainly(bases),
             #[cfg(target_arch = "x86_64")]
-            Self::Simd(table) => {
+            Self::Avx2(table) => {
+                sums_by(table, picks, lengths).or_else(|| plainly(&table.affine()))
+            }
+            #[cfg(all(target_arch = "x86_64", feature = "avx512"))]
+            Self::Avx512(table) => {
                 sums_by(table, picks, lengths).or_else(|| plainly(&table.affine()))
             }
         };
@@ -189,7 +204,7 @@ mod tests {
     /// Numbers of points around the sizes of a pair, a batch of pairs, a task and a larger window.
     const SIZES: [usize; 14] = [0, 1, 2, 3, 31, 32, 33, 63, 64, 65, 127, 255, 257, 1_000];
 
-    /// Our sum equals arkworks' sum, with this processor's instructions and without them.
+    /// Our sum equals arkworks' sum, with each set of instructions that this processor has.
     fn agrees<P: Endomorphism>(bases: &[Affine<P>], scalars: &[Fr])
     where
         Projective<P>: VariableBaseMSM<MulBase = Affine<P>, ScalarField = Fr>,
@@ -199,7 +214,14 @@ mod tests {
         let scalars = Scalars::new(scalars);
         let ours = multi_scalar_product(&query, &scalars);
         assert_eq!(ours, theirs, "{} points", bases.len());
-        query.bases = Bases::Plain(bases.iter().copied().filter(|p| !p.infinity).collect());
+        let finite: Vec<_> = bases.iter().copied().filter(|p| !p.infinity).collect();
+        #[cfg(target_arch = "x86_64")]
+        if let Some(table) = Table::new(&finite) {
+            query.bases = Bases::Avx2(table);
+            let ours = multi_scalar_product(&query, &scalars);
+            assert_eq!(ours, theirs, "{} points, with AVX2", bases.len());
+        }
+        query.bases = Bases::Plain(finite);
         let ours = multi_scalar_product(&query, &scalars);
         assert_eq!(ours, theirs, "{} points, plainly", bases.len());
     }

@@ -81,12 +81,16 @@ impl Prover {
         };
         join(
             || to_coset(&mut a),
-            || join(|| to_coset(&mut b), || to_coset(&mut c)),
+            || join(|| to_coset(&mut b), || self.domain.ifft_in_place(&mut c)),
         );
-        for ((a, b), c) in a.iter_mut().zip(&b).zip(&c) {
-            *a = (*a * b - c) * self.vanishing_inverse;
+        for (a, b) in a.iter_mut().zip(&b) {
+            *a *= b;
         }
         self.coset.ifft_in_place(&mut a);
+        // Z is constant on the coset, so C is subtracted as coefficients, which saves one FFT
+        for (a, c) in a.iter_mut().zip(&c) {
+            *a = (*a - c) * self.vanishing_inverse;
+        }
         a
     }
 }

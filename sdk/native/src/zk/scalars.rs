@@ -11,7 +11,10 @@ use ark_ec::scalar_mul::glv::GLVConfig;
 use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
 use ark_ff::{BigInt, BigInteger, BigInteger256, MontFp, PrimeField, Zero};
 
-use super::inverse::Invertible;
+#[cfg(not(target_arch = "x86_64"))]
+use super::inverse::Invertible as Coordinate;
+#[cfg(target_arch = "x86_64")]
+use super::simd_field::Vectorized as Coordinate;
 
 /// The halves are below 2^127, so with digits from -2^(c-1) to 2^(c-1) - 1 this many bits hold
 /// them.
@@ -29,28 +32,18 @@ const OTHER_BY_R: BigInteger256 = BigInt!("7826605440890808530787879550156285341
 const SHORT_BY_R: BigInteger256 = BigInt!("52538187511802934231");
 
 /// Curves with lambda's endomorphism, which changes x alone.
-pub trait Endomorphism: SWCurveConfig<ScalarField = Fr, BaseField: Invertible> {
-    /// The type for many coordinates at a time.
-    #[cfg(target_arch = "x86_64")]
-    type Simd: super::simd_field::Elements<Field = Self::BaseField>;
-
+pub trait Endomorphism: SWCurveConfig<ScalarField = Fr, BaseField: Coordinate> {
     /// lambda times the point.
     fn image(point: &Affine<Self>) -> Affine<Self>;
 }
 
 impl Endomorphism for g1::Config {
-    #[cfg(target_arch = "x86_64")]
-    type Simd = super::simd_field::Base;
-
     fn image(point: &Affine<Self>) -> Affine<Self> {
         Self::endomorphism_affine(&Self::endomorphism_affine(point))
     }
 }
 
 impl Endomorphism for g2::Config {
-    #[cfg(target_arch = "x86_64")]
-    type Simd = super::simd_field::Extension;
-
     fn image(point: &Affine<Self>) -> Affine<Self> {
         Self::endomorphism_affine(point)
     }

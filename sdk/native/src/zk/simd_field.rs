@@ -1,4 +1,4 @@
-//! Elements of BN254's base field, and of its extension for G2, many at a time with AVX2 and FMA.
+//! Elements of BN254's base field, and of its extension for G2, many at a time in vectors.
 //!
 //! x stands as x 2^255 mod p (Montgomery's form), in five limbs of 51 bits with signs, near zero.
 //! Each limb is a double and keeps its place as its exponent: limb i is a multiple of 2^(51 i -
@@ -15,18 +15,20 @@
 // vectors become the shortest code
 #![allow(clippy::indexing_slicing, clippy::needless_range_loop)]
 
-use std::arch::x86_64::{__m256d, _MM_HINT_T0};
 use std::array::from_fn;
 use std::hint::black_box;
 
 use ark_bn254::{Fq, Fq2};
 use ark_ff::{AdditiveGroup, BigInt, BigInteger, PrimeField};
+use pulp::bytemuck::Zeroable;
 use pulp::x86::V3;
-use pulp::{cast, NullaryFnOnce};
+use pulp::NullaryFnOnce;
 
 use super::inverse::Invertible;
+use super::simd_vectors::Instructions;
 
-const CACHE_LINE: usize = 64;
+/// Lanes of the widest vector.
+const MOST_LANES: usize = 8;
 /// Bits of a limb.
 pub const BITS: i32 = 51;
 /// Limbs of an element.
@@ -76,9 +78,9 @@ impl Limbs {
 
 /// N vectors that are worked on together: while one waits for a result, the processor goes on with
 /// the others.
-pub type Vectors<const N: usize> = [__m256d; N];
-/// 4 N elements, limb by limb.
-pub type Packed<const N: usize> = [Vectors<N>; LIMBS];
+pub type Vectors<const N: usize, I = V3> = [<I as Instructions>::Vector; N];
+/// One element for each lane of N vectors, limb by limb.
+pub type Packed<const N: usize, I = V3> = [Vectors<N, I>; LIMBS];
 
 /// 2 to this exponent.
 pub const fn power_of_two(exponent: i32) -> f64 {
@@ -93,29 +95,29 @@ const fn centre(column: i32) -> f64 {
 }
 
 /// The constants of the arithmetic. A kernel exists only where the processor has the instructions.
-pub struct Kernel {
+pub struct Kernel<I: Instructions = V3> {
     /// Proof that the instructions are there.
-    pub simd: V3,
+    pub simd: I,
     /// The centre of each column of a product; an element's limbs are columns 5 to 9.
-    centres: [__m256d; 9],
-    pub modulus: [__m256d; LIMBS],
+    centres: [I::Vector; 9],
+    pub modulus: [I::Vector; LIMBS],
     /// -MULTIPLE, one limb up.
-    pub multiple: [__m256d; LIMBS],
-    pub minus_inverse: __m256d,
+    pub multiple: [I::Vector; LIMBS],
+    pub minus_inverse: I::Vector,
     /// An element's highest limb times this is the element divided by p, in units of the lowest
     /// limb.
-    per_modulus: __m256d,
+    per_modulus: I::Vector,
     /// Adding this rounds the product with `per_modulus` to a whole number.
-    whole: __m256d,
+    whole: I::Vector,
 }
 
-impl Kernel {
-    /// None where the processor lacks AVX2 or FMA.
+impl<I: Instructions> Kernel<I> {
+    /// None where the processor lacks the instructions.
     pub fn detect() -> Option<Self> {
-        let simd = V3::try_new()?;
+        let simd = I::detect()?;
         // hidden from the compiler, which would make each vector anew wherever it is used
-        let vector = |value: f64| cast::<[f64; 4], __m256d>([black_box(value); 4]);
-        let limbs = |limbs: [i64; LIMBS], lowest: i32| -> [__m256d; LIMBS] {
+        let vector = |value: f64| black_box(I::vector(|_| value));
+        let limbs = |limbs: [i64; LIMBS], lowest: i32| -> [I::Vector; LIMBS] {
             from_fn(|i| vector(limbs[i] as f64 * power_of_two(BITS * (i as i32 + lowest))))
         };
         Some(Self {
@@ -130,33 +132,38 @@ impl Kernel {
     }
 
     #[inline(always)]
-    fn plus<const N: usize>(&self, mut a: Vectors<N>, b: Vectors<N>) -> Vectors<N> {
+    fn plus<const N: usize>(&self, mut a: Vectors<N, I>, b: Vectors<N, I>) -> Vectors<N, I> {
         for n in 0..N {
-            a[n] = self.simd.avx._mm256_add_pd(a[n], b[n]);
+            a[n] = self.simd.add(a[n], b[n]);
         }
         a
     }
 
     #[inline(always)]
-    fn less<const N: usize>(&self, mut a: Vectors<N>, b: Vectors<N>) -> Vectors<N> {
+    fn less<const N: usize>(&self, mut a: Vectors<N, I>, b: Vectors<N, I>) -> Vectors<N, I> {
         for n in 0..N {
-            a[n] = self.simd.avx._mm256_sub_pd(a[n], b[n]);
+            a[n] = self.simd.subtract(a[n], b[n]);
         }
         a
     }
 
     /// a b + c, rounded once.
     #[inline(always)]
-    fn fused<const N: usize>(&self, a: Vectors<N>, b: Vectors<N>, mut c: Vectors<N>) -> Vectors<N> {
+    fn fused<const N: usize>(
+        &self,
+        a: Vectors<N, I>,
+        b: Vectors<N, I>,
+        mut c: Vectors<N, I>,
+    ) -> Vectors<N, I> {
         for n in 0..N {
-            c[n] = self.simd.fma._mm256_fmadd_pd(a[n], b[n], c[n]);
+            c[n] = self.simd.fused(a[n], b[n], c[n]);
         }
         c
     }
 
     /// Column `place` of a product, which begins with the carry of the column before.
     #[inline(always)]
-    fn column<const N: usize>(&self, place: usize, units: Vectors<N>) -> Column<'_, N> {
+    fn column<const N: usize>(&self, place: usize, units: Vectors<N, I>) -> Column<'_, N, I> {
         let centre = [self.centres[place]; N];
         Column {
             kernel: self,
@@ -165,49 +172,21 @@ impl Kernel {
             low: units,
         }
     }
-
-    /// Rows of four numbers become columns.
-    #[inline(always)]
-    fn turned(&self, [a, b, c, d]: [__m256d; 4]) -> [__m256d; 4] {
-        let avx = self.simd.avx;
-        let (even, odd) = (avx._mm256_unpacklo_pd(a, b), avx._mm256_unpackhi_pd(a, b));
-        let (even2, odd2) = (avx._mm256_unpacklo_pd(c, d), avx._mm256_unpackhi_pd(c, d));
-        [
-            avx._mm256_permute2f128_pd::<0x20>(even, even2),
-            avx._mm256_permute2f128_pd::<0x20>(odd, odd2),
-            avx._mm256_permute2f128_pd::<0x31>(even, even2),
-            avx._mm256_permute2f128_pd::<0x31>(odd, odd2),
-        ]
-    }
-
-    /// Prefetches a value that will be read soon.
-    #[inline(always)]
-    pub fn fetch<T>(&self, value: &T) {
-        let start = std::ptr::from_ref(value).cast::<i8>();
-        for line in (0..size_of::<T>()).step_by(CACHE_LINE) {
-            self.simd
-                .sse
-                ._mm_prefetch::<_MM_HINT_T0>(start.wrapping_add(line));
-        }
-        self.simd
-            .sse
-            ._mm_prefetch::<_MM_HINT_T0>(start.wrapping_add(size_of::<T>() - 1));
-    }
 }
 
 /// The sum of products at one place, in two parts.
-struct Column<'a, const N: usize> {
-    kernel: &'a Kernel,
-    centre: Vectors<N>,
+struct Column<'a, const N: usize, I: Instructions> {
+    kernel: &'a Kernel<I>,
+    centre: Vectors<N, I>,
     /// The centre and whole units of the next column; at most 2^51 of them, which is four products.
-    high: Vectors<N>,
+    high: Vectors<N, I>,
     /// The rest: at most 2^53, which is what eight products leave.
-    low: Vectors<N>,
+    low: Vectors<N, I>,
 }
 
-impl<const N: usize> Column<'_, N> {
+impl<const N: usize, I: Instructions> Column<'_, N, I> {
     #[inline(always)]
-    fn add(&mut self, a: Vectors<N>, b: Vectors<N>) {
+    fn add(&mut self, a: Vectors<N, I>, b: Vectors<N, I>) {
         let k = self.kernel;
         let high = k.fused(a, b, self.high);
         self.low = k.plus(self.low, k.fused(a, b, k.less(self.high, high)));
@@ -216,7 +195,7 @@ impl<const N: usize> Column<'_, N> {
 
     /// Leaves at most half a unit of the next column in `low`, and hands up the rest.
     #[inline(always)]
-    fn carry(&mut self) -> Vectors<N> {
+    fn carry(&mut self) -> Vectors<N, I> {
         let k = self.kernel;
         let high = k.plus(self.high, self.low);
         self.low = k.less(self.low, k.less(high, self.high));
@@ -228,29 +207,31 @@ impl<const N: usize> Column<'_, N> {
 /// x y / 2^255 modulo p; of x with itself when `SQUARE`. Not inlined, as it is long and called from
 /// many places.
 #[inline(never)]
-fn multiply<const N: usize, const SQUARE: bool>(
-    k: &Kernel,
-    x: &Packed<N>,
-    y: &Packed<N>,
-    to: &mut Packed<N>,
+fn multiply<const N: usize, const SQUARE: bool, I: Instructions>(
+    k: &Kernel<I>,
+    x: &Packed<N, I>,
+    y: &Packed<N, I>,
+    to: &mut Packed<N, I>,
 ) {
-    k.simd.vectorize(Product::<N, SQUARE>(k, x, y, to));
+    k.simd.run(Product::<N, SQUARE, I>(k, x, y, to));
 }
 
-struct Product<'a, const N: usize, const SQUARE: bool>(
-    &'a Kernel,
-    &'a Packed<N>,
-    &'a Packed<N>,
-    &'a mut Packed<N>,
+struct Product<'a, const N: usize, const SQUARE: bool, I: Instructions>(
+    &'a Kernel<I>,
+    &'a Packed<N, I>,
+    &'a Packed<N, I>,
+    &'a mut Packed<N, I>,
 );
 
-impl<const N: usize, const SQUARE: bool> NullaryFnOnce for Product<'_, N, SQUARE> {
+impl<const N: usize, const SQUARE: bool, I: Instructions> NullaryFnOnce
+    for Product<'_, N, SQUARE, I>
+{
     type Output = ();
 
     #[inline(always)]
     fn call(self) {
         let Self(k, x, y, to) = self;
-        product_by_columns::<N, SQUARE>(k, x, y, to);
+        product_by_columns::<N, SQUARE, I>(k, x, y, to);
     }
 }
 
@@ -261,11 +242,11 @@ impl<const N: usize, const SQUARE: bool> NullaryFnOnce for Product<'_, N, SQUARE
 /// the column itself; column 4 by a multiple of p, as the result would be too large otherwise. A
 /// column with more products than it can hold is carried twice.
 #[inline(always)]
-fn product_by_columns<const N: usize, const SQUARE: bool>(
-    k: &Kernel,
-    x: &Packed<N>,
-    y: &Packed<N>,
-    to: &mut Packed<N>,
+fn product_by_columns<const N: usize, const SQUARE: bool, I: Instructions>(
+    k: &Kernel<I>,
+    x: &Packed<N, I>,
+    y: &Packed<N, I>,
+    to: &mut Packed<N, I>,
 ) {
     macro_rules! limbs { ($column:ident: $($i:literal $j:literal),+) => { $(
         if !SQUARE {
@@ -279,7 +260,7 @@ fn product_by_columns<const N: usize, const SQUARE: bool>(
     macro_rules! quotient { ($column:ident: $($digit:ident $limb:literal),+) => {
         $( $column.add($digit, [k.multiple[$limb]; N]); )+
     } }
-    let mut c = k.column(0, [cast([-0.0f64; 4]); N]);
+    let mut c = k.column(0, [I::vector(|_| -0.0); N]);
     limbs!(c: 0 0);
     let up = c.carry();
     let q0 = c.low;
@@ -339,7 +320,11 @@ fn product_by_columns<const N: usize, const SQUARE: bool>(
 }
 
 #[inline(always)]
-fn difference<const N: usize>(k: &Kernel, x: &Packed<N>, y: &Packed<N>) -> Packed<N> {
+fn difference<const N: usize, I: Instructions>(
+    k: &Kernel<I>,
+    x: &Packed<N, I>,
+    y: &Packed<N, I>,
+) -> Packed<N, I> {
     let mut less = *x;
     for i in 0..LIMBS {
         less[i] = k.less(x[i], y[i]);
@@ -348,7 +333,11 @@ fn difference<const N: usize>(k: &Kernel, x: &Packed<N>, y: &Packed<N>) -> Packe
 }
 
 #[inline(always)]
-fn sum<const N: usize>(k: &Kernel, x: &Packed<N>, y: &Packed<N>) -> Packed<N> {
+fn sum<const N: usize, I: Instructions>(
+    k: &Kernel<I>,
+    x: &Packed<N, I>,
+    y: &Packed<N, I>,
+) -> Packed<N, I> {
     let mut sum = *x;
     for i in 0..LIMBS {
         sum[i] = k.plus(x[i], y[i]);
@@ -358,7 +347,7 @@ fn sum<const N: usize>(k: &Kernel, x: &Packed<N>, y: &Packed<N>) -> Packed<N> {
 
 /// The same number with settled limbs.
 #[inline(always)]
-fn settled<const N: usize>(k: &Kernel, mut x: Packed<N>) -> Packed<N> {
+fn settled<const N: usize, I: Instructions>(k: &Kernel<I>, mut x: Packed<N, I>) -> Packed<N, I> {
     for i in 0..LIMBS - 1 {
         let centre = [k.centres[LIMBS + i]; N];
         let up = k.less(k.plus(x[i], centre), centre);
@@ -370,7 +359,10 @@ fn settled<const N: usize>(k: &Kernel, mut x: Packed<N>) -> Packed<N> {
 
 /// The same element, at most p / 2 and settled.
 #[inline(always)]
-pub fn reduced<const N: usize>(k: &Kernel, mut x: Packed<N>) -> Packed<N> {
+pub fn reduced<const N: usize, I: Instructions>(
+    k: &Kernel<I>,
+    mut x: Packed<N, I>,
+) -> Packed<N, I> {
     let whole = [k.whole; N];
     let times = k.less(whole, k.fused(x[4], [k.per_modulus; N], whole));
     for i in 0..LIMBS {
@@ -424,106 +416,31 @@ fn number_of(limbs: &Limbs) -> BigInt<4> {
     number
 }
 
-/// Elements of one field, `LANES` at a time.
-pub trait Elements: Copy {
-    /// One element in arkworks' form.
-    type Field: Invertible;
+/// A field whose elements can be worked on in vectors.
+pub trait Vectorized: Invertible {
     /// One element in memory.
-    type One: Copy + Default + Send + Sync;
-    /// How many elements there are.
-    const LANES: usize;
+    type Stored: Copy + Default + Send + Sync;
+    /// Many elements in vectors.
+    type Many<I: Instructions>: Elements<I, Field = Self>;
 
     /// The element as it stands in memory, at most p / 2.
-    fn one(element: &Self::Field) -> Self::One;
+    fn stored(&self) -> Self::Stored;
     /// The element in arkworks' form.
-    fn element(one: &Self::One) -> Self::Field;
+    fn from_stored(one: &Self::Stored) -> Self;
     /// The element's negative.
-    fn opposite(one: &Self::One) -> Self::One;
-    /// Zeros.
-    fn zero() -> Self;
-    /// Reads one element for each lane.
-    fn read<'a>(k: &Kernel, one: impl Fn(usize) -> &'a Self::One) -> Self
-    where
-        Self::One: 'a;
-    /// Hands out each lane's element.
-    fn write(&self, k: &Kernel, put: impl FnMut(usize, Self::One));
-    /// Each element times the sign of its lane, 1 or -1.
-    fn signed(&self, k: &Kernel, sign: impl Fn(usize) -> f64) -> Self;
-    /// Puts the product, lane by lane, in place of `to`.
-    fn times(&self, other: &Self, k: &Kernel, to: &mut Self);
-    /// Puts the product with itself in place of `to`.
-    fn square(&self, k: &Kernel, to: &mut Self);
-    /// The sum, which must not be a factor of a product.
-    fn plus(&self, other: &Self, k: &Kernel) -> Self;
-    /// The difference, which may be a factor of a product if both elements are reduced.
-    fn minus(&self, other: &Self, k: &Kernel) -> Self;
-    /// The difference, reduced: at most p / 2.
-    fn minus_reduced(&self, other: &Self, k: &Kernel) -> Self;
+    fn opposite(one: &Self::Stored) -> Self::Stored;
 }
 
-/// Zeros in every lane.
-#[inline(always)]
-pub fn zero<const N: usize>() -> Packed<N> {
-    [[cast([0.0f64; 4]); N]; LIMBS]
-}
+/// One element of a field in memory.
+pub type Stored<F> = <F as Vectorized>::Stored;
 
-/// Reads 4 N elements from memory.
-#[inline(always)]
-fn read<'a, const N: usize>(k: &Kernel, one: impl Fn(usize) -> &'a Limbs) -> Packed<N> {
-    let mut packed = zero();
-    for n in 0..N {
-        let (a, b, c, d) = (one(4 * n), one(4 * n + 1), one(4 * n + 2), one(4 * n + 3));
-        let low = k.turned([cast(a.low), cast(b.low), cast(c.low), cast(d.low)]);
-        for limb in 0..4 {
-            packed[limb][n] = low[limb];
-        }
-        packed[4][n] = cast([a.top, b.top, c.top, d.top]);
-    }
-    packed
-}
+impl Vectorized for Fq {
+    type Stored = Limbs;
+    type Many<I: Instructions> = Base<I>;
 
-#[inline(always)]
-fn write<const N: usize>(k: &Kernel, packed: &Packed<N>, mut put: impl FnMut(usize, Limbs)) {
-    for n in 0..N {
-        let low = k.turned([packed[0][n], packed[1][n], packed[2][n], packed[3][n]]);
-        let top: [f64; 4] = cast(packed[4][n]);
-        for lane in 0..4 {
-            let (low, top) = (cast(low[lane]), top[lane]);
-            put(4 * n + lane, Limbs { low, top });
-        }
-    }
-}
-
-#[inline(always)]
-fn signed<const N: usize>(k: &Kernel, x: &Packed<N>, sign: impl Fn(usize) -> f64) -> Packed<N> {
-    let mut signed = *x;
-    for n in 0..N {
-        let lanes = [
-            sign(4 * n),
-            sign(4 * n + 1),
-            sign(4 * n + 2),
-            sign(4 * n + 3),
-        ];
-        let signs: __m256d = cast(lanes);
-        for limb in &mut signed {
-            limb[n] = k.simd.avx._mm256_mul_pd(limb[n], signs);
-        }
-    }
-    signed
-}
-
-/// Twelve elements of the base field.
-#[derive(Clone, Copy)]
-pub struct Base(Packed<3>);
-
-impl Elements for Base {
-    type Field = Fq;
-    type One = Limbs;
-    const LANES: usize = 12;
-
-    fn one(element: &Fq) -> Limbs {
+    fn stored(&self) -> Limbs {
         // arkworks' form is x 2^256
-        let mut half = element.0;
+        let mut half = self.0;
         if half.is_odd() {
             half.add_with_carry(&Fq::MODULUS);
         }
@@ -536,13 +453,134 @@ impl Elements for Base {
         Self::opposite(&limbs_of(&opposite))
     }
 
-    fn element(one: &Limbs) -> Fq {
+    fn from_stored(one: &Limbs) -> Fq {
         Fq::new_unchecked(number_of(one)).double()
     }
 
     fn opposite(one: &Limbs) -> Limbs {
         Limbs::new(one.all().map(|limb| -limb))
     }
+}
+
+impl Vectorized for Fq2 {
+    type Stored = [Limbs; 2];
+    type Many<I: Instructions> = Extension<I>;
+
+    fn stored(&self) -> [Limbs; 2] {
+        [self.c0.stored(), self.c1.stored()]
+    }
+
+    fn from_stored(one: &[Limbs; 2]) -> Fq2 {
+        Fq2::new(Fq::from_stored(&one[0]), Fq::from_stored(&one[1]))
+    }
+
+    fn opposite(one: &[Limbs; 2]) -> [Limbs; 2] {
+        one.map(|part| Fq::opposite(&part))
+    }
+}
+
+/// Elements of one field, `LANES` at a time.
+pub trait Elements<I: Instructions>: Copy {
+    /// One element in arkworks' form.
+    type Field: Vectorized;
+    /// How many elements there are.
+    const LANES: usize;
+
+    /// Zeros.
+    fn zero() -> Self;
+    /// Reads one element for each lane.
+    fn read<'a>(k: &Kernel<I>, one: impl Fn(usize) -> &'a Stored<Self::Field>) -> Self
+    where
+        Stored<Self::Field>: 'a;
+    /// Hands out each lane's element.
+    fn write(&self, k: &Kernel<I>, put: impl FnMut(usize, Stored<Self::Field>));
+    /// Each element times the sign of its lane, 1 or -1.
+    fn signed(&self, k: &Kernel<I>, sign: impl Fn(usize) -> f64) -> Self;
+    /// Puts the product, lane by lane, in place of `to`.
+    fn times(&self, other: &Self, k: &Kernel<I>, to: &mut Self);
+    /// Puts the product with itself in place of `to`.
+    fn square(&self, k: &Kernel<I>, to: &mut Self);
+    /// The sum, which must not be a factor of a product.
+    fn plus(&self, other: &Self, k: &Kernel<I>) -> Self;
+    /// The difference, which may be a factor of a product if both elements are reduced.
+    fn minus(&self, other: &Self, k: &Kernel<I>) -> Self;
+    /// The difference, reduced: at most p / 2.
+    fn minus_reduced(&self, other: &Self, k: &Kernel<I>) -> Self;
+}
+
+/// Zeros in every lane.
+#[inline(always)]
+pub fn zero<const N: usize, V: Zeroable + Copy>() -> [[V; N]; LIMBS] {
+    [[V::zeroed(); N]; LIMBS]
+}
+
+/// Reads one element for each lane of N vectors.
+#[inline(always)]
+fn read<'a, const N: usize, I: Instructions>(
+    k: &Kernel<I>,
+    one: impl Fn(usize) -> &'a Limbs,
+) -> Packed<N, I> {
+    let mut packed = zero();
+    for n in 0..N {
+        let low = k.simd.columns(
+            #[inline(always)]
+            |lane| one(I::WIDTH * n + lane).low,
+        );
+        for limb in 0..4 {
+            packed[limb][n] = low[limb];
+        }
+        packed[4][n] = I::vector(
+            #[inline(always)]
+            |lane| one(I::WIDTH * n + lane).top,
+        );
+    }
+    packed
+}
+
+#[inline(always)]
+fn write<const N: usize, I: Instructions>(
+    k: &Kernel<I>,
+    packed: &Packed<N, I>,
+    mut put: impl FnMut(usize, Limbs),
+) {
+    for n in 0..N {
+        k.simd.rows(
+            [packed[0][n], packed[1][n], packed[2][n], packed[3][n]],
+            #[inline(always)]
+            |lane, low| {
+                let top = I::lane(packed[4][n], lane);
+                put(I::WIDTH * n + lane, Limbs { low, top });
+            },
+        );
+    }
+}
+
+#[inline(always)]
+fn signed<const N: usize, I: Instructions>(
+    k: &Kernel<I>,
+    x: &Packed<N, I>,
+    sign: impl Fn(usize) -> f64,
+) -> Packed<N, I> {
+    let mut signed = *x;
+    for n in 0..N {
+        let signs = I::vector(
+            #[inline(always)]
+            |lane| sign(I::WIDTH * n + lane),
+        );
+        for limb in &mut signed {
+            limb[n] = k.simd.multiply(limb[n], signs);
+        }
+    }
+    signed
+}
+
+/// Three vectors of elements of the base field.
+#[derive(Clone, Copy)]
+pub struct Base<I: Instructions>(Packed<3, I>);
+
+impl<I: Instructions> Elements<I> for Base<I> {
+    type Field = Fq;
+    const LANES: usize = 3 * I::WIDTH;
 
     #[inline(always)]
     fn zero() -> Self {
@@ -550,53 +588,53 @@ impl Elements for Base {
     }
 
     #[inline(always)]
-    fn read<'a>(k: &Kernel, one: impl Fn(usize) -> &'a Limbs) -> Self {
+    fn read<'a>(k: &Kernel<I>, one: impl Fn(usize) -> &'a Limbs) -> Self {
         Self(read(k, one))
     }
 
     #[inline(always)]
-    fn write(&self, k: &Kernel, put: impl FnMut(usize, Limbs)) {
+    fn write(&self, k: &Kernel<I>, put: impl FnMut(usize, Limbs)) {
         write(k, &self.0, put);
     }
 
     #[inline(always)]
-    fn signed(&self, k: &Kernel, sign: impl Fn(usize) -> f64) -> Self {
+    fn signed(&self, k: &Kernel<I>, sign: impl Fn(usize) -> f64) -> Self {
         Self(signed(k, &self.0, sign))
     }
 
     #[inline(always)]
-    fn times(&self, other: &Self, k: &Kernel, to: &mut Self) {
-        multiply::<3, false>(k, &self.0, &other.0, &mut to.0);
+    fn times(&self, other: &Self, k: &Kernel<I>, to: &mut Self) {
+        multiply::<3, false, I>(k, &self.0, &other.0, &mut to.0);
     }
 
     #[inline(always)]
-    fn square(&self, k: &Kernel, to: &mut Self) {
-        multiply::<3, true>(k, &self.0, &self.0, &mut to.0);
+    fn square(&self, k: &Kernel<I>, to: &mut Self) {
+        multiply::<3, true, I>(k, &self.0, &self.0, &mut to.0);
     }
 
     #[inline(always)]
-    fn plus(&self, other: &Self, k: &Kernel) -> Self {
+    fn plus(&self, other: &Self, k: &Kernel<I>) -> Self {
         Self(sum(k, &self.0, &other.0))
     }
 
     #[inline(always)]
-    fn minus(&self, other: &Self, k: &Kernel) -> Self {
+    fn minus(&self, other: &Self, k: &Kernel<I>) -> Self {
         Self(settled(k, difference(k, &self.0, &other.0)))
     }
 
     #[inline(always)]
-    fn minus_reduced(&self, other: &Self, k: &Kernel) -> Self {
+    fn minus_reduced(&self, other: &Self, k: &Kernel<I>) -> Self {
         Self(reduced(k, difference(k, &self.0, &other.0)))
     }
 }
 
-/// Four elements of the extension by i with i^2 = -1: real parts, then imaginary parts.
+/// A vector of elements of the extension by i with i^2 = -1: real parts, then imaginary parts.
 #[derive(Clone, Copy)]
-pub struct Extension([Packed<1>; 2]);
+pub struct Extension<I: Instructions>([Packed<1, I>; 2]);
 
 /// Packed side by side, so that their products are worked on together.
 #[inline(always)]
-fn beside<const N: usize>(all: [&Packed<1>; N]) -> Packed<N> {
+fn beside<const N: usize, V: Zeroable + Copy>(all: [&[[V; 1]; LIMBS]; N]) -> [[V; N]; LIMBS] {
     let mut packed = zero();
     for n in 0..N {
         for i in 0..LIMBS {
@@ -608,7 +646,7 @@ fn beside<const N: usize>(all: [&Packed<1>; N]) -> Packed<N> {
 
 /// The n-th of the elements that `beside` packed.
 #[inline(always)]
-fn apart<const N: usize>(all: &Packed<N>, n: usize) -> Packed<1> {
+fn apart<const N: usize, V: Zeroable + Copy>(all: &[[V; N]; LIMBS], n: usize) -> [[V; 1]; LIMBS] {
     let mut one = zero();
     for i in 0..LIMBS {
         one[i] = [all[i][n]];
@@ -616,22 +654,9 @@ fn apart<const N: usize>(all: &Packed<N>, n: usize) -> Packed<1> {
     one
 }
 
-impl Elements for Extension {
+impl<I: Instructions> Elements<I> for Extension<I> {
     type Field = Fq2;
-    type One = [Limbs; 2];
-    const LANES: usize = 4;
-
-    fn one(element: &Fq2) -> [Limbs; 2] {
-        [Base::one(&element.c0), Base::one(&element.c1)]
-    }
-
-    fn element(one: &[Limbs; 2]) -> Fq2 {
-        Fq2::new(Base::element(&one[0]), Base::element(&one[1]))
-    }
-
-    fn opposite(one: &[Limbs; 2]) -> [Limbs; 2] {
-        one.map(|part| Base::opposite(&part))
-    }
+    const LANES: usize = I::WIDTH;
 
     #[inline(always)]
     fn zero() -> Self {
@@ -639,7 +664,7 @@ impl Elements for Extension {
     }
 
     #[inline(always)]
-    fn read<'a>(k: &Kernel, one: impl Fn(usize) -> &'a [Limbs; 2]) -> Self {
+    fn read<'a>(k: &Kernel<I>, one: impl Fn(usize) -> &'a [Limbs; 2]) -> Self {
         let real = read(
             k,
             #[inline(always)]
@@ -654,33 +679,34 @@ impl Elements for Extension {
     }
 
     #[inline(always)]
-    fn write(&self, k: &Kernel, mut put: impl FnMut(usize, [Limbs; 2])) {
-        let mut ones = [[Limbs::default(); 2]; 4];
-        for (part, packed) in self.0.iter().enumerate() {
-            write(
-                k,
-                packed,
-                #[inline(always)]
-                |lane, one| ones[lane][part] = one,
-            );
-        }
-        for (lane, one) in ones.into_iter().enumerate() {
-            put(lane, one);
-        }
+    fn write(&self, k: &Kernel<I>, mut put: impl FnMut(usize, [Limbs; 2])) {
+        let mut real = [Limbs::default(); MOST_LANES];
+        write(
+            k,
+            &self.0[0],
+            #[inline(always)]
+            |lane, one| real[lane] = one,
+        );
+        write(
+            k,
+            &self.0[1],
+            #[inline(always)]
+            |lane, one| put(lane, [real[lane], one]),
+        );
     }
 
     #[inline(always)]
-    fn signed(&self, k: &Kernel, sign: impl Fn(usize) -> f64) -> Self {
+    fn signed(&self, k: &Kernel<I>, sign: impl Fn(usize) -> f64) -> Self {
         Self([signed(k, &self.0[0], &sign), signed(k, &self.0[1], &sign)])
     }
 
     /// Karatsuba's method: three products instead of four.
     #[inline(always)]
-    fn times(&self, other: &Self, k: &Kernel, to: &mut Self) {
+    fn times(&self, other: &Self, k: &Kernel<I>, to: &mut Self) {
         let ([a, b], [c, d]) = (&self.0, &other.0);
         let (ab, cd) = (reduced(k, sum(k, a, b)), reduced(k, sum(k, c, d)));
         let mut products = zero();
-        multiply::<3, false>(k, &beside([a, b, &ab]), &beside([c, d, &cd]), &mut products);
+        multiply::<3, false, I>(k, &beside([a, b, &ab]), &beside([c, d, &cd]), &mut products);
         let (ac, bd) = (apart(&products, 0), apart(&products, 1));
         let real = difference(k, &ac, &bd);
         let other = difference(k, &apart(&products, 2), &sum(k, &ac, &bd));
@@ -689,24 +715,24 @@ impl Elements for Extension {
 
     /// (a + b) (a - b) and 2 a b.
     #[inline(always)]
-    fn square(&self, k: &Kernel, to: &mut Self) {
+    fn square(&self, k: &Kernel<I>, to: &mut Self) {
         let [a, b] = &self.0;
         let (sum_of, difference_of) = (sum(k, a, b), difference(k, a, b));
         let (s, d) = (reduced(k, sum_of), reduced(k, difference_of));
         let mut products = zero();
-        multiply::<2, false>(k, &beside([&s, a]), &beside([&d, b]), &mut products);
+        multiply::<2, false, I>(k, &beside([&s, a]), &beside([&d, b]), &mut products);
         let half = apart(&products, 1);
         *to = Self([apart(&products, 0), reduced(k, sum(k, &half, &half))]);
     }
 
     #[inline(always)]
-    fn plus(&self, other: &Self, k: &Kernel) -> Self {
+    fn plus(&self, other: &Self, k: &Kernel<I>) -> Self {
         let ([a, b], [c, d]) = (&self.0, &other.0);
         Self([sum(k, a, c), sum(k, b, d)])
     }
 
     #[inline(always)]
-    fn minus(&self, other: &Self, k: &Kernel) -> Self {
+    fn minus(&self, other: &Self, k: &Kernel<I>) -> Self {
         let ([a, b], [c, d]) = (&self.0, &other.0);
         Self([
             settled(k, difference(k, a, c)),
@@ -715,7 +741,7 @@ impl Elements for Extension {
     }
 
     #[inline(always)]
-    fn minus_reduced(&self, other: &Self, k: &Kernel) -> Self {
+    fn minus_reduced(&self, other: &Self, k: &Kernel<I>) -> Self {
         let ([a, b], [c, d]) = (&self.0, &other.0);
         Self([
             reduced(k, difference(k, a, c)),
@@ -781,24 +807,28 @@ pub mod tests {
     }
 
     /// The element of each lane.
-    fn ones<E: Elements>(k: &Kernel, elements: &E) -> Vec<E::One> {
-        let mut ones = vec![E::One::default(); E::LANES];
+    fn ones<I: Instructions, E: Elements<I>>(k: &Kernel<I>, elements: &E) -> Vec<Stored<E::Field>> {
+        let mut ones = vec![Stored::<E::Field>::default(); E::LANES];
         elements.write(k, |lane, one| ones[lane] = one);
         ones
     }
 
     /// Each operation is that of the plain field, in every lane.
-    fn agrees<E: Elements>(k: &Kernel, draw: impl Fn() -> E::One)
+    fn agrees<I: Instructions, E: Elements<I>>(k: &Kernel<I>, draw: impl Fn() -> Stored<E::Field>)
     where
         E::Field: UniformRand,
     {
-        let all: [Vec<E::One>; 2] = from_fn(|_| (0..E::LANES).map(|_| draw()).collect());
+        let all: [Vec<Stored<E::Field>>; 2] = from_fn(|_| (0..E::LANES).map(|_| draw()).collect());
         let [x, y] = all.each_ref().map(|ones| E::read(k, |lane| &ones[lane]));
-        let plain = all.map(|ones| ones.iter().map(E::element).collect::<Vec<_>>());
+        let plain = all.map(|ones| ones.iter().map(E::Field::from_stored).collect::<Vec<_>>());
         let check = |name: &str, result: E, expected: &dyn Fn(E::Field, E::Field) -> E::Field| {
             for (lane, one) in ones(k, &result).iter().enumerate() {
                 let (x, y) = (plain[0][lane], plain[1][lane]);
-                assert_eq!(E::element(one), expected(x, y), "{name} of {x} and {y}");
+                assert_eq!(
+                    E::Field::from_stored(one),
+                    expected(x, y),
+                    "{name} of {x} and {y}"
+                );
             }
         };
         let times = |x: &E, y: &E| {
@@ -825,19 +855,30 @@ pub mod tests {
         let signed = x.signed(k, |lane| if lane % 2 == 0 { 1.0 } else { -1.0 });
         for (lane, one) in ones(k, &signed).iter().enumerate() {
             let x = plain[0][lane];
-            assert_eq!(E::element(one), if lane % 2 == 0 { x } else { -x });
+            assert_eq!(
+                E::Field::from_stored(one),
+                if lane % 2 == 0 { x } else { -x }
+            );
+        }
+    }
+
+    fn both_fields_agree<I: Instructions>() {
+        let Some(k) = Kernel::<I>::detect() else {
+            return;
+        };
+        let stream = std::cell::RefCell::new(stream());
+        for _ in 0..3_000 {
+            agrees::<I, Base<I>>(&k, || drawn(&mut *stream.borrow_mut(), 104));
+            agrees::<I, Base<I>>(&k, || Fq::rand(&mut *stream.borrow_mut()).stored());
+            agrees::<I, Extension<I>>(&k, || from_fn(|_| drawn(&mut *stream.borrow_mut(), 104)));
         }
     }
 
     #[test]
     fn agrees_with_the_plain_field() {
-        let Some(k) = Kernel::detect() else { return };
-        let stream = std::cell::RefCell::new(stream());
-        for _ in 0..3_000 {
-            agrees::<Base>(&k, || drawn(&mut *stream.borrow_mut(), 104));
-            agrees::<Base>(&k, || Base::one(&Fq::rand(&mut *stream.borrow_mut())));
-            agrees::<Extension>(&k, || from_fn(|_| drawn(&mut *stream.borrow_mut(), 104)));
-        }
+        both_fields_agree::<V3>();
+        #[cfg(feature = "avx512")]
+        both_fields_agree::<pulp::x86::V4>();
     }
 
     #[test]
@@ -851,11 +892,8 @@ pub mod tests {
         ];
         let random: Vec<Fq> = (0..1_000).map(|_| Fq::rand(&mut stream)).collect();
         for element in edges.iter().chain(&random) {
-            assert_eq!(Base::element(&Base::one(element)), *element);
-            assert_eq!(
-                Base::element(&Base::opposite(&Base::one(element))),
-                -*element
-            );
+            assert_eq!(Fq::from_stored(&element.stored()), *element);
+            assert_eq!(Fq::from_stored(&Fq::opposite(&element.stored())), -*element);
         }
     }
 }

@@ -11,11 +11,11 @@
 use std::arch::x86_64::{__m256d, __m256i};
 use std::array::from_fn;
 
-use ark_bn254::{Fq12, Fq2, Fq6};
+use ark_bn254::{Fq, Fq12, Fq2, Fq6};
 use pulp::{cast, NullaryFnOnce};
 
 use super::simd_field::{
-    power_of_two, reduced, zero, Base, Elements, Kernel, Limbs, Packed, Vectors, BITS, LIMBS, UNIT,
+    power_of_two, reduced, zero, Kernel, Limbs, Packed, Vectorized, Vectors, BITS, LIMBS, UNIT,
 };
 
 /// Coefficients of a polynomial.
@@ -41,7 +41,7 @@ impl Element {
     pub fn new<const N: usize>(coefficients: [(usize, &Fq2); N]) -> Self {
         let mut element = Self([[[0.0; 2]; TERMS]; LIMBS]);
         for (term, Fq2 { c0, c1, .. }) in coefficients {
-            let (real, other) = (Base::one(c0).all(), Base::one(c1).all());
+            let (real, other) = (c0.stored().all(), c1.stored().all());
             for limb in 0..LIMBS {
                 element.0[limb][term] = [real[limb], other[limb]];
             }
@@ -99,7 +99,7 @@ impl From<&Fq12> for Element {
 impl From<&Element> for Fq12 {
     fn from(element: &Element) -> Self {
         let [a, b, c, d, e, f] = from_fn(|term| {
-            let part = |part| Base::element(&Limbs::new(element.0.map(|limb| limb[term][part])));
+            let part = |part| Fq::from_stored(&Limbs::new(element.0.map(|limb| limb[term][part])));
             Fq2::new(part(0), part(1))
         });
         Self::new(Fq6::new(a, c, e), Fq6::new(b, d, f))
@@ -280,7 +280,7 @@ fn cut(k: &Kernel, place: usize, sum: &Integers, next: &mut Integers) -> Vectors
 #[inline(always)]
 fn sum_of_products(k: &Kernel, left: &[Packed<3>], right: &[Packed<3>]) -> Packed<3> {
     const LAST: usize = LIMBS - 1;
-    let (mut digits, mut result) = (zero::<3>(), zero::<3>());
+    let (mut digits, mut result) = (zero::<3, __m256d>(), zero::<3, __m256d>());
     let mut carried = [all(0); 3];
     for place in 0..2 * LIMBS - 1 {
         let mut column = Column::new(place);

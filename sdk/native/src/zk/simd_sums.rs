@@ -1,24 +1,29 @@
-//! Sums of the points of many buckets, many pairs at a time with AVX2 and FMA.
+//! Sums of the points of many buckets, many pairs at a time in vectors.
 
 #![allow(clippy::indexing_slicing)] // places are counted here, from the same lengths as the points themselves
 
+use std::mem::swap;
+
 use ark_bn254::g1;
 use ark_ec::short_weierstrass::{Affine, Projective};
-use ark_ec::{AffineRepr, CurveGroup};
+use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
 use ark_ff::Zero;
 use pulp::NullaryFnOnce;
 
 use super::buckets::{pairs, Adder, Pick, FEWEST_PAIRS};
 use super::inverse::invert;
 use super::scalars::Endomorphism;
-use super::simd_field::{Elements, Kernel};
+use super::simd_field::{Elements, Kernel, Stored, Vectorized};
+use super::simd_vectors::Instructions;
 
 /// Pairs of G1 that share an inversion: the intermediate values of more pairs would not fit into a
 /// processor's second-level cache.
-const PAIRS_PER_INVERSION: usize = 1_020;
+const PAIRS_PER_INVERSION: usize = 1_008;
 
 /// One coordinate in memory.
-type One<P> = <<P as Endomorphism>::Simd as Elements>::One;
+type One<P> = Stored<<P as CurveConfig>::BaseField>;
+/// Many coordinates in vectors.
+type Many<P, I> = <<P as CurveConfig>::BaseField as Vectorized>::Many<I>;
 /// x and y.
 type Point<P> = [One<P>; 2];
 
@@ -28,19 +33,19 @@ type Point<P> = [One<P>; 2];
 struct Row<P: Endomorphism>([One<P>; 3]);
 
 /// Points of a key.
-pub struct Table<P: Endomorphism> {
-    /// Boxed, as its vectors want 32 bytes of alignment, and Python's objects, which hold provers,
+pub struct Table<P: Endomorphism, I: Instructions> {
+    /// Boxed, as its vectors want 32 or 64 bytes of alignment, and Python's objects, which hold provers,
     /// have 16.
-    kernel: Box<Kernel>,
+    kernel: Box<Kernel<I>>,
     rows: Vec<Row<P>>,
 }
 
-impl<P: Endomorphism> Table<P> {
+impl<P: Endomorphism, I: Instructions> Table<P, I> {
     /// None where the processor lacks the instructions.
     pub fn new(points: &[Affine<P>]) -> Option<Self> {
         let kernel = Box::new(Kernel::detect()?);
         let row = |point: &Affine<P>| {
-            Row([point.x, P::image(point).x, point.y].map(|element| P::Simd::one(&element)))
+            Row([point.x, P::image(point).x, point.y].map(|element| element.stored()))
         };
         let rows = points.iter().map(row).collect();
         Some(Self { kernel, rows })
@@ -53,123 +58,156 @@ impl<P: Endomorphism> Table<P> {
     }
 
     /// Adds up each bucket until few pairs are left.
-    fn summed(&self, points: &impl Points<P>, lengths: &mut [usize]) -> Option<Vec<Point<P>>> {
+    ///
+    /// The first rounds take a few buckets at a time, so that their sums stay in the cache for the
+    /// next round.
+    fn summed(&self, points: impl Points<P>, lengths: &mut [usize]) -> Option<Vec<Point<P>>> {
         let mut work = Work::default();
-        let mut sums = self.halved(points, lengths, &mut work)?;
-        while pairs(lengths) >= FEWEST_PAIRS {
-            sums = self.halved(&sums.as_slice(), lengths, &mut work)?;
+        let (mut sums, mut next) = (Vec::new(), Vec::new());
+        let mut left = Vec::with_capacity(2 * lengths.len());
+        let (mut first, mut rest) = (0, &mut *lengths);
+        while !rest.is_empty() {
+            let mut count = 0;
+            let few = rest.iter().take_while(|length| {
+                let room = count < 8 * pairs_per_inversion::<P>();
+                count += if room { **length } else { 0 };
+                room
+            });
+            let few = few.count();
+            let (few, others) = rest.split_at_mut(few);
+            self.halve(&points, first, few, &mut work, &mut sums)?;
+            while pairs(few) >= pairs_per_inversion::<P>() / 2 {
+                self.halve(&sums.as_slice(), 0, few, &mut work, &mut next)?;
+                swap(&mut sums, &mut next);
+            }
+            left.extend_from_slice(&sums[..few.iter().sum()]);
+            (first, rest) = (first + count, others);
         }
-        Some(sums)
+        while pairs(lengths) >= FEWEST_PAIRS {
+            self.halve(&left.as_slice(), 0, lengths, &mut work, &mut next)?;
+            swap(&mut left, &mut next);
+        }
+        left.truncate(lengths.iter().sum());
+        Some(left)
     }
 
-    /// One round: in every bucket, each two neighbours become their sum. None where a sum is the
-    /// identity, which has no coordinates.
-    fn halved(
+    /// One round: in every bucket, each two neighbours become their sum. The buckets begin at the
+    /// place `first` of `points`; the sums are written to the start of `sums`. None where a sum is
+    /// the identity, which has no coordinates.
+    fn halve(
         &self,
         points: &impl Points<P>,
+        first: usize,
         lengths: &mut [usize],
-        work: &mut Work<P::Simd>,
-    ) -> Option<Vec<Point<P>>> {
+        work: &mut Work<Many<P, I>>,
+        sums: &mut Vec<Point<P>>,
+    ) -> Option<()> {
         let total = lengths.iter().map(|length| length.div_ceil(2)).sum();
-        let mut sums = vec![Point::<P>::default(); total];
+        if sums.len() < total {
+            sums.resize(total, Point::<P>::default());
+        }
         let mut pairs = Vec::with_capacity(total);
-        let (mut from, mut to) = (0, 0);
+        let (mut from, mut to) = (first, 0);
         for length in lengths {
-            for _ in 0..*length / 2 {
-                pairs.push(Pair {
-                    from: from as u32,
-                    to: to as u32,
-                });
-                (from, to) = (from + 2, to + 1);
-            }
+            let count = *length / 2;
+            pairs.extend((0..count).map(|pair| Pair {
+                from: (from + 2 * pair) as u32,
+                to: (to + pair) as u32,
+            }));
+            (from, to) = (from + 2 * count, to + count);
             if *length % 2 == 1 {
                 sums[to] = signed(points, from);
                 (from, to) = (from + 1, to + 1);
             }
             *length = length.div_ceil(2);
         }
-        let parts = size_of::<One<P>>() / size_of::<One<g1::Config>>();
-        for block in pairs.chunks(PAIRS_PER_INVERSION / parts) {
-            let addition = Addition::<P, _> {
+        let size = pairs_per_inversion::<P>();
+        for block in pairs.chunks(size) {
+            let addition = Addition::<P, I, _> {
                 kernel: &self.kernel,
                 points,
                 pairs: block,
-                sums: &mut sums,
+                sums,
                 work,
             };
-            if !self.kernel.simd.vectorize(addition) {
-                add_plainly::<P>(points, block, &mut sums)?;
+            if !self.kernel.simd.run(addition) {
+                add_plainly::<P>(points, block, sums)?;
             }
         }
-        Some(sums)
+        Some(())
     }
 }
 
+/// A point of G2 is twice as large as one of G1, so half as many fit into the cache.
+fn pairs_per_inversion<P: Endomorphism>() -> usize {
+    PAIRS_PER_INVERSION * size_of::<One<g1::Config>>() / size_of::<One<P>>()
+}
+
 fn affine<P: Endomorphism>([x, y]: &Point<P>) -> Affine<P> {
-    Affine::new_unchecked(P::Simd::element(x), P::Simd::element(y))
+    Affine::new_unchecked(P::BaseField::from_stored(x), P::BaseField::from_stored(y))
+}
+
+/// A point in memory, with the sign by which its y is yet to be multiplied.
+struct Signed<'a, P: Endomorphism> {
+    x: &'a One<P>,
+    y: &'a One<P>,
+    sign: f64,
 }
 
 /// Points in the order of their buckets.
 trait Points<P: Endomorphism> {
-    fn x(&self, place: usize) -> &One<P>;
-    /// y before the point's sign is applied.
-    fn y(&self, place: usize) -> &One<P>;
-    fn sign(&self, place: usize) -> f64;
-    /// Prefetches a point.
-    fn fetch(&self, k: &Kernel, place: usize);
+    /// Whether some points have the sign -1.
+    const SIGNED: bool;
+
+    fn at(&self, place: usize) -> Signed<'_, P>;
+    /// Prefetches a point, if there is one at that place.
+    fn prefetch(&self, simd: impl Instructions, place: usize);
 }
 
 struct Picked<'a, P: Endomorphism>(&'a [Row<P>], &'a [Pick]);
 
 impl<P: Endomorphism> Points<P> for Picked<'_, P> {
+    const SIGNED: bool = true;
+
     #[inline(always)]
-    fn x(&self, place: usize) -> &One<P> {
+    fn at(&self, place: usize) -> Signed<'_, P> {
         let pick = self.1[place];
-        &self.0[pick.base()].0[usize::from(pick.image())]
-    }
-    #[inline(always)]
-    fn y(&self, place: usize) -> &One<P> {
-        &self.0[self.1[place].base()].0[2]
-    }
-    #[inline(always)]
-    fn sign(&self, place: usize) -> f64 {
-        if self.1[place].negative() {
-            -1.0
-        } else {
-            1.0
+        let Row(row) = &self.0[pick.base()];
+        Signed {
+            x: &row[usize::from(pick.image())],
+            y: &row[2],
+            sign: [1.0, -1.0][usize::from(pick.negative())],
         }
     }
+
     #[inline(always)]
-    fn fetch(&self, k: &Kernel, place: usize) {
-        k.fetch(self.x(place));
-        k.fetch(self.y(place));
+    fn prefetch(&self, simd: impl Instructions, place: usize) {
+        if let Some(row) = self.1.get(place).and_then(|pick| self.0.get(pick.base())) {
+            simd.prefetch(row);
+        }
     }
 }
 
 impl<P: Endomorphism> Points<P> for &[Point<P>] {
+    const SIGNED: bool = false;
+
     #[inline(always)]
-    fn x(&self, place: usize) -> &One<P> {
-        &self[place][0]
+    fn at(&self, place: usize) -> Signed<'_, P> {
+        let [x, y] = &self[place];
+        Signed { x, y, sign: 1.0 }
     }
+
     #[inline(always)]
-    fn y(&self, place: usize) -> &One<P> {
-        &self[place][1]
-    }
-    #[inline(always)]
-    fn sign(&self, _: usize) -> f64 {
-        1.0
-    }
-    #[inline(always)]
-    fn fetch(&self, _: &Kernel, _: usize) {} // the processor prefetches what is read in order
+    fn prefetch(&self, _: impl Instructions, _: usize) {} // the processor does, for what is read in order
 }
 
-/// One point with its sign.
+/// One point with its sign applied.
 fn signed<P: Endomorphism>(points: &impl Points<P>, place: usize) -> Point<P> {
-    let (x, y) = (*points.x(place), *points.y(place));
-    if points.sign(place) < 0.0 {
-        [x, P::Simd::opposite(&y)]
+    let Signed { x, y, sign } = points.at(place);
+    if sign < 0.0 {
+        [*x, P::BaseField::opposite(y)]
     } else {
-        [x, y]
+        [*x, *y]
     }
 }
 
@@ -180,46 +218,34 @@ struct Pair {
     to: u32,
 }
 
-/// Pairs, one for each lane; lanes that are left over repeat the last one.
-struct Group<'a, S> {
-    points: &'a S,
-    pairs: &'a [Pair],
-}
-
-impl<S> Group<'_, S> {
-    #[inline(always)]
-    fn place(&self, lane: usize, second: usize) -> usize {
-        self.pairs[lane.min(self.pairs.len() - 1)].from as usize + second
-    }
-
-    /// x of the pairs' first points, or of the second ones.
-    #[inline(always)]
-    fn x<P: Endomorphism>(&self, second: usize, k: &Kernel) -> P::Simd
-    where
-        S: Points<P>,
-    {
-        P::Simd::read(
-            k,
-            #[inline(always)]
-            |lane| self.points.x(self.place(lane, second)),
-        )
-    }
-
-    #[inline(always)]
-    fn y<P: Endomorphism>(&self, second: usize, k: &Kernel) -> P::Simd
-    where
-        S: Points<P>,
-    {
-        let y = P::Simd::read(
-            k,
-            #[inline(always)]
-            |lane| self.points.y(self.place(lane, second)),
-        );
-        y.signed(
-            k,
-            #[inline(always)]
-            |lane| self.points.sign(self.place(lane, second)),
-        )
+/// x and y of these points, one in each lane.
+#[inline(always)]
+fn coordinates<P: Endomorphism, I: Instructions, S: Points<P>>(
+    k: &Kernel<I>,
+    points: &[Signed<'_, P>],
+) -> [Many<P, I>; 2] {
+    let points = &points[..Many::<P, I>::LANES];
+    let x = Many::<P, I>::read(
+        k,
+        #[inline(always)]
+        |lane| points[lane].x,
+    );
+    let y = Many::<P, I>::read(
+        k,
+        #[inline(always)]
+        |lane| points[lane].y,
+    );
+    if S::SIGNED {
+        [
+            x,
+            y.signed(
+                k,
+                #[inline(always)]
+                |lane| points[lane].sign,
+            ),
+        ]
+    } else {
+        [x, y]
     }
 }
 
@@ -250,12 +276,12 @@ impl<E> Default for Work<E> {
     }
 }
 
-impl<E: Elements> Work<E> {
-    fn room(&mut self, groups: usize) -> (&mut [Line<E>], &mut [E]) {
+impl<E: Copy> Work<E> {
+    fn room(&mut self, groups: usize, zero: E) -> (&mut [Line<E>], &mut [E]) {
         if self.lines.len() < groups {
-            let [x, y, both, rise] = [E::zero(); 4];
+            let [x, y, both, rise] = [zero; 4];
             self.lines.resize(groups, Line { x, y, both, rise });
-            self.tree.resize(2 * groups, E::zero());
+            self.tree.resize(2 * groups, zero);
         }
         (&mut self.lines[..groups], &mut self.tree[..2 * groups])
     }
@@ -263,46 +289,56 @@ impl<E: Elements> Work<E> {
 
 /// Adds pairs by one inversion: false, with nothing done, where the points of a pair are equal or
 /// opposite.
-struct Addition<'a, P: Endomorphism, S> {
-    kernel: &'a Kernel,
+struct Addition<'a, P: Endomorphism, I: Instructions, S> {
+    kernel: &'a Kernel<I>,
     points: &'a S,
     pairs: &'a [Pair],
     sums: &'a mut [Point<P>],
-    work: &'a mut Work<P::Simd>,
+    work: &'a mut Work<Many<P, I>>,
 }
 
-impl<P: Endomorphism, S: Points<P>> NullaryFnOnce for Addition<'_, P, S> {
+impl<P: Endomorphism, I: Instructions, S: Points<P>> NullaryFnOnce for Addition<'_, P, I, S> {
     type Output = bool;
 
     #[inline(always)]
     fn call(self) -> bool {
-        let (k, points, lanes) = (self.kernel, self.points, P::Simd::LANES);
+        let (k, points, lanes) = (self.kernel, self.points, Many::<P, I>::LANES);
+        let zero = Many::<P, I>::zero();
         let groups = self.pairs.len().div_ceil(lanes);
-        let (lines, tree) = self.work.room(groups);
+        let (lines, tree) = self.work.room(groups, zero);
+        let (mut firsts, mut seconds) = (Vec::new(), Vec::new());
         for (index, pairs) in self.pairs.chunks(lanes).enumerate() {
-            for pair in self.pairs.iter().skip((index + 1) * lanes).take(lanes) {
-                points.fetch(k, pair.from as usize);
-                points.fetch(k, pair.from as usize + 1);
-            }
-            let group = Group { points, pairs };
-            let line = &mut lines[index];
-            let (x, x2) = (group.x::<P>(0, k), group.x::<P>(1, k));
+            // lanes that are left over repeat the last pair
+            let places = (0..lanes).map(|lane| pairs[lane.min(pairs.len() - 1)].from as usize);
+            firsts.clear();
+            firsts.extend(places.clone().map(|place| points.at(place)));
+            seconds.clear();
+            seconds.extend(places.map(|place| points.at(place + 1)));
+            let [x, y] = coordinates::<P, I, S>(k, &firsts);
+            let [x2, y2] = coordinates::<P, I, S>(k, &seconds);
             tree[groups + index] = x2.minus(&x, k);
-            line.both = x.plus(&x2, k);
-            line.x = x;
-            let y = group.y::<P>(0, k);
-            line.rise = group.y::<P>(1, k).minus(&y, k);
-            line.y = y;
+            let (both, rise) = (x.plus(&x2, k), y2.minus(&y, k));
+            lines[index] = Line { x, y, both, rise };
         }
         if !inverted(k, tree) {
             return false;
         }
-        let (mut slope, mut x, mut y) = (P::Simd::zero(), P::Simd::zero(), P::Simd::zero());
+        // the points of the next addition are prefetched, a few before each product
+        let mut ahead = self.pairs.last().map_or(0, |pair| pair.from as usize + 2)..;
+        let mut prefetch = || {
+            for place in ahead.by_ref().take((2 * lanes).div_ceil(3)) {
+                points.prefetch(k.simd, place);
+            }
+        };
+        let (mut slope, mut x, mut y) = (zero, zero, zero);
         for (index, pairs) in self.pairs.chunks(lanes).enumerate() {
             let line = &lines[index];
+            prefetch();
             line.rise.times(&tree[groups + index], k, &mut slope);
+            prefetch();
             slope.square(k, &mut x);
             let x = x.minus_reduced(&line.both, k);
+            prefetch();
             slope.times(&line.x.minus(&x, k), k, &mut y);
             let y = y.minus_reduced(&line.y, k);
             for (coordinate, element) in [x, y].iter().enumerate() {
@@ -326,7 +362,7 @@ impl<P: Endomorphism, S: Points<P>> NullaryFnOnce for Addition<'_, P, S> {
 ///
 /// In a tree, no product waits for the one before it.
 #[inline(always)]
-fn inverted<E: Elements>(k: &Kernel, tree: &mut [E]) -> bool {
+fn inverted<I: Instructions, E: Elements<I>>(k: &Kernel<I>, tree: &mut [E]) -> bool {
     let leaves = tree.len() / 2;
     for node in (1..leaves).rev() {
         let (above, below) = tree.split_at_mut(2 * node);
@@ -349,14 +385,14 @@ fn inverted<E: Elements>(k: &Kernel, tree: &mut [E]) -> bool {
 
 /// The inverse in each lane.
 #[inline(never)]
-fn lanes_inverted<E: Elements>(k: &Kernel, elements: &E) -> Option<E> {
+fn lanes_inverted<I: Instructions, E: Elements<I>>(k: &Kernel<I>, elements: &E) -> Option<E> {
     let mut lanes = vec![E::Field::zero(); E::LANES];
-    elements.write(k, |lane, one| lanes[lane] = E::element(&one));
+    elements.write(k, |lane, one| lanes[lane] = E::Field::from_stored(&one));
     if lanes.iter().any(Zero::is_zero) {
         return None;
     }
     invert(&mut lanes);
-    let ones: Vec<E::One> = lanes.iter().map(E::one).collect();
+    let ones: Vec<_> = lanes.iter().map(E::Field::stored).collect();
     Some(E::read(k, |lane| &ones[lane]))
 }
 
@@ -371,20 +407,20 @@ fn add_plainly<P: Endomorphism>(
     let added: Vec<Projective<P>> = pairs.iter().map(sum).collect();
     for (pair, sum) in pairs.iter().zip(Projective::normalize_batch(&added)) {
         let (x, y) = sum.xy()?;
-        sums[pair.to as usize] = [x, y].map(|coordinate| P::Simd::one(&coordinate));
+        sums[pair.to as usize] = [x, y].map(|coordinate| coordinate.stored());
     }
     Some(())
 }
 
-impl<P: Endomorphism> Adder<P> for Table<P> {
+impl<P: Endomorphism, I: Instructions> Adder<P> for Table<P, I> {
     type Point = Point<P>;
 
     fn add_picks(&self, picks: &[Pick], lengths: &mut [usize]) -> Option<Vec<Point<P>>> {
-        self.summed(&Picked(&self.rows, picks), lengths)
+        self.summed(Picked(&self.rows, picks), lengths)
     }
 
     fn add_up(&self, points: &mut Vec<Point<P>>, lengths: &mut [usize]) -> Option<()> {
-        *points = self.summed(&points.as_slice(), lengths)?;
+        *points = self.summed(points.as_slice(), lengths)?;
         Some(())
     }
 
