@@ -9,11 +9,7 @@ import json
 from pathlib import Path
 
 from grail.private_files import write_private
-from grail_devnet.processes import ProcessBackend
-
-FILE = "containers.json"
-"""Name of the file in the state folder that marks a network of containers. The file contains the
-name of the containers' image."""
+from grail_devnet.processes import CONTAINERS_FILE, ProcessBackend
 
 IMAGE = "grail"
 """Name of the image that `docker build -t grail .` makes."""
@@ -32,7 +28,8 @@ def choose(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBacke
 
         check(IMAGE)
         write_private(
-            folder / FILE, json.dumps({"image": IMAGE, "own_network": replicas == 1}).encode()
+            folder / CONTAINERS_FILE,
+            json.dumps({"image": IMAGE, "own_network": replicas == 1}).encode(),
         )
     return _kind(folder)(folder)
 
@@ -46,7 +43,7 @@ def attach(folder: Path) -> ProcessBackend:
 
 
 def _kind(folder: Path) -> type[ProcessBackend]:
-    if not (folder / FILE).exists():
+    if not (folder / CONTAINERS_FILE).exists():
         return ProcessBackend
     from grail_devnet.containers import ContainerBackend
 

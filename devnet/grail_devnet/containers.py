@@ -34,11 +34,18 @@ from typing import Any, Final
 from grail.errors import Unavailable
 from grail.network_file import start_time
 from grail_devnet import bitcoind_process, relay, seccomp_filter
-from grail_devnet.backends import FILE
 from grail_devnet.bitcoind_binary import Progress
 from grail_devnet.fork_server import NSM, Child, Hosted
 from grail_devnet.kms import service as key_service
-from grail_devnet.processes import KILL_SECONDS, Process, ProcessBackend, appended, inert, python
+from grail_devnet.processes import (
+    CONTAINERS_FILE,
+    KILL_SECONDS,
+    Process,
+    ProcessBackend,
+    appended,
+    inert,
+    python,
+)
 from grail_devnet.sandbox import Confined
 
 LABEL: Final = "grail.network"
@@ -165,7 +172,7 @@ class ContainerBackend(ProcessBackend):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
-        made = json.loads((folder / FILE).read_bytes())
+        made = json.loads((folder / CONTAINERS_FILE).read_bytes())
         self.image, self._own_network = str(made["image"]), made["own_network"] is True
         self._client: Any = None
         self._keeper: subprocess.Popen[bytes] | None = None

@@ -57,6 +57,9 @@ from grail_devnet.kernel_calls import memory_file, pidfd_open, pidfd_send_signal
 from grail_devnet.sandbox import Confined
 
 FILE = "processes.json"
+CONTAINERS_FILE = "containers.json"
+"""Name of the file in the state folder that marks a network of containers. The file contains the
+name of the containers' image."""
 MAX_TAIL = 1 << 20
 """Maximum number of bytes that are read for the last lines of a log."""
 TERM_SECONDS = 2.0

@@ -43,6 +43,7 @@ from grail.requests import configuration
 from grail.wallet import account
 from grail_devnet import backends
 from grail_devnet.image.launch import removed
+from grail_devnet.processes import CONTAINERS_FILE
 
 MANAGER = "manager.json"
 
@@ -169,7 +170,7 @@ class StateFolder:
     @property
     def containers(self) -> Path:
         """This file exists if the operators are containers."""
-        return self.path / backends.FILE
+        return self.path / CONTAINERS_FILE
 
     @property
     def sandbox(self) -> Path:
