@@ -17,7 +17,7 @@ from grail.types import Txid
 from grail.user_input import whole
 from grail.wallet.account import Account
 from grail_devnet.local.checks_trace import RequestTrace
-from grail_devnet.local.network import LocalNetwork, Moment
+from grail_devnet.local.network import Client, LocalNetwork, Moment
 
 FUNDS = 100_000_000
 """Sats in each new wallet: one bitcoin."""
@@ -33,7 +33,7 @@ class Snapshot(StaysHere):
 
     height: int
     moment: Moment = field(repr=False)
-    receipts: Mapping[LocalConnection, tuple[Receipt, ...]] = field(repr=False)
+    receipts: Mapping[Client, tuple[Receipt, ...]] = field(repr=False)
 
 
 class LocalConnection(Connection):

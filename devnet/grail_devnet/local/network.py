@@ -12,7 +12,7 @@ import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from grail.apps.shipped import shipped
 from grail.bitcoin.network import REGTEST
@@ -54,7 +54,6 @@ from grail_host.journal import Journal
 
 if TYPE_CHECKING:
     from grail_devnet.local.attestation import Attestation
-    from grail_devnet.local.connection import LocalConnection
 
 NAME = "local"
 
@@ -66,6 +65,15 @@ BLOCK_SECONDS = 600
 
 NOBODY = op_return()
 """Script that gets a block's reward if that is 0 sats, so that no wallet gets worthless coins."""
+
+
+class Client(Protocol):
+    """An open connection to the network. Reverts and switched-off rules apply to all of them."""
+
+    session: Session
+
+    def read_again(self) -> None:
+        """Discard cached data that a revert made outdated."""
 
 
 @dataclass(frozen=True)
@@ -99,7 +107,7 @@ class LocalNetwork:
         self.portal = Portal()
         self.store = MemoryStore()
         self.apps = shipped(simulated=simulated)
-        self.connections: list[LocalConnection] = []
+        self.connections: list[Client] = []
         self.traces = Traces()
         self._rules = shared_rules()
         self.switched_off: tuple[str, ...] = ()
