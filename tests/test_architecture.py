@@ -28,6 +28,7 @@ LAYERS = [
         "grail.copying",
         "grail.store",
         "grail.display",
+        "grail.markup",
         "grail.gc_pause",
         "grail.moved",
         "grail.notebook",

@@ -29,7 +29,7 @@ class GrailError(Exception):
 
     def _repr_html_(self) -> str:
         # imported here because only notebooks need it
-        from grail.display import html_table, page, tag
+        from grail.markup import html_table, page, tag
 
         said = {name: getattr(self, name, "") for name in ("operator", "got", "expected", "hint")}
         rows = [(name, str(value)) for name, value in said.items() if value]

@@ -303,7 +303,7 @@ def test_no_module_of_the_enclave_imports_inside_of_a_function(image: Image) -> 
         ("app/grail/keystore/passkey.py", f"{SERIALIZATION} import load_der_public_key"),
         # What draws for people's eyes; an enclave draws nothing.
         ("app/grail/charms/app.py", "from grail.display import page, tag"),
-        ("app/grail/errors.py", "from grail.display import html_table, page, tag"),
+        ("app/grail/errors.py", "from grail.markup import html_table, page, tag"),
     }
 
 

@@ -1,0 +1,189 @@
+"""Makes the HTML of results and errors: elements, tables and the style sheet.
+
+Names, memos and errors may come from the chain or from an app's author, and must not be interpreted
+as HTML (threat D5). So every string is escaped, unless the function `tag` made it. Results use the
+text colour of their page, so that they are legible in every theme.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+
+class Id(str):
+    """A txid or an outpoint. A notebook may shorten it, but a click selects the whole id.
+
+    Addresses and ids of apps are never shortened, since a different address or app could begin with
+    the same characters.
+    """
+
+    __slots__ = ()
+
+
+class Html(str):
+    """Markup that `tag` has made. Any other string is escaped before it becomes part of a page."""
+
+    __slots__ = ()
+
+
+Cell = str | int | None
+
+SHORT = 12
+"""A text of up to this many characters is never wrapped in a notebook's table."""
+
+LONGEST = 70
+"""Maximum width of each column except the last, in characters. An outpoint fits."""
+
+STYLE = Html(
+    "<style>"
+    ".grail{--blue:#3987cf;--orange:#c8741f;--green:#2f8f57;--red:#d0504c;--grey:#7d828b;"
+    "--line:#8887;max-width:800px;overflow-x:auto;color:inherit;font:13px/1.5 system-ui,sans-serif}"
+    ".grail table{border-collapse:collapse;margin:4px 0;font:inherit}"
+    ".grail p{margin:4px 0;font-weight:600;overflow-wrap:anywhere}"
+    ".grail .more{white-space:pre-line}"
+    # override the notebook's own styles for tables and code
+    ".grail tr,.grail code{padding:0;background:none!important;color:inherit}"
+    ".grail th,.grail td{padding:3px 20px 3px 0;border:0;border-bottom:1px solid var(--line);"
+    "text-align:left!important;vertical-align:top;white-space:normal;line-height:1.5}"
+    # keep names and ages on one line, since two lines look like two values
+    ".grail td{white-space:nowrap}"
+    ".grail .text,.grail .long{white-space:normal}"
+    ".grail .wide{font-size:12px}"
+    ".grail .wide th,.grail .wide td{padding-right:8px}"
+    ".grail .long{overflow-wrap:anywhere}"
+    ".grail .number{text-align:right!important;white-space:nowrap;"
+    "font-variant-numeric:tabular-nums}"
+    ".grail code{padding:0!important;border:0;white-space:nowrap;user-select:all;"
+    "font:12px/1.6 ui-monospace,monospace}"
+    ".grail .facts tbody{display:flex;flex-wrap:wrap}"
+    ".grail .facts td{border:0}"
+    ".grail .facts td:first-child{padding-right:8px;opacity:.75}"
+    ".grail .flow{width:100%;table-layout:fixed;margin:0}"
+    ".grail .flow td{border:0;padding:0;vertical-align:middle}"
+    ".grail .flow .bands{width:28%}"
+    # the picture next to the coins needs this line height, and lines that are not wrapped
+    ".grail .coin{padding:5px 10px;line-height:18px;overflow:hidden;white-space:nowrap}"
+    ".grail .coin div{overflow:hidden;text-overflow:ellipsis;font-variant-numeric:tabular-nums}"
+    ".grail .coin .address{display:block;width:20ch;white-space:normal;word-break:break-all;"
+    "font:12px/18px ui-monospace,monospace}"
+    ".grail .in{text-align:right!important}"
+    ".grail .in .address{margin-left:auto;text-align:left}"
+    ".grail .flow svg{width:100%}"
+    ".grail .own{--look:var(--blue)}"
+    ".grail .kept{--look:var(--green)}"
+    ".grail .fee{--look:var(--grey)}"
+    "@media(max-width:500px){.grail .coin{padding:5px;font-size:11px}.grail .flow .bands{width:16%}"
+    ".grail td.text,.grail .wide td{white-space:normal}}"
+    ".grail .bands svg *{fill:var(--look);opacity:.7}"
+    ".grail .bands .tx{fill:none;stroke:var(--grey);opacity:1;vector-effect:non-scaling-stroke}"
+    ".grail .drawn{margin:8px 0}"
+    ".grail .bad{color:var(--red)}"
+    ".grail .quorum *{display:inline-block;margin:1px 0;padding:0 3px;"
+    "border:1px solid var(--green);border-radius:3px;font:11px/15px system-ui,sans-serif}"
+    ".grail .bad .quorum *{border-color:var(--red)}"
+    ".grail .quorum b{background:var(--green);color:#fff}"
+    ".grail .gates{display:flex;flex-wrap:wrap;gap:4px;margin:8px 0;padding:0;list-style:none}"
+    ".grail .gates li{margin:0;padding:1px 8px;border:1px solid var(--green);border-radius:10px}"
+    ".grail .gates .refused{border-color:var(--red);background:var(--red);color:#fff;"
+    "font-weight:600}"
+    ".grail .lamps{margin:8px 0}"
+    ".grail .lamps *{display:inline-block;margin:1px 0;padding:0 4px;border:1px solid var(--red);"
+    "border-radius:3px;font:11px/15px system-ui,sans-serif}"
+    ".grail .lamps b{background:var(--red);color:#fff}"
+    ".grail .lamps i{border-color:var(--green)}"
+    ".grail iframe{box-sizing:border-box;border:1px solid var(--line)}"
+    ".grail [hidden]{display:block!important}"
+    ".grail .unseen{display:none}"
+    ".grail svg{display:block;max-width:100%}"
+    ".grail svg[width]{height:auto}"
+    "</style>"
+)
+"""The style sheet. Each result includes it, since the result may be the only one on its page. A
+notebook that the user has not marked as trusted drops the style sheet, and shows plain tables."""
+
+CUT = (
+    "display:inline-block;max-width:100px;overflow:hidden;text-overflow:ellipsis;"
+    "white-space:nowrap;vertical-align:bottom"
+)
+"""The inline style that shortens an id, also where the style sheet is missing."""
+
+
+VOID = frozenset({"base", "br", "input", "link", "meta"})
+"""HTML elements that have no content and no end tag."""
+
+
+def tag(name: str, /, *inside: str, **attributes: str | float) -> Html:
+    """Make an HTML or SVG element. Strings inside it are escaped, unless they are `Html`.
+
+    A trailing underscore in an attribute's name is removed, and other underscores become hyphens:
+    `class_`, `stroke_width`.
+    """
+    said = "".join(
+        f' {key.rstrip("_").replace("_", "-")}="{_escaped(str(value))}"'
+        for key, value in attributes.items()
+    )
+    end = "" if name in VOID else f"</{name}>"
+    return Html(f"<{name}{said}>{''.join(map(markup, inside))}{end}")
+
+
+def _escaped(text: str) -> str:
+    # imported here, since this module loads a large table, and few programs show HTML
+    from html import escape
+
+    return escape(text)
+
+
+def markup(text: str) -> Html:
+    """Convert a text to HTML. An `Id` may be shown shortened, but a click selects all of it."""
+    if isinstance(text, Html):
+        return text
+    if not isinstance(text, Id):
+        return Html(_escaped(text))
+    long, colon, index = str(text).partition(":")  # the index of an outpoint is never shortened
+    return tag("code", tag("span", long, style=CUT), colon + index, title=text)
+
+
+def page(*parts: Html) -> str:
+    """The HTML of one result: the style sheet and these parts."""
+    return tag("div", STYLE, *parts, class_="grail")
+
+
+def text_of(cell: Cell) -> str:
+    """The text of a cell. Integers have thousands separators, and None is empty."""
+    if cell is None:
+        return ""
+    if isinstance(cell, int) and not isinstance(cell, bool):
+        return f"{cell:,}"
+    return cell if isinstance(cell, str) else str(cell)
+
+
+def is_numeric(rows: Sequence[Sequence[Cell]], column: int) -> bool:
+    """Whether a column has only numbers and empty cells. Tables align it to the right."""
+    return all(isinstance(row[column], int) or row[column] is None for row in rows)
+
+
+def html_table(head: Sequence[str], rows: Sequence[Sequence[Cell]], **attributes: str) -> Html:
+    """Format a table as HTML."""
+    right = [bool(rows) and is_numeric(rows, i) for i in range(len(head))]
+
+    def line(kind: str, cells: Sequence[Cell]) -> Html:
+        texts = map(text_of, cells)
+        return tag("tr", *(_cell(kind, *each) for each in zip(texts, right, strict=True)))
+
+    return tag(
+        "table",
+        *([tag("thead", line("th", head))] if any(head) else []),
+        tag("tbody", *(line("td", row) for row in rows)),
+        **attributes,
+    )
+
+
+def _cell(kind: str, text: str, number: bool) -> Html:
+    """A cell of an HTML table. Text with very long words may be wrapped at any character."""
+    if number:
+        return tag(kind, text, class_="number")
+    if isinstance(text, Id | Html) or len(text) <= SHORT:
+        return tag(kind, text)
+    if any(len(word) > LONGEST // 2 for word in text.split()):
+        return tag(kind, text, class_="long")
+    return tag(kind, text, class_="text") if " " in text else tag(kind, text)
