@@ -38,6 +38,7 @@ MOVED = {
     "grail.charms.classify": "grail.charms.guarded_coins",
     "grail.charms.consent": "grail.charms.user_signatures",
     "grail.charms.descriptor": "grail.charms.bundle",
+    "grail.charms.facts": "grail.charms.case",
     "grail.charms.first_format": "grail.charms.first_release",
     "grail.charms.foreign": "grail.charms.format_detection",
     "grail.charms.kept_rules": "grail.charms.action_rules",

@@ -26,8 +26,7 @@ from grail.charms import (
 )
 from grail.charms.app import App, Contract, Data
 from grail.charms.bundle import Bundle
-from grail.charms.case import SpellCase, Verify
-from grail.charms.facts import CheckedContract
+from grail.charms.case import CheckedContract, SpellCase, Verify
 from grail.charms.guarded_coins import Prevout
 from grail.charms.roster_record import Record
 from grail.charms.rule import SpellRule, refuse

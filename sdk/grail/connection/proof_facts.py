@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from grail.bitcoin import addresses
 from grail.charms.app import App, Contract, fe, script_fe
 from grail.charms.bundle import Bundle
+from grail.charms.case import CheckedContract
 from grail.charms.fact_list import IN, OUT, OWN, ZKBTC, AppRef, Fact, FieldRef, Name, width
-from grail.charms.facts import CheckedContract
 from grail.charms.rules import CheckedTx
 from grail.connection.find_app import find_app
 from grail.dataclasses import dataclass, field

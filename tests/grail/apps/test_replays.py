@@ -16,8 +16,8 @@ from grail.apps.zkbtc.rules import NO_SUCCESSOR, ROWS, ZkBtc
 from grail.bitcoin.network import MAINNET, Network
 from grail.charms import spell as spells
 from grail.charms.app import Contract, blob_fe
+from grail.charms.case import chain
 from grail.charms.fact_list import OUT, Fact, Name
-from grail.charms.facts import chain
 from grail.contract.guarded import PooledApp
 from grail.contract.zkapp import ZkApp
 from grail.errors import ProofInvalid

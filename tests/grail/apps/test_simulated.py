@@ -8,7 +8,7 @@ import pytest
 from circuits import DIGEST, compiled
 
 from grail.apps.token.rules import Token
-from grail.charms.facts import chain
+from grail.charms.case import chain
 from grail.errors import InvalidInput, ProofInvalid, Unsatisfied
 from grail.zk import groth16
 

@@ -17,7 +17,7 @@ from slow_reading import Bad, cbor
 
 from grail import codec
 from grail.charms import spell_rules
-from grail.charms.facts import chain
+from grail.charms.case import chain
 from grail.charms.rules import RULES
 from grail.errors import DecodeError, ProofInvalid
 

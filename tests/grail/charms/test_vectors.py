@@ -17,7 +17,7 @@ from grail.charms import rules
 from grail.charms import spell as spells
 from grail.charms.app import App, Contract, blob_fe, identity_of, script_fe
 from grail.charms.bundle import Bundle
-from grail.charms.facts import chain
+from grail.charms.case import chain
 from grail.codec import cs, encode
 from grail.crypto.schnorr import tagged_hash
 from grail.errors import SpellIncorrect

@@ -15,7 +15,7 @@ from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.charms.bundle import Bundle
-from grail.charms.facts import chain
+from grail.charms.case import chain
 from grail.contract import compiler
 from grail.contract.compiler import compile_app, read_manifest
 from grail.contract.zkapp import Transaction, ZkApp, action, trace
