@@ -24,7 +24,7 @@ setup:  ## install all that the rest needs (Debian packages, Python packages, cr
 demo: setup  ## half a minute on a Bitcoin node and real operators: peg in, swap, two thefts refused, peg out
 	@$(PYTHON) examples/demo.py
 
-# The tests beside each file that is not committed as it is: tests/grail/zk/test_*.py for sdk/grail/zk/field.py.
+# The tests beside each file that is not committed as it is: tests/grail/zk/test_*.py for sdk/grail/zk/circuit.py.
 BESIDE = $(sort $(wildcard $(shell { git diff --name-only HEAD; git ls-files --others --exclude-standard; } | \
     sed -nE 's,^(sdk|enclave|devnet|tests)/(grail.*)/[^/]+$$,tests/\2/test_*.py,p; s,^tests/test_[^/]+$$,&,p')))
 

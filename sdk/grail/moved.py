@@ -98,6 +98,7 @@ MOVED = {
     "grail.submission.shown_chain": "grail.submission.request_evidence",
     "grail.tls": "grail.http_client",
     "grail.wallet.labels": "grail.wallet.names",
+    "grail.zk.field": "grail.zk.circuit",
     "grail_devnet.attacks": "grail_devnet.thefts",
     "grail_devnet.local.answers": "grail_devnet.local.node.answers",
     "grail_devnet.local.bitcoin": "grail_devnet.local.node.bitcoin",

@@ -11,8 +11,7 @@ import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from grail.zk.circuit import Circuit
-from grail.zk.field import Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.program import _OPERATION, _apply, evaluate
 from grail.zk.r1cs import R1cs, value_of
 from grail.zk.soundness import solutions

@@ -67,8 +67,7 @@ from grail.types import BlockHash, OutPoint, Txid, TxOut
 from grail.wallet.account import Account
 from grail.wire import read
 from grail.zk import groth16, snarkjs
-from grail.zk.field import MODULUS
-from grail.zk.r1cs import R1cs, witness_file
+from grail.zk.r1cs import MODULUS, R1cs, witness_file
 
 
 class Codec(NamedTuple):

@@ -18,7 +18,7 @@ from grail.contract.description import DeadEnd, Outcome
 from grail.contract.guarded import CARRIER, Layout, PooledApp
 from grail.contract.pooled_compiler import _noted
 from grail.contract.values import text_number
-from grail.zk.field import Field
+from grail.zk.circuit import Field
 
 LIMIT = 1_000
 HEAD = """    coin: Token

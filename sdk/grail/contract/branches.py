@@ -23,8 +23,7 @@ from grail.contract.guarded import Layout, elements_of, parameters, place, units
 from grail.contract.values import skipping
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.zk import location
-from grail.zk.circuit import Circuit
-from grail.zk.field import Field
+from grail.zk.circuit import Circuit, Field
 
 MAX_WAYS = 8
 """Maximum number of execution paths of one method. Each path becomes a circuit."""

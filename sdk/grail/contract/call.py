@@ -59,7 +59,7 @@ from grail.contract.values import (
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
 from grail.zk import location
-from grail.zk.field import Field, enforce_zero, existing_circuit
+from grail.zk.circuit import Field, enforce_zero, existing_circuit
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 

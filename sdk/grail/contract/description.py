@@ -20,8 +20,8 @@ from grail.contract.formula_text import as_written
 from grail.dataclasses import dataclass, field
 from grail.display import amount
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.field import MODULUS
 from grail.zk.location import centered, unsatisfied
+from grail.zk.r1cs import MODULUS
 
 Terms = tuple[tuple[int, int], ...]
 """A value that a method computes, as pairs (wire, factor). It is the sum of all wire * factor."""

@@ -44,7 +44,7 @@ from grail.contract.values import (
 from grail.errors import InvalidInput
 from grail.user_input import check_alphabet
 from grail.zk import location
-from grail.zk.field import Field
+from grail.zk.circuit import Field
 
 if TYPE_CHECKING:
     from grail.contract.audit.report import Audit

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NoReturn
 
 from grail.contract.values import Condition, Number, as_condition, as_number, misused, state_that
-from grail.zk.field import Field
+from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 

@@ -62,8 +62,7 @@ from grail.errors import InvalidInput
 from grail.gc_pause import all_stays
 from grail.user_input import class_name
 from grail.zk import location
-from grail.zk.circuit import Circuit
-from grail.zk.field import Field
+from grail.zk.circuit import Circuit, Field
 
 
 class _App:

@@ -17,7 +17,7 @@ from grail.dataclasses import dataclass, field
 from grail.errors import InvalidInput
 from grail.user_input import whole
 from grail.zk import location
-from grail.zk.field import Field, existing_circuit
+from grail.zk.circuit import Field, existing_circuit
 from grail.zk.gadgets.babyjub import Point
 from grail.zk.gadgets.bits import Bool, select
 from grail.zk.gadgets.eddsa import assert_signed

@@ -15,9 +15,10 @@ from grail.crypto.poseidon import poseidon as hashed
 from grail.errors import InvalidInput
 from grail.user_input import whole
 from grail.zk import location
-from grail.zk.field import MODULUS, Field
+from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal
 from grail.zk.gadgets.poseidon import poseidon
+from grail.zk.r1cs import MODULUS
 
 if TYPE_CHECKING:
     from grail.contract.call import Call

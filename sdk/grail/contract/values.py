@@ -18,7 +18,7 @@ from grail.contract.declaration import FieldType
 from grail.errors import InvalidInput
 from grail.user_input import as_given
 from grail.zk import location
-from grail.zk.field import MAX_NAME, Field, circuit_of, enforce_zero
+from grail.zk.circuit import MAX_NAME, Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, equal, is_zero, select
 from grail.zk.gadgets.integers import MAX_BITS, UInt, less, name_of, square_root
 from grail.zk.program import Op

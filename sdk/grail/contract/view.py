@@ -15,8 +15,7 @@ from grail.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
 from grail.contract.declaration import ActionSpec, Kind
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
-from grail.zk.circuit import Circuit
-from grail.zk.field import Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 from grail.zk.location import app_line

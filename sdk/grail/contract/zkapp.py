@@ -26,9 +26,9 @@ from grail.contract.declaration import ActionSpec, Kind, action
 from grail.contract.view import Transaction, fact_labels
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, ONE, Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.poseidon import poseidon
+from grail.zk.r1cs import MODULUS, ONE
 
 __all__ = ["ActionSpec", "Kind", "TracedAction", "Transaction", "ZkApp", "action", "trace"]
 

@@ -12,9 +12,8 @@ from grail.display import Cell, Shown
 from grail.errors import InvalidInput, ProofInvalid, Unsatisfied
 from grail.user_input import whole
 from grail.zk import groth16
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, Field
-from grail.zk.r1cs import witness_file
+from grail.zk.circuit import Circuit, Field
+from grail.zk.r1cs import MODULUS, witness_file
 
 NAMES = ("x", "a", "b")
 """The names of the secret numbers."""

@@ -24,7 +24,7 @@ from collections.abc import Iterable, Sequence
 from enum import IntEnum
 
 from grail.errors import InvalidInput
-from grail.zk.field import MODULUS
+from grail.zk.r1cs import MODULUS
 
 MAGIC = b"GWP1"
 

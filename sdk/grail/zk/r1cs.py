@@ -15,7 +15,13 @@ from collections.abc import Mapping, Sequence
 
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
-from grail.zk.field import MODULUS
+from grail.native import R
+
+MODULUS = R
+"""r, the order of BN254's groups."""
+
+ONE = 0
+"""The wire that is always 1. Its coefficient is the constant part of a combination."""
 
 Terms = Mapping[int, int]
 """Maps wires to coefficients. Wire 0 has the value 1."""
@@ -66,6 +72,13 @@ class R1cs:
         body = [written[id(part)] for part in parts]
         labels = struct.pack(f"<{self.n_wires}Q", *range(self.n_wires))
         return _file(b"r1cs", 1, ((1, [header]), (2, body), (3, [labels])))
+
+
+def inverse(value: int) -> int:
+    """Return 1 / value in the field. Raises: InvalidInput for zero."""
+    if value % MODULUS == 0:
+        raise InvalidInput("zero has no inverse")
+    return pow(value, -1, MODULUS)
 
 
 def value_of(terms: Terms, witness: Sequence[int]) -> int:

@@ -14,8 +14,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from grail.zk.field import MODULUS, inverse
-from grail.zk.r1cs import Constraint, R1cs, value_of
+from grail.zk.r1cs import MODULUS, Constraint, R1cs, inverse, value_of
 
 Row = dict[int, int]
 Partial = dict[int, int]

@@ -21,7 +21,7 @@ from grail.contract.compiler import compile_app, read_manifest
 from grail.contract.zkapp import Transaction, ZkApp, action, trace
 from grail.errors import InvalidInput, ProofInvalid
 from grail.zk import groth16
-from grail.zk.field import MODULUS
+from grail.zk.r1cs import MODULUS
 
 APPS: dict[str, type[ZkApp]] = {"zkBTC": ZkBtc, "TOK": Token}
 ISSUED = [1, 7, 0, 7]

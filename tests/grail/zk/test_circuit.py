@@ -8,11 +8,11 @@ import pytest
 from forging import every_edit_is_refused
 
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.bits import Bool, is_zero
 from grail.zk.gadgets.integers import UInt, less
 from grail.zk.program import Op
+from grail.zk.r1cs import MODULUS
 
 
 def test_public_wires_come_first_and_reserved_ones_are_bound() -> None:

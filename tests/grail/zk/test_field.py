@@ -13,17 +13,11 @@ from typing import Any
 import pytest
 
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.circuit import Circuit
-from grail.zk.field import (
-    MODULUS,
-    Field,
-    Provable,
-    assert_product,
-    inverse,
-)
+from grail.zk.circuit import Circuit, Field, Provable, assert_product
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 from grail.zk.location import centered, unsatisfied
+from grail.zk.r1cs import MODULUS, inverse
 
 MISUSES: dict[str, Callable[[Any, Any], object]] = {
     "if": lambda x, _: 1 if x else 2,

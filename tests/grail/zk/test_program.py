@@ -8,10 +8,9 @@ from hypothesis import strategies as st
 
 from grail.errors import InvalidInput
 from grail.zk import groth16
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.program import Op, evaluate
-from grail.zk.r1cs import witness_file
+from grail.zk.r1cs import MODULUS, witness_file
 
 NUMBERS = (Op.BIT, Op.SHR, Op.LOWBITS)
 EDGES = [0, 1, 2, MODULUS - 1, MODULUS - 2, (1 << 64) - 1, 1 << 64, 1 << 128, (MODULUS + 1) // 2]

@@ -10,10 +10,9 @@ from grail import native
 from grail.errors import InvalidInput
 from grail.zk import snarkjs
 from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS
 from grail.zk.gadgets.integers import UInt, divide
 from grail.zk.program import evaluate
-from grail.zk.r1cs import R1cs, witness_file
+from grail.zk.r1cs import MODULUS, R1cs, witness_file
 
 
 @pytest.fixture

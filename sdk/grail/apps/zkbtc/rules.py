@@ -12,7 +12,7 @@ from grail.charms.app import blob_fe
 from grail.charms.fact_list import OWN
 from grail.charms.roster_record import NO_SUCCESSOR
 from grail.contract.zkapp import Kind, Transaction, ZkApp, action
-from grail.zk.field import Field, assert_product
+from grail.zk.circuit import Field, assert_product
 from grail.zk.gadgets.bits import Bool, equal, is_zero
 from grail.zk.gadgets.integers import UInt
 

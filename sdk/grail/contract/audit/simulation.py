@@ -46,7 +46,7 @@ from grail.contract.values import (
 from grail.dataclasses import dataclass, field, replace
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk import location
-from grail.zk.field import Field
+from grail.zk.circuit import Field
 
 PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""

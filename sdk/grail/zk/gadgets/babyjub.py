@@ -14,10 +14,11 @@ from functools import cache
 
 from grail.crypto import babyjub as reference
 from grail.errors import InvalidInput
-from grail.zk.field import Field, Provable, as_field, circuit_of, existing_circuit, inverse
+from grail.zk.circuit import Field, Provable, as_field, circuit_of, existing_circuit
 from grail.zk.gadgets.bits import Bool
 from grail.zk.location import refuse
 from grail.zk.program import Op
+from grail.zk.r1cs import inverse
 
 A, D = reference.A, reference.D
 _WINDOW = 3

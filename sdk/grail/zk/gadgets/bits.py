@@ -7,9 +7,10 @@ the right answer, so a prover cannot lie about it.
 from __future__ import annotations
 
 from grail.errors import InvalidInput
-from grail.zk.field import MODULUS, Field, Provable, as_field, circuit_of, existing_circuit
+from grail.zk.circuit import Field, Provable, as_field, circuit_of, existing_circuit
 from grail.zk.location import refuse
 from grail.zk.program import Op
+from grail.zk.r1cs import MODULUS
 
 
 class Bool(Provable):

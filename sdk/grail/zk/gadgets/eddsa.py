@@ -12,7 +12,7 @@ everything that the signature is meant for: the statement, the app, the network 
 from __future__ import annotations
 
 from grail.crypto import babyjub as reference
-from grail.zk.field import Field, as_field, circuit_of
+from grail.zk.circuit import Field, as_field, circuit_of
 from grail.zk.gadgets.babyjub import Point, times_base
 from grail.zk.gadgets.bits import is_zero, to_all_bits, to_bits
 from grail.zk.gadgets.integers import UInt

@@ -17,10 +17,11 @@ from __future__ import annotations
 from math import isqrt
 
 from grail.errors import InvalidInput
-from grail.zk.field import MODULUS, Field, Provable, circuit_of, existing_circuit
+from grail.zk.circuit import Field, Provable, circuit_of, existing_circuit
 from grail.zk.gadgets.bits import Bool, as_bool, to_bits
 from grail.zk.location import app_line, place, refuse
 from grail.zk.program import Op
+from grail.zk.r1cs import MODULUS
 
 MAX_BITS = 252
 """Maximum number of bits of a bound. With 252 bits, neither a + b nor a - b + 2^252 can reach r."""

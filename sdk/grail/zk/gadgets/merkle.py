@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from grail.errors import InvalidInput
-from grail.zk.field import Field, as_field, circuit_of
+from grail.zk.circuit import Field, as_field, circuit_of
 from grail.zk.gadgets.bits import Bool, as_bool, select
 from grail.zk.gadgets.poseidon import poseidon
 

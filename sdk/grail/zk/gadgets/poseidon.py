@@ -19,8 +19,8 @@ from functools import cache
 from grail import native
 from grail.crypto import poseidon as reference
 from grail.errors import InvalidInput
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, ONE, Field, as_field, circuit_of
+from grail.zk.circuit import Circuit, Field, as_field, circuit_of
+from grail.zk.r1cs import MODULUS, ONE
 
 
 def poseidon(inputs: Sequence[Field | int]) -> Field:

@@ -6,7 +6,7 @@ import pytest
 from circuits import holds
 
 from grail.apps.token.rules import ISSUE, Token
-from grail.zk.field import MODULUS
+from grail.zk.r1cs import MODULUS
 
 GOOD = {"fresh()": 1, "arg(0)": 1_000_000, "supply(in,t)": 0, "supply(out,t)": 1_000_000}
 

@@ -21,7 +21,7 @@ from grail.apps.zkbtc.rules import (
     ZkBtc,
 )
 from grail.charms.app import blob_fe
-from grail.zk.field import MODULUS
+from grail.zk.r1cs import MODULUS
 
 Row = tuple[int, int, int, int, int]
 """Sats in, sats paid, units in, units paid, max fee."""

@@ -7,8 +7,7 @@ import itertools
 import pytest
 
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.circuit import Circuit
-from grail.zk.field import Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.bits import Bool, as_bool, equal, from_bits, is_zero, select, to_bits
 
 

@@ -11,10 +11,10 @@ from grail.crypto.babyjub import BASE, ORDER, Signature, SigningKey
 from grail.errors import DecodeError, InvalidInput, NotCanonical, SignatureInvalid, Unsatisfied
 from grail.zk import groth16
 from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS
 from grail.zk.gadgets.babyjub import Point, identity, times_base
 from grail.zk.gadgets.bits import to_bits
 from grail.zk.gadgets.eddsa import assert_signed
+from grail.zk.r1cs import MODULUS
 
 KEY = SigningKey(bytes(range(32)))
 MESSAGE = 123_456_789

@@ -11,11 +11,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.bits import from_bits, to_all_bits, to_bits
 from grail.zk.gadgets.integers import UInt, divide, less, select_uint, square_root
 from grail.zk.program import evaluate
+from grail.zk.r1cs import MODULUS
 
 WIDTHS = (8, 16, 32, 64, 128)
 

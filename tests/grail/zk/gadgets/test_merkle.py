@@ -11,10 +11,10 @@ from forging import every_edit_is_refused, first_failure, forged
 from grail.crypto.poseidon import poseidon as reference
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.merkle import assert_member, merkle_root
 from grail.zk.program import evaluate
+from grail.zk.r1cs import MODULUS
 
 DEPTH = 4
 

@@ -14,10 +14,10 @@ from forging import every_edit_is_refused, first_failure, forged
 from grail.crypto import poseidon as reference
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk import snarkjs
-from grail.zk.circuit import Circuit
-from grail.zk.field import MODULUS, Field
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.poseidon import poseidon
 from grail.zk.program import evaluate
+from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals
 
 

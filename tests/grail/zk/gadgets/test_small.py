@@ -14,9 +14,10 @@ import math
 import pytest
 from forging import Gadget, deviations
 
-from grail.zk.field import MODULUS, Field
+from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import Bool, equal, from_bits, is_zero, select, to_bits
 from grail.zk.gadgets.integers import UInt, divide, less, select_uint, square_root
+from grail.zk.r1cs import MODULUS
 
 P = MODULUS
 ODD = [P - 1, P - 2, P - 4, P - 8, (P + 1) // 2, 1 << 64, 1 << 128, pow(3, -1, P)]
