@@ -19,7 +19,7 @@ else:
 
 MOVED = {
     "grail.apps.compiler": "grail.contract.compiler",
-    "grail.apps.declaration": "grail.contract.declaration",
+    "grail.apps.declaration": "grail.contract.zkapp",
     "grail.apps.keys": "grail.contract.key_cache",
     "grail.apps.pool.swap": "grail.connection.pool_calls",
     "grail.apps.pool.transactions": "grail.apps.pool.quotes",
@@ -59,6 +59,7 @@ MOVED = {
     "grail.connection.unfinished": "grail.submission.unfinished",
     "grail.contract.audit.chain": "grail.contract.audit.simulation",
     "grail.contract.audit.players": "grail.contract.audit.random_steps",
+    "grail.contract.declaration": "grail.contract.zkapp",
     "grail.contract.earlier": "grail.contract.app_cache",
     "grail.contract.kept": "grail.contract.shipped_cache",
     "grail.contract.keys": "grail.contract.key_cache",

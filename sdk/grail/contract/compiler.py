@@ -20,7 +20,7 @@ from pathlib import Path
 import grail
 from grail import codec, native
 from grail.charms.bundle import Bundle, Setup
-from grail.contract.declaration import ActionSpec
+from grail.contract.action_spec import ActionSpec
 from grail.contract.key_cache import Cache
 from grail.contract.zkapp import TracedAction, ZkApp, program_inputs, trace
 from grail.crypto.schnorr import tagged_hash

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, NoReturn, TypeVar, dataclass_transform
 from weakref import WeakKeyDictionary
 
 from grail.charms.fact_list import OWN, FieldRef
-from grail.contract.declaration import Kind
+from grail.contract.action_spec import Kind
 from grail.contract.list_fields import Several, annotations_of
 from grail.contract.values import (
     MAX_AMOUNT,

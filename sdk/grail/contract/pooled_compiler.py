@@ -16,7 +16,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail.charms.fact_list import IN, OUT, OWN, Fact, FieldRef, Name
-from grail.contract import app_cache, branches, declaration, source, syntax
+from grail.contract import app_cache, branches, source, syntax, zkapp
 from grail.contract.app_bytes import serialize
 from grail.contract.branches import made
 from grail.contract.call import DEPLOY, STATE, Call, check_asserts
@@ -302,7 +302,7 @@ def _declared(layout: Layout, rule: Callable[..., None], seen: Call, number: int
     """Declare one execution path (`rule`) as an action, with the ports and facts that it uses."""
     kinds = layout.kinds
     gives = Counter(layout.number(type(coin)) for coin in seen.live)
-    return declaration.action(
+    return zkapp.action(
         number,
         takes={kinds[kind]: count for kind, count in seen.taken.items()},
         gives={kinds[kind]: count for kind, count in gives.items()},

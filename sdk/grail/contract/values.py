@@ -14,7 +14,7 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.charms.fact_list import FieldRef
-from grail.contract.declaration import FieldType
+from grail.contract.action_spec import FieldType
 from grail.errors import InvalidInput
 from grail.user_input import as_given
 from grail.zk import location

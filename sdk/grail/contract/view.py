@@ -12,7 +12,7 @@ from functools import cached_property
 
 from grail.charms.app import App
 from grail.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
-from grail.contract.declaration import ActionSpec, Kind
+from grail.contract.action_spec import ActionSpec, Kind
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit, Field

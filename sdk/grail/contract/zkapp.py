@@ -16,24 +16,130 @@ an action in which a fact, a private input or a comparison has no constraint.
 
 from __future__ import annotations
 
+import inspect
 import warnings
-from collections.abc import Mapping, Sequence
-from typing import ClassVar
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, ClassVar, TypeVar
 
+from grail import codec
+from grail.charms import fact_list
 from grail.charms.app import fe
-from grail.charms.fact_list import IN, OUT, Fact, FieldRef, Name
-from grail.contract.declaration import ActionSpec, Kind, action
+from grail.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
+from grail.contract.action_spec import ActionSpec, FieldType, Kind
 from grail.contract.view import Transaction, fact_labels
-from grail.dataclasses import dataclass
+from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.poseidon import poseidon
 from grail.zk.r1cs import MODULUS, ONE
 
-__all__ = ["ActionSpec", "Kind", "TracedAction", "Transaction", "ZkApp", "action", "trace"]
+__all__ = [
+    "ActionSpec",
+    "FieldType",
+    "Kind",
+    "TracedAction",
+    "Transaction",
+    "ZkApp",
+    "action",
+    "trace",
+]
 
 GROUP = 15
 """Number of elements that each Poseidon hash of `fact_chain` takes, besides the previous hash."""
+
+
+Method = TypeVar("Method", bound=Callable[[Any, Transaction], None])
+
+
+def action(
+    number: int,
+    *,
+    takes: Mapping[Kind, int] | None = None,
+    gives: Mapping[Kind, int] | None = None,
+    changes: str = "",
+    tokens: Sequence[AppRef] = (),
+    plain: bool = False,
+    rows: int = 0,
+    terms: int = 0,
+    row_tokens: Sequence[AppRef] = (),
+    pays: int = 0,
+    pay_tokens: Sequence[AppRef] = (),
+    signers: int = 0,
+    args: int = 0,
+    fresh: bool = False,
+    supply: bool = False,
+    height: bool = False,
+    self_id: bool = False,
+    net: bool = False,
+) -> Callable[[Method], Method]:
+    """Declare a method of a `ZkApp` as the action with this number.
+
+    - `takes`, `gives`: the number of input ports and output ports of each kind. Ports are guarded
+      inputs and outputs.
+    - `changes`: contains "n" if the action may change the contract's NFT, and "t" if it may change
+      the supply of the contract's token.
+    - `tokens`: the tokens that ports hold, besides the contract's own token.
+    - `row_tokens`, `pay_tokens`: the tokens that are counted in escrow rows and in payments.
+    - `supply`: set it to read the supply of the contract's token without changing that supply.
+
+    An action declares only the facts that the protocol does not add automatically.
+    docs/protocol.md, section 5, explains the other arguments.
+    """
+
+    def declare(method: Method) -> Method:
+        taken, given = _ports(takes), _ports(gives)
+        flags = {Name.FRESH: fresh, Name.HEIGHT: height, Name.SELF: self_id, Name.NET: net}
+        facts = {
+            *(Fact(Name.ARG, (i,)) for i in range(args)),
+            *(Fact(Name.SIGNER, (i,)) for i in range(signers)),
+            *(Fact(Name.PAY, (i, *_rising(pay_tokens))) for i in range(pays)),
+            *(Fact(name, ()) for name, on in flags.items() if on),
+            *(Fact(Name.SUPPLY, (side, OWN)) for side in (IN, OUT) if supply),
+            *(Fact(Name.ROWS, _rising(row_tokens)) for _ in range(min(rows, 1))),
+        }
+        code = inspect.unwrap(method).__code__
+        spec = ActionSpec(
+            number=number,
+            name=method.__name__,
+            ports_in=_counted(taken),
+            ports_out=_counted(given),
+            plain=plain,
+            rows=rows,
+            terms=terms,
+            pays=pays,
+            signers=signers,
+            args=args,
+            changes=tuple(sorted(changes)),
+            facts=(),
+            vk=b"",
+            method=method,
+            takes=taken,
+            gives=given,
+            file=code.co_filename,
+            line=code.co_firstlineno,
+        )
+        refs = {*fact_list.named(facts), *tokens}
+        kinds = {kind.number: kind.described() for kind, _ in (*taken, *given)}
+        facts |= fact_list.automatic(spec, kinds, refs)
+        rising = sorted(facts, key=lambda fact: codec.encode(fact.to_cbor()))
+        spec = replace(spec, facts=tuple(rising))
+        method.__dict__["action_spec"] = spec
+        return method
+
+    return declare
+
+
+def _ports(ports: Mapping[Kind, int] | None) -> tuple[tuple[Kind, int], ...]:
+    return tuple(sorted((ports or {}).items(), key=lambda port: port[0].number))
+
+
+def _counted(ports: tuple[tuple[Kind, int], ...]) -> tuple[tuple[int, int], ...]:
+    return tuple((kind.number, count) for kind, count in ports)
+
+
+def _rising(refs: Sequence[AppRef]) -> tuple[AppRef, ...]:
+    # the descriptor sorts references by their encoded bytes
+    return tuple(sorted(refs, key=lambda ref: codec.encode(Fact(Name.PAY, (ref,)).to_cbor())))
 
 
 class ZkApp:

@@ -1,0 +1,94 @@
+"""Declarations of an app: its kinds of state, and the ports and facts of each action.
+
+The compiler makes the app's descriptor from these declarations. The descriptor tells verifiers
+which inputs, outputs and facts each action has (docs/protocol.md, section 5).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Literal
+
+from grail.charms import fact_list, state
+from grail.charms.app import Data
+from grail.charms.fact_list import FieldRef
+from grail.dataclasses import dataclass, field
+from grail.errors import InvalidInput
+
+FieldType = Literal["bool", "u64", "u128", "id", "blob"]
+
+
+@dataclass(frozen=True)
+class Kind:
+    """A kind of state. Each state is the charm `[number, field, ...]` of a contract's NFT.
+
+    If `free` is set, states of this kind may be in any output. If not, they must be in guarded
+    outputs.
+    """
+
+    number: int
+    fields: tuple[tuple[str, FieldType], ...]
+    free: bool = False
+
+    def index(self, name: str) -> int:
+        """Return the position of a field. Raises: InvalidInput when the kind has no such field."""
+        names = [known for known, _ in self.fields]
+        if name not in names:
+            raise InvalidInput(f"kind {self.number} has no field {name!r}")
+        return names.index(name)
+
+    def type_of(self, name: str) -> FieldType:
+        """Return the type of a field. Raises: InvalidInput when the kind has no such field."""
+        return self.fields[self.index(name)][1]
+
+    def token(self, name: str, j: int = 0) -> FieldRef:
+        """Return a reference to the token whose id is in the field `name` of this kind's port `j`.
+
+        `action()` takes such references in `tokens`. Raises: InvalidInput unless the type is "id".
+        """
+        if self.type_of(name) != "id":
+            raise InvalidInput(f"field {name!r} is not of type id, so it cannot name a token")
+        return FieldRef(self.number, j, self.index(name))
+
+    def described(self) -> state.Kind:
+        """Return the kind as the bundle stores it."""
+        return state.Kind(self.free, self.fields)
+
+    def state(self, **values: Data) -> list[Data]:
+        """Return the charm `[number, value, ...]` with these field values.
+
+        Raises: InvalidInput when a field is missing or unknown; SpellIncorrect (StateInvalid) when
+        a value does not have the type of its field.
+        """
+        names = [name for name, _ in self.fields]
+        if set(values) != set(names):
+            raise InvalidInput(f"state: got {sorted(values)}, expected {names}")
+        charm = [self.number, *(values[name] for name in names)]
+        state.check({self.number: self.described()}, charm)
+        return charm
+
+    def read(self, charm: Data) -> dict[str, Data]:
+        """Return the fields of a charm by name.
+
+        Raises: SpellIncorrect (StateInvalid) when the charm is not a state of this kind.
+        """
+        state.check({self.number: self.described()}, charm)
+        return dict(zip((name for name, _ in self.fields), charm[1:], strict=True))
+
+
+@dataclass(frozen=True)
+class ActionSpec(fact_list.Action):
+    """A declared action without its verifying key. `method` adds the constraints of its circuit."""
+
+    method: Callable[..., None]
+    takes: tuple[tuple[Kind, int], ...]
+    gives: tuple[tuple[Kind, int], ...]
+    file: str = field(compare=False)
+    line: int = field(compare=False)
+
+    def kind(self, number: int) -> Kind:
+        """Return the kind with this number. Raises: InvalidInput when no port has this kind."""
+        for kind, _ in (*self.takes, *self.gives):
+            if kind.number == number:
+                return kind
+        raise InvalidInput(f"action {self.name} has no port of kind {number}")
