@@ -131,11 +131,12 @@ def page(
     """
     from grail.page.reconnect import Follower
     from grail.page.server import Page
+    from grail.page.views import ACTIONS, VIEWS
 
     follower = Follower(name)
     follower()  # connect now, so that an error appears in the shell
     with contextlib.closing(follower):
-        shown = Page(follower, port=port)
+        shown = Page(follower, VIEWS, ACTIONS, port=port)
         seen = browser and shown.browse()
         there = f"from another machine: ssh -L {shown.port}:localhost:{shown.port} THIS-MACHINE"
         how = "opened in your browser" if seen else f"open it in a browser on this machine; {there}"

@@ -563,9 +563,10 @@ class Connection(Shown, StaysHere):
         this connection is closed. Raises `Unavailable` if `port` is in use.
         """
         from grail.page.server import Page
+        from grail.page.views import ACTIONS, VIEWS
 
         if self._page is None:
-            self._page = Page(lambda: self, port=port)
+            self._page = Page(lambda: self, VIEWS, ACTIONS, port=port)
         if notebook.shell() is None and not self._page.browse():
             notebook.note(f"no browser was found here: open {self._page.url}")
         return self._page

@@ -17,6 +17,7 @@ from grail.dataclasses import dataclass
 from grail.display import Html, Shown, inside, tag
 from grail.errors import GrailError, InvalidInput
 from grail.keystore.authenticator import Authenticator
+from grail.page.passkeys import PasskeyPage
 from grail.page.site import Sheet, Visit, link, section
 from grail.store import WALLETS
 from grail.submission.session import Session
@@ -85,9 +86,6 @@ async def restore(visit: Visit) -> str:
 
 def _begun(session: Session, title: str, call: Callable[[Authenticator], Awaitable[Shown]]) -> str:
     """Start a call that waits for a passkey. Returns the path of a view with its progress."""
-    # imported here because `passkeys` imports the server, which imports this module
-    from grail.page.passkeys import PasskeyPage
-
     name, waiting = secrets.token_hex(8), _Call(title)
 
     def shown(url: str) -> None:

@@ -122,8 +122,8 @@ class PasskeyPage:
         return found[0]
 
     def _opened(self, portal: Portal, view: View, action: Action) -> Page:
-        # `Page` needs only a name and an event loop from its network, so a stand-in is enough.
-        nowhere: Any = SimpleNamespace(name="Grail", portal=portal)
+        # This view and this action use no session, so a stand-in for the network is enough.
+        nowhere: Any = SimpleNamespace(name="Grail", portal=portal, session=None)
         until = time.monotonic() + CLOSING_SECONDS
         while True:
             try:

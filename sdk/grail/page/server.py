@@ -19,7 +19,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequenc
 from dataclasses import replace
 from functools import partial
 from importlib.resources import files
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Protocol, TypeVar
 from urllib.parse import parse_qsl
 
 import anyio
@@ -33,10 +33,8 @@ from grail.display import CUT, STYLE, Cell, Shown, page, tag
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.page.access_checks import Gate
 from grail.page.site import Action, Sheet, View, Visit, content, failed, framed
-from grail.page.views import ACTIONS, VIEWS
-
-if TYPE_CHECKING:
-    from grail.connection.connection import Connection
+from grail.submission.session import Session
+from grail.sync_calls import Portal
 
 T = TypeVar("T")
 
@@ -59,7 +57,19 @@ STOP_SECONDS = 5.0
 MOST_SENT = 100_000
 """Maximum number of bytes of a form, or of a script's request."""
 
-Open = Callable[[], "Connection"]
+
+class Network(Protocol):
+    """The parts of a connection that the page uses."""
+
+    session: Session
+    portal: Portal
+
+    @property
+    def name(self) -> str:
+        """The network's name."""
+
+
+Open = Callable[[], Network]
 """A function that returns the connection to the network. It raises `GrailError` if there is
 none."""
 
@@ -73,10 +83,10 @@ class Page(Shown):
     def __init__(
         self,
         network: Open,
+        views: Sequence[View],
+        actions: Sequence[Action] = (),
         *,
         port: int = 0,
-        views: Sequence[View] = VIEWS,
-        actions: Sequence[Action] = ACTIONS,
     ) -> None:
         """Start the server. Raises `Unavailable` if the port is taken."""
         sockets = _sockets(port)
@@ -183,7 +193,7 @@ class Page(Shown):
         self._name = net.name
 
         async def run() -> T:
-            return await does(Visit(net, request.url.path, request.path_params, asked))
+            return await does(Visit(net.session, request.url.path, request.path_params, asked))
 
         return net.portal.call(run)
 

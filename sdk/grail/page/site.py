@@ -17,16 +17,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 from urllib.parse import quote
 
 from grail.dataclasses import dataclass, field
 from grail.display import Html, tag
 from grail.errors import GrailError, InvalidInput
-
-if TYPE_CHECKING:
-    from grail.connection.connection import Connection
-    from grail.submission.session import Session
+from grail.submission.session import Session
 
 T = TypeVar("T")
 
@@ -35,15 +32,11 @@ T = TypeVar("T")
 class Visit:
     """An HTTP request: the network, the path and its parameters, and the form or query fields."""
 
-    net: Connection
+    session: Session
+    """The network's session. Views run in its event loop, so they can await its methods."""
     path: str
     named: Mapping[str, str] = field(default_factory=dict)
     asked: Mapping[str, Any] = field(default_factory=dict)
-
-    @property
-    def session(self) -> Session:
-        """The network's session. Views run in its event loop, so they can await its methods."""
-        return self.net.session
 
 
 @dataclass(frozen=True)

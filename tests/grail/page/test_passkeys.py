@@ -17,6 +17,7 @@ from grail.keystore.authenticator import PORT, Answered
 from grail.page import passkeys
 from grail.page.passkeys import PasskeyPage
 from grail.page.server import Page
+from grail.page.views import ACTIONS, VIEWS
 from grail_devnet.local.connection import LocalConnection
 
 pytestmark = pytest.mark.ext
@@ -84,7 +85,7 @@ def test_W3_an_answer_that_was_given_before(net: LocalConnection, chromium: Chro
 def test_backup_and_restore_by_the_networks_page(net: LocalConnection, chromium: Chromium) -> None:
     """Its forms lead to the page that asks, and then say what came of it."""
     erin, _ = net.wallet("erin"), net.wallet("bob")
-    page = Page(lambda: net)
+    page = Page(lambda: net, VIEWS, ACTIONS)
 
     def done(form: str, ready: str, name: str = "") -> str:
         chromium.open(f"{page.url}wallets{name}", "form")

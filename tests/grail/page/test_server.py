@@ -16,12 +16,13 @@ from grail.display import tag
 from grail.errors import InvalidInput, Unavailable
 from grail.page.server import Page
 from grail.page.site import Action, Sheet, View, Visit, section
+from grail.page.views import VIEWS
 
 SENT: list[Mapping[str, Any]] = []
 
 
 async def hello(visit: Visit) -> Sheet:
-    return Sheet("Hello", [section("hello", tag("p", f"{visit.net.name} {SENT}"))])
+    return Sheet("Hello", [section("hello", tag("p", f"{visit.session.file.name} {SENT}"))])
 
 
 async def save(visit: Visit) -> str | Mapping[str, Any]:
@@ -123,7 +124,7 @@ def test_the_page_says_what_to_do_while_no_network_runs() -> None:
     def none() -> Connection:
         raise Unavailable("no devnet is running", hint="start one: grail devnet up")
 
-    page = Page(none)
+    page = Page(none, VIEWS)
     try:
         answer = httpx.get(page.url)
         assert answer.status_code == 503
@@ -142,4 +143,4 @@ def test_nobody_else_gets_the_port_by_ipv6(page: Page) -> None:
     with socket.socket(socket.AF_INET6) as other, pytest.raises(OSError, match="in use"):
         other.bind(("::1", page.port))
     with pytest.raises(Unavailable, match="taken"):
-        Page(lambda: pytest.fail("nobody asked"), port=page.port)
+        Page(lambda: pytest.fail("nobody asked"), VIEWS, port=page.port)

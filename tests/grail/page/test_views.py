@@ -16,6 +16,7 @@ from grail.connection.connection import Connection
 from grail.page.server import Page
 from grail.page.site import Visit, paged
 from grail.page.transactions import LARGEST
+from grail.page.views import ACTIONS, VIEWS
 from grail.quorum.report import REFUSED
 from grail.submission.request_log import LoggedRequest
 from grail.thefts.attempt import NO_PROOF
@@ -56,7 +57,7 @@ class Tags(HTMLParser):
 
 @pytest.fixture
 def page(net: Connection) -> Iterator[Page]:
-    page = Page(lambda: net)
+    page = Page(lambda: net, VIEWS, ACTIONS)
     yield page
     page.close()
 
