@@ -24,6 +24,11 @@ from grail.operators import messages as signed
 from grail.apps.pool import Pool
 from grail.bridge.deposit import Deposit
 from grail.bitcoin.rpc import Rpc
+from grail.charms.facts import chain, derive_facts
+from grail.contract.declaration import ActionSpec, FieldType, Kind, action
+from grail.contract.guarded import Held, Layout, PooledApp, fields_of
+from grail.display import STYLE, Html, html_table, tag
+from grail.zk.field import MODULUS, ONE, Field, inverse
 assert Rpc and grail.operators.frames.Frame and Session and signed.Vote and Pool and Deposit
 """
     subprocess.run([sys.executable, "-c", code], check=True)

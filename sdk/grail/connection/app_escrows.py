@@ -17,7 +17,7 @@ from grail.connection.async_app import AsyncDeployedApp
 from grail.connection.deployed_app import DeployedApp
 from grail.connection.wallet import AsyncWallet
 from grail.contract.description import CoinClass
-from grail.contract.guarded import SATS, Sats
+from grail.contract.held import SATS, Sats
 from grail.display import amount
 from grail.draft.app_call import MAX_AMOUNT, Asked
 from grail.draft.assembled import Assembled

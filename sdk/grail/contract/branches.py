@@ -19,7 +19,7 @@ from grail.contract.branch_advice import advise
 from grail.contract.call import DEPLOY, Call, Places, RefusedHere
 from grail.contract.description import DeadEnd, Input
 from grail.contract.escrow import escrows_of
-from grail.contract.guarded import Layout, elements_of, parameters, place, units_of
+from grail.contract.held import Layout, elements_of, parameters, place, units_of
 from grail.contract.values import skipping
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.zk import location

@@ -16,14 +16,14 @@ from typing import Protocol, cast
 from grail.charms.fact_list import IN, OUT, AppRef, Fact, FieldRef, Name
 from grail.charms.public_inputs import MAX_ROWS
 from grail.contract.escrow import Escrow, escrows_of
-from grail.contract.guarded import (
+from grail.contract.held import (
     CARRIER,
     FIELD_CLASSES,
     SATS,
     Guarded,
     Held,
     Layout,
-    PooledApp,
+    Pooled,
     Sats,
     TokenRef,
     carrier_of,
@@ -181,7 +181,7 @@ class Call:
             self.pool = self._created(app)
             self.pool.start(self, **self._arguments(app.start))
             return
-        self.pool = cast(PooledApp, self._take(app))
+        self.pool = cast(Pooled, self._take(app))
         self.pool.before(self)
         if name == STATE:
             return
@@ -490,7 +490,7 @@ class Call:
         units_of(coin).update(dict.fromkeys(self._layout.refs, as_number(0)))
         units_of(coin)[SATS] = as_number(CARRIER)
 
-    def _created(self, app: type[PooledApp]) -> PooledApp:
+    def _created(self, app: type[Pooled]) -> Pooled:
         self.fact(Name.FRESH).assert_equal(1, "an app begins where its identity does")
         pool = app.__new__(app)
         ids: list[Field] = []

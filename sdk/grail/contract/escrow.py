@@ -22,7 +22,7 @@ import typing
 from typing import NoReturn
 
 from grail.charms.public_inputs import MAX_ROWS, MAX_TERMS
-from grail.contract.guarded import Held, PooledApp, classes_in, fields_of
+from grail.contract.held import Held, Pooled, classes_in, fields_of
 from grail.contract.values import U64, Condition, Number, Owner, as_number, misused
 from grail.errors import InvalidInput
 from grail.zk.gadgets.bits import equal, from_bits, to_bits
@@ -57,7 +57,7 @@ class Escrow(Held):
         )
 
 
-def escrow_class(app: type[PooledApp]) -> type[Escrow] | None:
+def escrow_class(app: type[Pooled]) -> type[Escrow] | None:
     """Return the app's class of escrows, or None.
 
     An app has at most one such class. An escrow's address does not depend on its class, so an

@@ -36,12 +36,12 @@ from grail.contract.description import (
     Way,
 )
 from grail.contract.escrow import escrow_class, escrows_of
-from grail.contract.guarded import (
+from grail.contract.guarded import PooledApp
+from grail.contract.held import (
     CARRIER,
     SATS,
     Held,
     Layout,
-    PooledApp,
     Sats,
     actions_of,
     coins_of,

@@ -13,7 +13,7 @@ import sysconfig
 from collections.abc import Iterator
 from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 
-from grail.contract.guarded import PooledApp, coins_in, is_invariant
+from grail.contract.held import INHERITED, Pooled, coins_in, is_invariant
 
 Function = ast.FunctionDef | ast.Lambda
 
@@ -23,13 +23,13 @@ OWN = ("start", "before")
 _LIBRARY = sysconfig.get_path("stdlib")
 
 
-def functions(app: type[PooledApp]) -> Iterator[tuple[type | None, FunctionType]]:
+def functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
     """Yield the methods of an app and of its coins, then all functions that they use by name.
 
     Each function comes with its class, or with None if it is not in a class. Invariants, functions
     of Python's standard library and functions of the SDK are left out.
     """
-    kept = set(dir(PooledApp)) - set(OWN)
+    kept = INHERITED - set(OWN)
     waiting: list[tuple[type | None, object]] = []
     for owner in (app, *coins_in(app)):
         waiting += [(owner, vars_of(owner, name)) for name in dir(owner) if name not in kept]
@@ -59,7 +59,7 @@ def _called(function: FunctionType) -> Iterator[object]:
             yield found
 
 
-def read_by(app: type[PooledApp]) -> list[object]:
+def read_by(app: type[Pooled]) -> list[object]:
     """Return the code of the app's functions, and the constants that they read.
 
     The app is compiled again when this result changes, as after editing a constant in a notebook.

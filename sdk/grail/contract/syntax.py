@@ -18,7 +18,7 @@ from types import FunctionType
 from typing import NoReturn
 
 from grail.contract import source
-from grail.contract.guarded import PooledApp, Sats, is_action
+from grail.contract.held import Pooled, Sats, is_action
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -119,7 +119,7 @@ _OPCODES = {"IS_OP": "`is`", "MATCH_CLASS": "`case` with a class", "SETUP_WITH":
 """Opcodes of forbidden forms, for functions without available source."""
 
 
-def check(app: type[PooledApp]) -> None:
+def check(app: type[Pooled]) -> None:
     """Raise `InvalidInput` for the first form that an app may not use. The error names its line."""
     for _, function in source.functions(app):
         tree = source.tree_of(function)

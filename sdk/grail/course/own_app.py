@@ -9,7 +9,8 @@ from typing import Any
 
 import grail
 from grail.connection.connection import Wallet
-from grail.contract.guarded import PooledApp, is_action
+from grail.contract.guarded import PooledApp
+from grail.contract.held import is_action
 from grail.course.exercise import Exercise, Tried
 from grail.errors import GrailError
 from grail_devnet.local.connection import LocalConnection

@@ -18,7 +18,7 @@ from grail.bitcoin.taproot import TaprootOutput
 from grail.bitcoin.tx import Tx
 from grail.charms.app import App, Contract, script_fe
 from grail.charms.public_inputs import Row, read_inputs
-from grail.contract.guarded import SATS, Sats
+from grail.contract.held import SATS, Sats
 from grail.dataclasses import dataclass
 from grail.draft.assembled import Assembled, Context, Spend
 from grail.draft.draft import CARRIER, Draft, Purse

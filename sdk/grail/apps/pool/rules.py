@@ -13,7 +13,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from grail.contract.call import Call
-from grail.contract.guarded import Layout, PooledApp, action, invariant
+from grail.contract.guarded import PooledApp
+from grail.contract.held import Layout, action, invariant
 from grail.contract.values import U64, Token, isqrt, mul_div, where
 
 if TYPE_CHECKING:

@@ -37,8 +37,8 @@ from grail.contract.audit.simulation import (
     escrows,
 )
 from grail.contract.escrow import escrow_class
-from grail.contract.guarded import Guarded, PooledApp, Sats, coins_in, fields_of, is_invariant
-from grail.contract.guarded import invariant as invariant  # noqa: PLC0414 - re-exported for users
+from grail.contract.held import Guarded, Pooled, Sats, coins_in, fields_of, is_invariant
+from grail.contract.held import invariant as invariant  # noqa: PLC0414 - re-exported for users
 from grail.contract.values import Condition, Number, Owner, Token
 from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput
@@ -244,7 +244,7 @@ class Step:
 # ---------------------------------------------------------------------- what every app promises
 
 
-def owners_keep_their_coins(app: type[PooledApp], step: Step) -> bool:
+def owners_keep_their_coins(app: type[Pooled], step: Step) -> bool:
     """Nobody takes what somebody else's coin holds, unless the owner gets something for it."""
     changes = [each for kind in coins_in(app) for each in step.changes(kind)]
     opened = [(after.all_owners, [*after.all_holdings]) for before, after in changes if not before]
@@ -264,7 +264,7 @@ def owners_keep_their_coins(app: type[PooledApp], step: Step) -> bool:
     return True
 
 
-def owners_keep_the_pool(_: type[PooledApp], step: Step) -> bool:
+def owners_keep_the_pool(_: type[Pooled], step: Step) -> bool:
     """Only the pool's owners take more out of the pool than they paid in."""
     owners = _owners(step.before)
     if not owners or step.after.shares or step.sender in owners:
@@ -273,7 +273,7 @@ def owners_keep_the_pool(_: type[PooledApp], step: Step) -> bool:
     return min(got) < 0 or max(got) <= 0
 
 
-def shares_keep_their_worth(app: type[PooledApp], step: Step) -> bool:
+def shares_keep_their_worth(app: type[Pooled], step: Step) -> bool:
     """What a share is worth does not fall."""
     before, after = step.before, step.after
     if hasattr(app, "worth"):
@@ -288,7 +288,7 @@ def shares_keep_their_worth(app: type[PooledApp], step: Step) -> bool:
     return grew or all(has * was >= had * now for had, has in pairs)
 
 
-def _nobodys(app: type[PooledApp]) -> tuple[int, int]:
+def _nobodys(app: type[Pooled]) -> tuple[int, int]:
     """Return the shares that nobody owns, and the units that they add to the app's worth.
 
     `Call.mint_share` computes as if there were one more share and one more unit, so that the first
@@ -298,7 +298,7 @@ def _nobodys(app: type[PooledApp]) -> tuple[int, int]:
     return (1, 1) if locked is None else (locked, 0)
 
 
-def prices_are_signed(_: type[PooledApp], step: Step) -> bool:
+def prices_are_signed(_: type[Pooled], step: Step) -> bool:
     """A price comes from an oracle that the app names, and is at most a day old."""
     brought = [each for each in vars(step.given).values() if isinstance(each, Quote)]
     return len(brought) == len(step.prices(DAY))
@@ -308,7 +308,7 @@ def _owners(coin: Any) -> list[Owner]:
     return [] if coin is None else coin.all_owners
 
 
-PROMISES: tuple[Callable[[type[PooledApp], Step], bool], ...] = (
+PROMISES: tuple[Callable[[type[Pooled], Step], bool], ...] = (
     owners_keep_their_coins,
     owners_keep_the_pool,
     shares_keep_their_worth,
@@ -333,7 +333,7 @@ class Promise:
             return replace(self, says=str(exc.args[0]))
 
 
-def promises(app: type[PooledApp]) -> list[Promise]:
+def promises(app: type[Pooled]) -> list[Promise]:
     """Return the app's invariants, and those of `PROMISES` that no invariant replaces."""
     own = {name: getattr(app, name) for name in dir(app) if is_invariant(getattr(app, name))}
     found = {p.__name__: (p, partial(p, app)) for p in PROMISES}

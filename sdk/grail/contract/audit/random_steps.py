@@ -29,9 +29,9 @@ from grail.contract.audit.simulation import (
 )
 from grail.contract.call import DEPLOY
 from grail.contract.escrow import escrows_of
-from grail.contract.guarded import (
+from grail.contract.held import (
     Guarded,
-    PooledApp,
+    Pooled,
     actions_of,
     coins_of,
     defaults_of,
@@ -260,7 +260,7 @@ def _is_price(type_: object) -> bool:
     return isinstance(type_, type) and issubclass(type_, Price)
 
 
-def _constants(app: type[PooledApp]) -> Iterator[int]:
+def _constants(app: type[Pooled]) -> Iterator[int]:
     """Yield the integers in the app's code, and the values of the constants that it uses."""
     for _, function in source.functions(app):
         tree = source.tree_of(function)
@@ -278,7 +278,7 @@ def _constants(app: type[PooledApp]) -> Iterator[int]:
                 yield value
 
 
-def _times(app: type[PooledApp]) -> tuple[set[str], set[str]]:
+def _times(app: type[Pooled]) -> tuple[set[str], set[str]]:
     """Return the names that the app compares with a height, and those that it adds to a height."""
     ends, lasts = set[str](), set[str]()
     for _, function in source.functions(app):

@@ -25,7 +25,7 @@ from grail.contract.audit.simulation import (
     person,
 )
 from grail.contract.call import check_asserts
-from grail.contract.guarded import PooledApp
+from grail.contract.held import Pooled
 from grail.contract.secret import Secret
 from grail.dataclasses import dataclass
 from grail.display import Cell, Shown, amount, text_table
@@ -131,7 +131,7 @@ class Audit(Shown):
         }
 
 
-def audit(app: type[PooledApp], *, seed: int = 1, effort: int = 1, progress: bool = True) -> Audit:
+def audit(app: type[Pooled], *, seed: int = 1, effort: int = 1, progress: bool = True) -> Audit:
     """Simulate random calls of an app. Then repeat the search with one rule removed at a time.
 
     The audit sends nothing to any network. It tries 6 * `effort` random seeds, from `seed` upwards.

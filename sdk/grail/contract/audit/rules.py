@@ -15,7 +15,7 @@ from types import CodeType, FunctionType
 from typing import Any, TypeVar
 
 from grail.contract import source
-from grail.contract.guarded import PooledApp
+from grail.contract.held import Pooled
 from grail.contract.list_fields import annotations_of
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput
@@ -48,23 +48,23 @@ class Rule:
         return f"{PurePath(self.file).name}:{self.line}"
 
 
-def rules(app: type[PooledApp]) -> list[Rule]:
+def rules(app: type[Pooled]) -> list[Rule]:
     """Return all rules of an app and of the functions that it calls, sorted by file and line."""
     found = [rule for owner, function in _functions(app) for rule in _rules(owner, function)]
     return sorted(found, key=lambda rule: (rule.file, rule.line))
 
 
-def without(app: type[PooledApp], rule: Rule, function: FunctionType) -> type[PooledApp]:
+def without(app: type[Pooled], rule: Rule, function: FunctionType) -> type[Pooled]:
     """Copy the app, with this function in place of the function that contains the rule."""
     if rule.owner is None:
         return _with_helper(app, rule.name, function)
-    if issubclass(rule.owner, PooledApp):
+    if issubclass(rule.owner, Pooled):
         return type(app.__name__, (app,), {rule.name: function, "__module__": app.__module__})
     coin = type(rule.owner.__name__, (rule.owner,), {rule.name: function})
     return type(app.__name__, (app,), {coin.__name__: coin, "__module__": app.__module__})
 
 
-def _with_helper(app: type[PooledApp], name: str, function: FunctionType) -> type[PooledApp]:
+def _with_helper(app: type[Pooled], name: str, function: FunctionType) -> type[Pooled]:
     """Copy the app, with this function in place of the module-level function `name`."""
     beside = dict(function.__globals__)
     for other, value in list(beside.items()):
@@ -79,7 +79,7 @@ def _with_helper(app: type[PooledApp], name: str, function: FunctionType) -> typ
     return type(app.__name__, (app,), {**methods, "__module__": app.__module__})
 
 
-def _functions(app: type[PooledApp]) -> Iterator[tuple[type | None, FunctionType]]:
+def _functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
     """Yield the methods of the app and of its coins, and their helpers in the app's module."""
     modules = {each.__module__ for each in app.__mro__}
     for owner, function in source.functions(app):

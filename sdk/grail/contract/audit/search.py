@@ -23,7 +23,7 @@ from grail.contract.audit.random_steps import Players
 from grail.contract.audit.rules import Rule, without
 from grail.contract.audit.simulation import Chain, CoinRef, Deed, Done, Quote, Refusal, State
 from grail.contract.call import DEPLOY
-from grail.contract.guarded import PooledApp
+from grail.contract.held import Pooled
 from grail.contract.values import MAX_AMOUNT, Condition
 from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput
@@ -92,7 +92,7 @@ class Breach:
 class Search:
     """Searches for broken promises of one app."""
 
-    def __init__(self, app: type[PooledApp], seed: int) -> None:
+    def __init__(self, app: type[Pooled], seed: int) -> None:
         self.app, self.chain, self.promises = app, Chain(app), promises(app)
         self.begin(seed)
         self.accepted: dict[str, list[tuple[Moment, Deed]]] = defaultdict(list)

@@ -17,13 +17,13 @@ from weakref import WeakKeyDictionary
 from grail.charms.fact_list import Fact, Name
 from grail.contract.call import STATE, Call, RefusedHere
 from grail.contract.escrow import escrows_of
-from grail.contract.guarded import (
+from grail.contract.held import (
     CARRIER,
     SATS,
     FieldClass,
     Held,
     Layout,
-    PooledApp,
+    Pooled,
     Sats,
     elements_of,
     fields_of,
@@ -254,7 +254,7 @@ class PlainCall(Call):
     def _take(self, held: type[Held]) -> Held:
         chain, state = self._given.chain, self._given.state
         assert state is not None
-        is_pool = issubclass(held, PooledApp)
+        is_pool = issubclass(held, Pooled)
         coin = state.pool if is_pool else chain.coin(state, self._refs.pop(0))
         self.spent.append(coin)
         self.live.append(chain.held(held, coin))
@@ -293,7 +293,7 @@ class Chain:
 
     first_block = 1_000
 
-    def __init__(self, app: type[PooledApp]) -> None:
+    def __init__(self, app: type[Pooled]) -> None:
         self.app = app
         self.layout = Layout(app)
         self.types = [fields_of(each) for each in self.layout.classes]
@@ -348,8 +348,8 @@ class Chain:
 
     def now(self, state: State) -> State:
         """Return the state that users see in this block, after the app's `before()` has run."""
-        if self.app.before is PooledApp.before:
-            return state
+        if sum("before" in vars(base) for base in self.app.__mro__) == 1:
+            return state  # the app does not override the hook
         if state not in self._now:
             call = PlainCall(Given(self, Deed(None), state))
             try:

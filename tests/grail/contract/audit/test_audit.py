@@ -29,7 +29,7 @@ from grail.apps.lending.rules import Lending
 from grail.contract.audit import report, search
 from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, Refusal
-from grail.contract.guarded import actions_of, questions_of
+from grail.contract.held import actions_of, questions_of
 from grail.contract.values import ceil_div
 from grail.errors import InvalidInput
 

@@ -1,0 +1,447 @@
+"""How the SDK reads an app's classes: their fields, tokens, actions and parameters.
+
+`Held` is the base class of all coins of an app. The compiler and the audit build on this module.
+`grail.contract.guarded` builds on them, and has the classes that an app's author uses.
+"""
+
+from __future__ import annotations
+
+import inspect
+import typing
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from types import CodeType, SimpleNamespace
+from typing import TYPE_CHECKING, NoReturn, TypeVar, dataclass_transform
+from weakref import WeakKeyDictionary
+
+from grail.charms.fact_list import OWN, FieldRef
+from grail.contract.action_spec import Kind
+from grail.contract.list_fields import Several, annotations_of
+from grail.contract.values import (
+    MAX_AMOUNT,
+    U64,
+    Condition,
+    Id,
+    Number,
+    OracleKey,
+    Owner,
+    Seal,
+    Text,
+    Token,
+    as_number,
+    misused,
+    text_number,
+)
+from grail.errors import InvalidInput
+from grail.user_input import check_alphabet
+from grail.zk import location
+from grail.zk.circuit import Field
+
+FieldClass = type[Number] | type[Condition] | type[Id]
+
+FIELD_CLASSES: Mapping[object, FieldClass] = {
+    Number: Number,
+    int: Number,
+    bool: Condition,
+    Owner: Owner,
+    Token: Token,
+    OracleKey: OracleKey,
+    Seal: Seal,
+    str: Text,
+}
+"""Maps the types of fields and parameters to the classes of their values in a method."""
+
+CARRIER = 1_000
+"""Sats in every guarded coin, in addition to the sats that the app counts."""
+
+
+LIMITS = frozenset({"name", "fee_limit", "slippage"})
+"""Parameters that `wallet.deploy` and `wallet.use` add to the app's own parameters."""
+
+_FIELD_TYPES = {"U64", "int", "bool", "str", "Owner", "Token", "OracleKey", "Seal", *FIELD_CLASSES}
+"""The types of `FIELD_CLASSES` as they stand in annotations, with and without quotes."""
+
+
+class Sats:
+    """Stands for bitcoin where a method expects a token: `tx.pay_in(grail.SATS, amount)`."""
+
+    def __repr__(self) -> str:
+        return "SATS"
+
+
+SATS = Sats()
+
+TokenRef = str | FieldRef | Sats
+"""Identifies the app's own token, a token that a field of the pool names, or sats."""
+
+
+KEPT = frozenset({"serial", "last_block", "shares", "opened"})
+"""Fields that the SDK maintains. Methods may read these fields, but not assign them."""
+
+
+@dataclass_transform(kw_only_default=True, eq_default=False)
+class Held:
+    """Base class of pools, guarded coins and escrows: an output with fields, tokens and sats.
+
+    The class has few attributes, so that an app's fields and methods can have almost any name.
+    """
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        for name in annotations_of(cls):
+            if isinstance(start := vars(cls).get(name), list):
+                setattr(cls, name, Several(name, start))
+
+    def __init__(self, **values: object) -> None:
+        """Raises `InvalidInput` for a missing or an unknown field."""
+        fields = fields_of(type(self))
+        for name, several in several_of(type(self)).items():
+            if name in values:
+                values |= several.by_name(values.pop(name))
+        values = defaults_of(type(self)) | values
+        if wrong := sorted(set(fields) ^ set(values)):
+            misused(
+                f"{type(self).__name__}: {', '.join(wrong)} missing or unknown",
+                f"give exactly these fields: {', '.join(fields)}",
+            )
+        for name, value in values.items():
+            set_field(self, name, value)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        fields, what = fields_of(type(self)), f"{type(self).__name__}.{name}"
+        if name in several_of(type(self)):
+            super().__setattr__(name, value)
+            return
+        if name not in fields:
+            misused(f"{what} is not a field", f"use one of these fields: {', '.join(fields)}")
+        if name in KEPT:
+            misused(f"{what} is maintained by the SDK", "use a field of your own")
+        if issubclass(fields[name], Id) and fields[name] is not Text:
+            instead = "close the coin and open another"
+            if fields[name] is Owner and isinstance(self, Guarded):
+                instead = f"transfer the coin with tx.give(coin, {name}=..)"
+            misused(
+                f"{what} is fixed when its coin is made, because anybody who could change it "
+                "could take what the coin holds",
+                instead,
+            )
+        set_field(self, name, value)
+
+    def holds(self, token: Token | Sats) -> U64:
+        """Return how many units of a token, or how many sats, this output holds now."""
+        held = units_of(self)[token_ref(token)]
+        return typing.cast(U64, held - carrier_of(self) if isinstance(token, Sats) else held)
+
+
+class Guarded(Held):
+    """A coin of the app, such as a loan. It exists until an action closes it.
+
+    `serial` is the coin's number. The first coin that an app opens has number 1.
+    """
+
+    serial: U64 = 0
+
+
+class Pooled(Held):
+    """The pool, as the compiler and the audit see it. Apps derive from its subclass `PooledApp`."""
+
+    last_block: U64 = 0  # the height from which `tx.blocks_since_last` counts
+    shares: U64 = 0
+    opened: U64 = 0
+
+    if TYPE_CHECKING:  # `PooledApp` defines these hooks
+        start: typing.ClassVar[Callable[..., None]]
+        before: typing.ClassVar[Callable[..., None]]
+
+
+INHERITED = frozenset({*dir(Pooled), "start", "before", "audit"})
+"""The attributes that every app inherits from `PooledApp`."""
+
+AHeld = TypeVar("AHeld", bound=Held)
+
+
+def fields_of(held: type[Held]) -> dict[str, FieldClass]:
+    """Return the fields of a class by name. The fields of base classes come first.
+
+    Raises `InvalidInput` for an unsupported type.
+    """
+    if held in _fields:  # cached: reading the type hints takes longer than running most methods
+        return _fields[held]
+    found: dict[str, FieldClass] = {}
+    for name, hint in typing.get_type_hints(held).items():
+        if name == "start":
+            continue  # a method that has an annotation for type checkers
+        several = inspect.getattr_static(held, name, None)
+        [each] = typing.get_args(hint) if typing.get_origin(hint) is list else (hint,)
+        names = several.names if isinstance(several, Several) else [name]
+        if each not in FIELD_CLASSES or (hint is not each) != isinstance(several, Several):
+            wrong_type(f"{held.__name__}.{name}", hint)
+        if several is not each and issubclass(FIELD_CLASSES[each], Id) and hint is not each:
+            wrong_type(f"{held.__name__}.{name}", hint)
+        if twice := found.keys() & set(names):
+            raise InvalidInput(f"{held.__name__}: two fields use the name {min(twice)}")
+        found |= dict.fromkeys(names, FIELD_CLASSES[each])
+    _fields[held] = found
+    return found
+
+
+_fields: WeakKeyDictionary[type[Held], dict[str, FieldClass]] = WeakKeyDictionary()
+
+
+def several_of(held: type[Held]) -> dict[str, Several]:
+    """Return the list fields of a class by name."""
+    return {n: value for n, value in attributes_of(held).items() if isinstance(value, Several)}
+
+
+def defaults_of(held: type[Held]) -> dict[str, object]:
+    """Return the default values of fields by name."""
+    found = {name: getattr(held, name) for name in fields_of(held) if hasattr(held, name)}
+    for several in several_of(held).values():
+        found |= several.by_name(several.start)
+    return found
+
+
+def set_field(coin: Held, name: str, value: object) -> None:
+    """Set a field, even if methods may not assign it."""
+    vars(coin)[name] = fields_of(type(coin))[name].assigned(value)
+
+
+def elements_of(coin: Held) -> list[Field]:
+    """Return the field elements of a coin's state, in order."""
+    return [vars(coin)[name].element for name in fields_of(type(coin))]
+
+
+def units_of(coin: Held) -> dict[TokenRef, Number]:
+    """Return the amounts in a coin by token. Changes to this dict change the coin."""
+    found: dict[TokenRef, Number] = vars(coin).setdefault("_units", {})
+    return found
+
+
+def carrier_of(coin: Held) -> Number:
+    """Return the sats that stay in a coin when all other sats are paid out."""
+    return as_number(vars(coin).get("_carrier", CARRIER))
+
+
+def coins_in(app: type[Pooled]) -> list[type[Guarded]]:
+    """Return the classes of guarded coins inside an app's class and its base classes."""
+    return classes_in(app, Guarded)
+
+
+def classes_in(app: type[Pooled], kind: type[AHeld]) -> list[type[AHeld]]:
+    """Return the subclasses of `kind` inside an app's class and its base classes."""
+    return [v for v in attributes_of(app).values() if isinstance(v, type) and issubclass(v, kind)]
+
+
+def attributes_of(held: type[Held]) -> dict[str, object]:
+    """Return the attributes of a class as they were defined. Those of base classes come first."""
+    return {name: value for base in reversed(held.__mro__) for name, value in vars(base).items()}
+
+
+def actions_of(app: type[Pooled]) -> dict[str, Callable[..., None]]:
+    """Return the methods under `@action` by name. The methods of base classes come first."""
+    names = attributes_of(app)
+    return {name: getattr(app, name) for name in names if is_action(getattr(app, name, None))}
+
+
+def questions_of(app: type[Pooled]) -> dict[str, Callable[..., object]]:
+    """Return the public methods that are not actions. They only read the state."""
+    known = {*INHERITED, *actions_of(app)}
+    methods = inspect.getmembers(app, inspect.isfunction)
+    return {
+        name: method
+        for name, method in methods
+        if name not in known
+        and not name.startswith("_")
+        and not is_invariant(method)
+        and not _is_helper(method)
+    }
+
+
+def _is_helper(method: Callable[..., object]) -> bool:
+    """Return whether a method takes `tx`. Without `@action`, such a method is only a helper."""
+    second = names_of(method)[1:2]
+    return second == ("tx",) or "Call" in str(annotations_of(method).get(*second or ("",)))
+
+
+Method = TypeVar("Method", bound=Callable[..., None])
+Promise = TypeVar("Promise", bound=Callable[..., bool])
+
+
+def action(method: Method) -> Method:
+    """Mark a method as an action, which wallets can call."""
+    method.__dict__["is_action"] = True
+    return method
+
+
+def is_action(method: object) -> bool:
+    """Return whether a method is marked with `@action`."""
+    return getattr(method, "is_action", False) is True
+
+
+def invariant(method: Promise) -> Promise:
+    """Mark a method as a promise that must hold after each call. The audit quotes its docstring."""
+    method.__dict__["is_invariant"] = True
+    return method
+
+
+def is_invariant(method: object) -> bool:
+    """Return whether a method is marked with `@invariant`. Such methods are not compiled."""
+    return getattr(method, "is_invariant", False) is True
+
+
+def wrong_type(what: str, hint: object) -> NoReturn:
+    """Raise `InvalidInput` for an annotation that apps cannot use."""
+    got = getattr(hint, "__name__", str(hint))
+    why = ": there are no fractions in an app, so count in small units" if hint is float else ""
+    raise InvalidInput(
+        f"{what} is a {got}{why}",
+        hint="use U64, bool, str, Owner, Token, OracleKey, Seal, a guarded coin, or for a field "
+        "list[U64] = [0] * 5",
+    )
+
+
+def token_ref(token: object) -> TokenRef:
+    """Return a token's key in `units_of()`. Raises `InvalidInput` if the pool has no such field."""
+    if isinstance(token, Sats):
+        return token
+    if not isinstance(token, Token) or token.ref is None:
+        misused(
+            f"{token!r:.40} is not a token that a field of the app names",
+            "add a field of type Token to the app, and pass that field",
+        )
+    return token.ref
+
+
+class Layout:
+    """The kinds of state in an app's contract. The pool is kind 0, and the other coins follow."""
+
+    def __init__(self, app: type[Pooled]) -> None:
+        """Raises `InvalidInput` for a name that the SDK uses itself."""
+        _check_names(app)
+        self.app = app
+        self.classes: list[type[Held]] = [app, *coins_in(app)]
+        self.kinds = [
+            Kind(number, tuple((name, type_.TYPE) for name, type_ in fields_of(each).items()))
+            for number, each in enumerate(self.classes)
+        ]
+        self.tokens = tuple(
+            self.kinds[0].token(name) for name, type_ in fields_of(app).items() if type_ is Token
+        )
+
+    @property
+    def refs(self) -> tuple[str | FieldRef, ...]:
+        """Every token that a guarded coin may hold. The app's own token comes first."""
+        return (OWN, *self.tokens)
+
+    def number(self, held: type[Held]) -> int:
+        """Return the number of a class's kind. Raises `InvalidInput` for a class of another app."""
+        if held not in self.classes:
+            misused(
+                f"{held.__name__} is not a coin of {self.app.__name__}",
+                "define the coin's class inside the app's class",
+            )
+        return self.classes.index(held)
+
+
+TAKEN = frozenset(
+    {
+        *("action", "actions", "contract", "deploy", "height", "name", "network"),
+        *("portal", "positions", "preview", "state", "token"),
+    }
+)
+"""Attributes of every deployed app, such as `market.state`. The app's methods need other names."""
+
+
+def _check_names(app: type[Pooled]) -> None:
+    methods, classes = {**actions_of(app), **questions_of(app)}, (app, *coins_in(app))
+    names = [*methods, *(name for method in methods.values() for name in names_of(method))]
+    names += [name for held in classes for name in (held.__name__, *annotations_of(held))]
+    for name in names:
+        try:
+            check_alphabet(name)
+        except InvalidInput as exc:  # only warn, because earlier versions accepted such names
+            warnings.warn(f"{exc}. {exc.hint}", stacklevel=2)
+    for held in classes:
+        for base in held.__mro__:
+            if base in {Held, Guarded, Pooled}:
+                break
+            for name in sorted((KEPT | {"holds"}) & {*vars(base), *annotations_of(base)}):
+                raise InvalidInput(
+                    f"{base.__name__}.{name} is maintained by the SDK", hint="choose another name"
+                )
+    for name in sorted(TAKEN & methods.keys()):
+        raise InvalidInput(
+            f"{app.__name__}.{name}: every deployed app already has an attribute {name!r}",
+            hint="choose another name",
+        )
+
+
+def coins_of(hint: object) -> tuple[type[Guarded], ...]:
+    """Return the classes of guarded coins in a parameter's type: a class, or a tuple of classes."""
+    several = typing.get_args(hint) if typing.get_origin(hint) is tuple else (hint,)
+    found = tuple(each for each in several if isinstance(each, type) and issubclass(each, Guarded))
+    return found if len(found) == len(several) else ()
+
+
+def _is_held(hint: object) -> bool:
+    several = typing.get_args(hint) or (hint,)
+    return all(isinstance(each, type) and issubclass(each, Held) for each in several)
+
+
+def parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[tuple[str, type]]:
+    """Yield the parameters that a caller gives, with their types. `self` and `tx` are left out."""
+    listed, types = names_of(method), annotations_of(method)
+    own = 1 if method.__name__ in questions_of(app) else 2
+    if len(listed) < own or types.get(listed[own - 1]) in _FIELD_TYPES:
+        raise InvalidInput(
+            f"{place(method)}: {method.__name__} has no parameter for its transaction",
+            hint=f"write def {method.__name__}(self, tx, ..)",
+        )
+    for name in listed[own:]:
+        if name in LIMITS:
+            raise InvalidInput(
+                f"{place(method)}: {method.__name__}: {name} is reserved for a wallet's option",
+                hint="choose another name",
+            )
+        if name not in types:
+            raise InvalidInput(
+                f"{place(method)}: {method.__name__}: {name} has no type",
+                hint=f"write {name}: U64, or another type that apps support",
+            )
+        # evaluate types one by one, since the type of `tx` may be imported for type checkers only
+        hint = SimpleNamespace(__annotations__={name: types[name]})
+        found = typing.get_type_hints(hint, method.__globals__, attributes_of(app))[name]
+        if found not in FIELD_CLASSES and not hasattr(found, "given") and not _is_held(found):
+            wrong_type(f"{place(method)}: parameter {name}", found)
+        yield name, found
+
+
+def names_of(method: Callable[..., object]) -> tuple[str, ...]:
+    """Return the names of a method's parameters, without evaluating their types."""
+    code: CodeType = inspect.unwrap(method).__code__
+    return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+
+
+def given_defaults(method: Callable[..., object]) -> dict[str, int]:
+    """Return the default values of parameters. Raises `InvalidInput` for an unsupported default."""
+    function = inspect.unwrap(method)
+    names, last = names_of(method)[: function.__code__.co_argcount], function.__defaults__ or ()
+    given = dict(zip(names[len(names) - len(last) :], last, strict=True))
+    found: dict[str, int] = {}
+    for name, value in (given | (function.__kwdefaults__ or {})).items():
+        if isinstance(value, str):
+            found[name] = text_number(value)
+        elif isinstance(value, int) and 0 <= value <= MAX_AMOUNT:
+            found[name] = int(value)
+        else:
+            raise InvalidInput(
+                f"{place(method)}: {name} has the default {value!r:.40}",
+                hint="use a number, True, False or a string as the default",
+            )
+    return found
+
+
+def place(method: Callable[..., object]) -> str:
+    """Return the file and line of a method, for errors."""
+    code = inspect.unwrap(method).__code__
+    return location.place(code.co_filename, code.co_firstlineno)
