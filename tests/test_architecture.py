@@ -89,13 +89,10 @@ MODULES = modules()
 
 
 @cache
-def imports(path: Path, *, on_load: bool = False) -> set[str]:
-    """Modules of ours that a file imports.
-
-    Imports in functions and under TYPE_CHECKING count too, unless `on_load` is set.
-    """
-    found, tree = set(), ast.parse(path.read_text())
-    for node in tree.body if on_load else ast.walk(tree):
+def imports(path: Path) -> set[str]:
+    """Modules of ours that a file imports, also in functions and under TYPE_CHECKING."""
+    found = set()
+    for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom):
@@ -126,9 +123,9 @@ def test_imports_point_one_way() -> None:
     assert below == []
 
 
-def test_no_modules_import_each_other_in_a_circle_when_they_load() -> None:
-    loads = {name: imports(path, on_load=True) - {name} for name, path in MODULES.items()}
-    TopologicalSorter(loads).prepare()  # raises CycleError, which names the circle
+def test_no_modules_import_each_other_in_a_circle() -> None:
+    graph = {name: imports(path) - {name} for name, path in MODULES.items()}
+    TopologicalSorter(graph).prepare()  # raises CycleError, which names the circle
 
 
 def test_two_modules_import_the_crate() -> None:

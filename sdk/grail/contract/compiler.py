@@ -17,7 +17,6 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache, cached_property, partial
 from pathlib import Path
 
-import grail
 from grail import codec, native
 from grail.charms.bundle import Bundle, Setup
 from grail.contract.action_spec import ActionSpec
@@ -29,7 +28,7 @@ from grail.display import Cell, Table
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect, Unsatisfied
 from grail.zk import groth16
 
-PACKAGE = Path(grail.__file__).parent
+PACKAGE = Path(__file__).parents[1]
 
 DEVNET_SETUP = b"grail devnet setup 1"
 """The seed of the devnet's keys. Everybody knows this seed and can forge proofs with it. Never use
