@@ -35,7 +35,7 @@ LAYERS = [
         "grail.user_input",
         "grail.progress",
     ],
-    ["grail.codec", "grail.http_library", "grail.http_client", "grail.wire"],
+    ["grail.codec", "grail.http_library", "grail.http_answer", "grail.http_client", "grail.wire"],
     ["grail.native"],
     ["grail.crypto"],
     ["grail.attestation"],

@@ -305,6 +305,9 @@ def serve(
         ) from exc
     addresses = [address] if address else own_addresses() or ["127.0.0.1"]
     told([f"http://{each}:{port}/#{room.code}" for each in addresses])
-    config = uvicorn.Config(room.app(), log_level="error", access_log=False, server_header=False)
+    # h11 limits the size of a request's headers. uvicorn's default, httptools, does not.
+    config = uvicorn.Config(
+        room.app(), http="h11", log_level="error", access_log=False, server_header=False
+    )
     with contextlib.suppress(KeyboardInterrupt):  # Ctrl-C ends the sharing
         uvicorn.Server(config).run(sockets=[listening])

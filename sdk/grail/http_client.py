@@ -1,8 +1,8 @@
 """The HTTP client for nodes and operators. It limits the time and the size of each answer.
 
-The client of httpx checks all of its open connections for each request, which takes 2 ms of CPU. A
-swap makes approximately a hundred requests. So this module manages the connections itself, which
-takes a third of the CPU time. The library h11 reads and writes HTTP.
+The client of httpx takes 2 ms of CPU for each request, and a swap makes several hundred requests
+in a network of 16 operators. So this module manages the connections itself, and sends only one kind
+of request: a POST with a known length. `grail.http_answer` reads the answers.
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ import select
 import ssl
 import time
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import Iterable
 from typing import Final
 
 import anyio
-import h11
 from anyio.abc import ByteStream, SocketAttribute
 
-from grail.errors import DecodeError, GrailError, TooLarge, Unavailable
+from grail.errors import GrailError, Unavailable
+from grail.http_answer import Answer, AnswerReader
 from grail.http_library import httpx
 
 IDLE_SECONDS: Final = 5.0
@@ -53,55 +53,44 @@ def _roots() -> ssl.SSLContext:
     return httpx.create_ssl_context(trust_env=False)
 
 
-class Connection(httpx.AsyncByteStream):
-    """An open connection. It carries one request at a time, and yields the body of the answer."""
+def _head(url: httpx.URL, headers: dict[str, str], length: int) -> bytes:
+    """The bytes of a POST request before its body. Raises `ValueError`."""
+    for name, value in headers.items():
+        if not (value.isascii() and value.isprintable()):  # do not show the value: it may be secret
+            raise ValueError(f"the header {name} has a line break, or a character outside ASCII")
+    lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()]).encode()
+    head = b"POST %b HTTP/1.1\r\nHost: %b\r\n%bContent-Length: %d\r\n\r\n"
+    return head % (url.raw_path, url.netloc, lines, length)
 
-    def __init__(self, stream: ByteStream, idle: list[Connection]) -> None:
-        """After each answer, the connection adds itself to `idle`."""
+
+class Connection:
+    """An open connection. It carries one request at a time."""
+
+    def __init__(self, stream: ByteStream) -> None:
         self._stream = stream
-        self._idle = idle
-        self._protocol = h11.Connection(h11.CLIENT)
+        self._socket = stream.extra(SocketAttribute.raw_socket)  # noqa: S610 -- not Django's
         self._since = 0.0
 
     @property
     def is_fresh(self) -> bool:
         """Whether the connection can be used again. It cannot if the server has closed it."""
-        socket = self._stream.extra(SocketAttribute.raw_socket)  # noqa: S610 -- not Django's
+        if self._socket.fileno() < 0 or time.monotonic() - self._since >= IDLE_SECONDS:
+            return False
         closed = select.poll()
-        closed.register(socket, select.POLLIN)
-        return time.monotonic() - self._since < IDLE_SECONDS and not closed.poll(0)
+        closed.register(self._socket, select.POLLIN)
+        return not closed.poll(0)
 
-    async def ask(self, request: httpx.Request) -> httpx.Response:
-        """Send a request, and return the answer as soon as its headers have arrived."""
-        url, headers = request.url, request.headers.raw
-        head = h11.Request(method=request.method, target=url.raw_path, headers=headers)
-        parts = (head, h11.Data(request.content), h11.EndOfMessage())
-        await self._stream.send(b"".join(self._protocol.send(part) or b"" for part in parts))
-        while not isinstance(event := await self._next(), h11.Response):
-            pass  # an informational response comes before the real one
-        return httpx.Response(event.status_code, headers=list(event.headers), stream=self)
-
-    async def __aiter__(self) -> AsyncIterator[bytes]:
-        while isinstance(event := await self._next(), h11.Data):
-            yield bytes(event.data)
-
-    async def _next(self) -> object:
-        while (event := self._protocol.next_event()) is h11.NEED_DATA:
+    async def ask(self, request: bytes, answer: Answer) -> bool:
+        """Send a request, and fill `answer`. Returns whether the connection can be used again."""
+        await self._stream.send(request)
+        reader = AnswerReader(answer)
+        while not reader.complete:
             try:
-                self._protocol.receive_data(await self._stream.receive(PIECE))
+                reader.feed(await self._stream.receive(PIECE))
             except anyio.EndOfStream:
-                self._protocol.receive_data(b"")
-        return event
-
-    async def aclose(self) -> None:
-        """Keep the connection for the next request. Close it if the answer was not fully read."""
-        done = self._protocol.our_state is self._protocol.their_state is h11.DONE
-        if done and len(self._idle) < MAX_IDLE:
-            self._protocol.start_next_cycle()
-            self._since = time.monotonic()
-            self._idle.append(self)
-        else:
-            await self.cut()
+                reader.feed(b"")
+        self._since = time.monotonic()
+        return reader.reusable
 
     async def cut(self) -> None:
         """Close the connection at once."""
@@ -111,16 +100,18 @@ class Connection(httpx.AsyncByteStream):
             await self._stream.aclose()
 
 
-class Connections(httpx.AsyncBaseTransport):
+class Connections:
     """The open connections of a client. `tls` has the trusted certificates."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
         self._tls = tls
         self._idle: defaultdict[tuple[str, str, int | None], list[Connection]] = defaultdict(list)
 
-    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
-        """Send a request over an idle connection, or over a new one."""
-        url = request.url
+    async def post(
+        self, url: httpx.URL, headers: dict[str, str], body: bytes, answer: Answer
+    ) -> None:
+        """Send a request over an idle connection or a new one, and fill `answer`."""
+        request = _head(url, headers, len(body)) + body
         idle = self._idle[url.scheme, url.host, url.port]
         while idle:
             connection = idle.pop()
@@ -128,12 +119,15 @@ class Connections(httpx.AsyncBaseTransport):
                 break
             await connection.cut()
         else:
-            connection = Connection(await self._connected(url), idle)
+            connection = Connection(await self._connected(url))
+        reusable = False
         try:
-            return await connection.ask(request)
-        except BaseException:
-            await connection.cut()
-            raise
+            reusable = await connection.ask(request, answer)
+        finally:
+            if reusable and len(idle) < MAX_IDLE:
+                idle.append(connection)
+            else:
+                await connection.cut()
 
     async def _connected(self, url: httpx.URL) -> ByteStream:
         host = url.raw_host.decode("ascii")
@@ -152,6 +146,28 @@ class Connections(httpx.AsyncBaseTransport):
                 await idle.pop().cut()
 
 
+class _Transport:
+    """Sends requests through a transport of httpx that the caller chose, such as a mock."""
+
+    def __init__(self, transport: httpx.AsyncBaseTransport) -> None:
+        self._transport = transport
+        self.aclose = transport.aclose
+
+    async def post(
+        self, url: httpx.URL, headers: dict[str, str], body: bytes, answer: Answer
+    ) -> None:
+        request = httpx.Request("POST", url, headers=headers, content=body)
+        response = await self._transport.handle_async_request(request)
+        try:
+            answer.status, answer.headers = response.status_code, dict(response.headers)
+            answer.check()
+            async for piece in response.stream:  # type: ignore[union-attr]
+                answer.body += piece
+                answer.check()
+        finally:
+            await response.aclose()
+
+
 class HttpClient:
     """A client for the servers at `urls`. It follows no redirects and stores no cookies.
 
@@ -160,9 +176,10 @@ class HttpClient:
     """
 
     def __init__(
-        self, urls: Iterable[str], transport: httpx.AsyncBaseTransport | None = None
+        self, urls: Iterable[str], transport: httpx.AsyncBaseTransport | Connections | None = None
     ) -> None:
-        self._transport = transport or Connections(trusted_by(urls))
+        way = transport or Connections(trusted_by(urls))
+        self._transport = way if isinstance(way, Connections) else _Transport(way)
 
     async def aclose(self) -> None:
         """Close the idle connections."""
@@ -178,13 +195,13 @@ class HttpClient:
         seconds: float,
         most: int,
         authorization: str = "",
-    ) -> tuple[httpx.Response, bytes]:
-        """Post a body to a server. Returns the response and its body, whatever the HTTP status is.
+    ) -> tuple[Answer, bytes]:
+        """Post a body to a server. Returns the answer and its body, whatever the HTTP status is.
 
         - `who`: the server's name in error messages, such as "node URL"
         - `kind`: the content type of `body`
-        - `seconds`: the timeout for the whole response
-        - `most`: the maximum number of bytes in the response's body
+        - `seconds`: the timeout for the whole answer
+        - `most`: the maximum number of bytes in the answer's body
 
         Raises `Unavailable` or `TooLarge`, or `DecodeError` for a compressed body, which could
         expand without limit.
@@ -192,30 +209,20 @@ class HttpClient:
         headers = {"Content-Type": kind, "Accept-Encoding": "identity"}
         if authorization:
             headers["Authorization"] = authorization
-        raw = bytearray()
+        answer = Answer(who, most)
         try:
             with anyio.fail_after(seconds):
-                request = httpx.Request("POST", _url(url), headers=headers, content=body)
-                response = await self._transport.handle_async_request(request)
-                try:
-                    if response.headers.get("content-encoding", "identity") != "identity":
-                        raise DecodeError(f"{who}: got a compressed answer, expected a plain one")
-                    async for piece in response.stream:  # type: ignore[union-attr]
-                        raw += piece
-                        if len(raw) > most:
-                            raise TooLarge(f"{who}: the answer is longer than {most} bytes")
-                finally:
-                    await response.aclose()
+                await self._transport.post(_url(url), headers, body, answer)
         except (TimeoutError, httpx.TimeoutException) as exc:
             raise Unavailable(f"{who}: no answer in time") from exc
         except GrailError:
             raise
         except (
             *(OSError, anyio.BrokenResourceError, anyio.ClosedResourceError, anyio.EndOfStream),
-            *(h11.ProtocolError, httpx.HTTPError, httpx.InvalidURL, ValueError),
+            *(httpx.HTTPError, httpx.InvalidURL, ValueError),
         ) as exc:
             raise Unavailable(
                 f"{who}: {type(exc).__name__} {exc}".rstrip(),
                 hint=f"is the {who.partition(' ')[0]} up?",
             ) from exc
-        return response, bytes(raw)
+        return answer, bytes(answer.body)

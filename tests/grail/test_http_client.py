@@ -229,3 +229,12 @@ def test_few_connections_stay_open_after_a_burst() -> None:
         assert len(server.writers) == many + 8
 
     talk(server, main)
+
+
+@pytest.mark.parametrize("token", ["secret\r\nX-Other: 1", "secret\n", "secretä"])
+def test_a_token_that_is_no_header_is_neither_sent_nor_shown(token: str) -> None:
+    server = Server()
+    with pytest.raises(Unavailable, match="Authorization has a line break") as caught:
+        asked_at("http", server.answer, token=token)
+    assert "secret" not in str(caught.value)
+    assert not server.writers

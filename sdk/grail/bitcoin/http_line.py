@@ -98,7 +98,7 @@ class HttpLine:
             seconds=self._timeout if patience is None else patience,
             most=self._max_reply,
         )
-        return response.status_code, raw
+        return response.status, raw
 
     def _read_cookie(self) -> str:
         try:

@@ -18,6 +18,8 @@ from grail.types import XOnlyKey
 if TYPE_CHECKING:
     import httpx
 
+    from grail.http_answer import Answer
+
 CBOR = "application/cbor"
 JSON = "application/json"
 
@@ -123,9 +125,7 @@ class HttpTransport:
         """Send CBOR to a host, and return its answer. Raises the same errors as `ask`."""
         return (await self._post(self.hosts[operator], path, body, CBOR))[1]
 
-    async def _post(
-        self, host: Host, path: str, body: bytes, kind: str
-    ) -> tuple[httpx.Response, bytes]:
+    async def _post(self, host: Host, path: str, body: bytes, kind: str) -> tuple[Answer, bytes]:
         response, raw = await self._http.ask(
             f"host {host.url}",
             f"{host.url}/v1/{path}",
@@ -135,8 +135,8 @@ class HttpTransport:
             seconds=self._timeout,
             most=MAX_FRAME,
         )
-        if response.status_code != HTTPStatus.OK:
-            raise host_refusal(host.url, response.status_code, raw)
+        if response.status != HTTPStatus.OK:
+            raise host_refusal(host.url, response.status, raw)
         return response, raw
 
     async def aclose(self) -> None:
