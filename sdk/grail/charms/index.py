@@ -26,6 +26,7 @@ from grail.charms.history import COINBASE, NO_CHARMS, Charms, Coin, HistoryKind,
 from grail.charms.roster_record import Record, roster_state
 from grail.charms.rule import SpellRule
 from grail.charms.rules import RULES
+from grail.charms.state import kind_of
 from grail.crypto.schnorr import tagged_hash
 from grail.dataclasses import dataclass, field, replace
 from grail.errors import InvalidInput
@@ -52,12 +53,13 @@ class _Undo:
 
 
 class Unspent:
-    """Unspent outputs by outpoint, by script, and by the apps that have charms on them."""
+    """Unspent outputs by outpoint, by script, by the apps of their charms, and by kind of state."""
 
     def __init__(self) -> None:
         self.all: dict[OutPoint, Coin] = {}
         self.at: dict[bytes, dict[OutPoint, Coin]] = {}
         self.holding: dict[App, dict[OutPoint, Coin]] = {}
+        self.of_kind: dict[tuple[App, int], dict[OutPoint, Coin]] = {}
 
     def add(self, outpoint: OutPoint, coin: Coin) -> None:
         """Add an output."""
@@ -65,6 +67,8 @@ class Unspent:
         self.at.setdefault(coin.script, {})[outpoint] = coin
         for app in coin.charms or ():
             self.holding.setdefault(app, {})[outpoint] = coin
+        for kind in _kinds(coin):
+            self.of_kind.setdefault(kind, {})[outpoint] = coin
 
     def make(self, tx: Tx, held: Sequence[Charms], height: int | None) -> list[OutPoint]:
         """Add a transaction's outputs with their charms. Leaves out OP_RETURNs without charms."""
@@ -82,7 +86,16 @@ class Unspent:
             _drop(self.at, coin.script, outpoint)
             for app in coin.charms or ():
                 _drop(self.holding, app, outpoint)
+            for kind in _kinds(coin):
+                _drop(self.of_kind, kind, outpoint)
         return coin
+
+
+def _kinds(coin: Coin) -> Sequence[tuple[App, int]]:
+    """The app and the number of the kind, for each state on a coin."""
+    if not coin.charms:
+        return ()
+    return [(app, kind) for app, data in coin.charms.items() if (kind := kind_of(data)) is not None]
 
 
 def _drop(table: dict[K, dict[OutPoint, Coin]], key: K, outpoint: OutPoint) -> None:
@@ -130,6 +143,11 @@ class MempoolCharms:
     def holding(self, app: App) -> Iterator[tuple[OutPoint, Coin]]:
         """The unspent coins that hold charms of this app."""
         return self._left(*(source.holding.get(app, {}) for source in (self.coins, self.made)))
+
+    def of_kind(self, app: App, kind: int) -> Iterator[tuple[OutPoint, Coin]]:
+        """The unspent coins that hold a state of this app and of this kind."""
+        sources = self.coins, self.made
+        return self._left(*(source.of_kind.get((app, kind), {}) for source in sources))
 
     def apps(self) -> set[App]:
         """The apps that have charms on unspent coins."""

@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from grail import codec, notebook
 from grail.apps.pool.fairness import check_size
-from grail.charms.app import Contract, Data
+from grail.charms.app import Contract
 from grail.charms.state import kind_of
 from grail.connection.app_arguments import Arguments, CoinHandle, Reader
 from grail.connection.app_coins import (
@@ -246,7 +246,7 @@ class AsyncDeployedApp:
 
     def now(self) -> AppOnChain:
         """The app at the last refresh. Raises `InvalidInput` if it has no pool on this network."""
-        pools = self._guarded(lambda state: kind_of(state) == 0)
+        pools = self._guarded(kind=0)
         if len(pools) != 1:
             raise InvalidInput(
                 f"{self.name} is not on this network",
@@ -263,9 +263,9 @@ class AsyncDeployedApp:
         context, shown = self.session.context(), self.labels.show
         return AppOnChain(self.description, self.contract, context, pool, tokens, shown)
 
-    def _guarded(self, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
+    def _guarded(self, kind: int | None = None) -> list[Coin]:
         scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
-        found = self.session.ledger.holders(self.contract.nft, such)
+        found = self.session.ledger.holders(self.contract.nft, kind)
         return [coin for coin in found if coin.output.script in scripts]
 
     def views(self, chain: AppOnChain) -> CoinViews:
@@ -281,9 +281,8 @@ class AsyncDeployedApp:
                 hint=f"choose from the positions of {self.name}",
             )
         at = 1 + [name for name, _ in held.fields].index("serial")
-        for coin in self._guarded():
-            state = coin.charms[self.contract.nft]
-            if state[0] == handle.kind and state[at] == handle.serial:
+        for coin in self._guarded(handle.kind):
+            if coin.charms[self.contract.nft][at] == handle.serial:
                 if handle.seen is not None:
                     self._check_unchanged(handle.seen, coin)
                 return coin

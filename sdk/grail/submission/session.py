@@ -384,7 +384,8 @@ class Session(NetworkAccess):
 
         async def newest() -> list[OutPoint]:
             await self.refresh()
-            return [coin.outpoint for coin in self.ledger.holders(contract.nft)]
+            pools = self.ledger.holders(contract.nft, kind=0)  # each use spends the pool
+            return [coin.outpoint for coin in pools]
 
         async with Turns(transport, self.slow).turn(contract.gid(self.network), newest) as turn:
             yield turn

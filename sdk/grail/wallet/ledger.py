@@ -7,7 +7,7 @@ If `history` is "anchored", it does not check spells that the quorum signed. It 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from grail.bitcoin.network import Network
 from grail.bitcoin.node import NOT_FOUND, OUT_OF_RANGE, BlockReader, Node
@@ -17,7 +17,7 @@ from grail.bitcoin.tx import Tx
 from grail.charms import history
 from grail.charms import spell as spells
 from grail.charms.anchor import spent_by_quorum
-from grail.charms.app import TOKEN, App, Contract, Data, script_fe
+from grail.charms.app import TOKEN, App, Contract, script_fe
 from grail.charms.bundle import Bundle
 from grail.charms.history import NO_CHARMS, HistoryKind, Judged
 from grail.charms.index import CharmIndex
@@ -258,11 +258,13 @@ class Ledger:
             found |= {output.script for output in after if output.script.startswith(begins)}
         return found
 
-    def holders(self, app: App, such: Callable[[Data], bool] = lambda _: True) -> list[Coin]:
-        """The coins, confirmed or not, with a charm of this app that passes the filter `such`."""
-        found = self._view.holding(app)
-        held = [self._coin(at, coin) for at, coin in found if such((coin.charms or {})[app])]
-        return sorted(held, key=place)
+    def holders(self, app: App, kind: int | None = None) -> list[Coin]:
+        """The coins, confirmed or not, with a charm of this app.
+
+        With `kind`, only the coins whose charm is a state of this kind. The others are not read.
+        """
+        found = self._view.holding(app) if kind is None else self._view.of_kind(app, kind)
+        return sorted((self._coin(at, coin) for at, coin in found), key=place)
 
     def meet(self, script: bytes) -> None:
         """Remember a script for `owner_script`, which otherwise knows only scripts of outputs."""

@@ -6,6 +6,7 @@ import hashlib
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from typing import Any
 
 import pytest
 import spellbook as book
@@ -16,9 +17,10 @@ from spellbook import NETWORK, ROSTERS, TOKEN, ZKBTC, Draft, coin, guard, person
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms import envelope
 from grail.charms.app import units
-from grail.charms.history import COINBASE
-from grail.charms.index import CharmIndex
+from grail.charms.history import COINBASE, Judge, Judged
+from grail.charms.index import CharmIndex, MempoolCharms
 from grail.charms.roster_record import roster_state
+from grail.charms.state import kind_of
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.types import BlockHash, OutPoint, TxOut
 
@@ -296,6 +298,61 @@ def test_C19_reorgs_leave_no_phantom(seed: int, reorgs: list[tuple[int, int]]) -
         assert dict(index.unconfirmed([]).unspent()) == dict(fresh.unconfirmed([]).unspent())
         assert (index.height, index.tip, index.record) == (fresh.height, fresh.tip, fresh.record)
     assert all(total <= 1_000 for total in _supplies(index))
+
+
+CONTRACTS = [book.Contract(book.label(f"app {n}"), book.label("vk")) for n in range(6)]
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_lookups_equal_a_scan_of_all_coins(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Outputs get random charms, while blocks are added and undone, and the mempool changes."""
+    dice, chain, index = random.Random(seed), Chain(seed), new_index()
+
+    def charms() -> dict[book.App, Any] | None:
+        one, other = dice.choice(CONTRACTS), dice.choice(CONTRACTS)
+        state = {one.nft: [dice.randrange(3), 7]}
+        odd = {one.nft: dice.choice([[], "text", [True]])}, {one.app("x"): [0]}
+        both = state | {other.token: 5}, state | {other.nft: [0]}
+        return dice.choice([None, {}, {one.token: 5}, state, *both, *odd])
+
+    def judge(_: Judge, tx: Tx, coins: object, bundles: object, record: Any, height: int) -> Judged:
+        return Judged(tx, tuple(charms() for _ in tx.outputs), record)
+
+    def spends(view: MempoolCharms) -> list[Tx]:
+        """Some transactions on the coins of a view. Later ones may spend the earlier ones."""
+        free, txs = sorted(outpoint for outpoint, _ in view.unspent()), list[Tx]()
+        for _ in range(dice.randrange(4)):
+            dice.shuffle(free)
+            inputs = tuple(TxIn(free.pop()) for _ in range(min(len(free), dice.randint(1, 3))))
+            outputs = (TxOut(dice.randrange(10**9), person("a")),) * dice.randint(1, 3)
+            txs.append(Tx(2, inputs, outputs))
+            free += map(txs[-1].outpoint, range(len(outputs)))
+        return txs
+
+    monkeypatch.setattr(Judge, "judge", judge)
+    chain.mine(funds())
+    view = chain.feed(index).unconfirmed([])
+    for _ in range(60):
+        step = dice.choice(["block", "block", "undo", "more", "more", "others"])
+        if step == "more":
+            index.extend(view, spends(view))
+        else:
+            if step == "block":
+                chain.mine(*spends(index.unconfirmed([])))
+                chain.feed(index, len(chain.blocks) - 1)
+            elif step == "undo" and len(chain.blocks) > 1:
+                assert index.undo_block() == chain.blocks.pop()[0]
+            view = index.unconfirmed(spends(index.unconfirmed([])))
+        _check_lookups(view)
+
+
+def _check_lookups(view: MempoolCharms) -> None:
+    held = [(at, *charm) for at, coin in view.unspent() for charm in (coin.charms or {}).items()]
+    for contract in CONTRACTS:
+        for kind in range(3):
+            scanned = [at for at, app, data in held if (app, kind_of(data)) == (contract.nft, kind)]
+            found = sorted(view.of_kind(contract.nft, kind), key=lambda pair: pair[0])
+            assert found == [(at, view.coin(at)) for at in sorted(scanned)]
 
 
 def _supplies(index: CharmIndex) -> Iterator[int]:

@@ -1,0 +1,100 @@
+"""The work of a call does not grow with coins and apps that the call has nothing to do with.
+
+These tests count calls of functions. `benchmarks/growth.py` measures the time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+import grail
+from grail import Call, Guarded, Owner, PooledApp, Token, action
+from grail.charms.index import MempoolCharms
+from grail.errors import InvalidInput
+from grail.quorum.pool_queue import Turns
+from grail_devnet.local.connection import LocalConnection
+
+
+class Lockers(PooledApp):
+    """Keeps tokens in coins of their own."""
+
+    token: Token
+
+    class Locker(Guarded):
+        owner: Owner
+
+    @action
+    def lock(self, tx: Call, amount: int) -> None:
+        tx.open(self.Locker(owner=tx.sender), {self.token: amount})
+
+
+@pytest.fixture
+def local() -> Iterator[LocalConnection]:
+    with grail.local(proofs=False) as net:
+        yield net
+
+
+@pytest.fixture
+def app(local: LocalConnection) -> Any:
+    alice = local.wallet("alice")
+    gold = alice.issue(1_000, "GOLD").token
+    local.mine()
+    deployed = alice.deploy(Lockers, token=gold, name="LOCK")
+    local.mine()
+    return deployed
+
+
+def coins_read(call: Callable[[], object]) -> list[Any]:
+    """The coins that a call reads from the index of unspent outputs, each as often as it is read."""
+    read, left = list[Any](), MempoolCharms._left
+
+    def counted(view: MempoolCharms, *found: Any) -> Iterator[Any]:
+        for outpoint, coin in left(view, *found):
+            read.append(coin)
+            yield outpoint, coin
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(MempoolCharms, "_left", counted)
+        call()
+    return read
+
+
+def test_a_use_reads_no_more_coins_in_an_app_with_more_guarded_coins(
+    local: LocalConnection, app: Any
+) -> None:
+    alice, counts = local.wallet("alice"), list[int]()
+    for _ in range(6):
+        counts.append(len(coins_read(lambda: alice.use(app.lock, 10))))
+        local.mine()
+    assert counts[-1] == counts[1]
+
+
+def test_a_wallet_in_a_queue_watches_only_the_pool(
+    local: LocalConnection, app: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    alice, seen, queue = local.wallet("alice"), list[Any](), Turns._queue
+
+    async def looking(turns: Turns, operator: int, what: str, newest: Any) -> tuple[str, str]:
+        seen.append(await newest())
+        return await queue(turns, operator, what, newest)
+
+    monkeypatch.setattr(Turns, "_queue", looking)
+    for _ in range(3):
+        alice.use(app.lock, 10)
+    assert [len(outpoints) for outpoints in seen] == [1, 1, 1]
+    assert len({outpoints[0] for outpoints in seen}) == 3  # it notices each use
+
+
+def test_an_app_with_two_pools_is_refused(local: LocalConnection, app: Any) -> None:
+    ledger = local.session.ledger
+    [pool] = ledger.holders(app.contract.nft, kind=0)
+    coins = ledger._view.coins
+    coins.add(replace(pool.outpoint, vout=99), coins.all[pool.outpoint])
+    made = ledger._transactions[pool.outpoint.txid]
+    ledger._transactions[made.txid] = replace(made, outputs=(pool.output,) * 100)
+    with pytest.raises(InvalidInput, match="LOCK is not on this network"):
+        local.wallet("alice").use(app.lock, 10)
