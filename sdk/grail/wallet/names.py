@@ -67,6 +67,7 @@ class Labels:
         self.store = store
         self._zkbtc = _called("zkBTC", zkbtc)
         self._apps: dict[str, App] = {}
+        self._first: dict[App, tuple[int, str]] = {}  # each app's first name, after its position
         self.owners: dict[bytes, str] = {}
         """Names by script: those of wallets on this machine, and those of deposits and orders that
         this program made."""
@@ -90,7 +91,13 @@ class Labels:
             given = {str(name): _called(name, App.from_text(text)) for name, text in listed.items()}
         except (ValueError, AttributeError, TypeError, RecursionError) as exc:
             raise DecodeError(f"{self.store.shown(FILE)}: not a list of names") from exc
-        self._apps = {"zkBTC": self._zkbtc, **given}
+        self._use({"zkBTC": self._zkbtc, **given})
+
+    def _use(self, apps: dict[str, App]) -> None:
+        first: dict[App, tuple[int, str]] = {}
+        for position, (name, app) in enumerate(apps.items()):
+            first.setdefault(app, (position, name))
+        self._apps, self._first = apps, first
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -142,7 +149,7 @@ class Labels:
                 )
             apps = {**self._apps, name: _called(name, app)}
             self.store.write(FILE, self._file(apps))
-            self._apps = apps
+            self._use(apps)
 
     def pass_on(self, name: str) -> None:
         """Free a name for a newer app. The older app is renamed, such as LOCK to LOCK.1."""
@@ -151,18 +158,15 @@ class Labels:
             numbered = (f"{name[: 15 - len(str(i))]}.{i}" for i in count(1))
             free = next(each for each in numbered if self._held(each) is None)
             app = self._apps.pop(name)
-            self._apps[free] = _called(free, app)
+            self._use({**self._apps, free: _called(free, app)})
             self.store.write(FILE, self._file(self._apps))
 
     def show(self, app: App) -> str:
         """The app's name on this machine, or else its whole id."""
-        token = App("t", app.identity, app.vk)
-        for name, known in self._apps.items():
-            if known == app:
-                return name
-            if known == token:
-                return f"{app.tag} of {name}"
-        return str(app)
+        own, token = self._first.get(app), self._first.get(App("t", app.identity, app.vk))
+        if token is not None and (own is None or token < own):
+            return f"{app.tag} of {token[1]}"
+        return str(app) if own is None else own[1]
 
     def find(self, text: str, kind: str = "token") -> App:
         """The app with this name or id. Errors call it a `kind`. Raises `InvalidInput`."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from pathlib import Path
 
 import pytest
@@ -135,3 +136,42 @@ def test_names_that_look_alike_are_found(labels: Labels) -> None:
     labels.give("TOKO", TOKEN)
     assert labels.alike("tok0") == "TOKO"
     assert labels.alike("toko") == labels.alike("TOK") == ""
+
+
+def _numbered(number: int, tag: str = "t") -> App:
+    return App(tag, bytes([number]) * 32, bytes(32))
+
+
+def test_showing_a_name_compares_no_other_apps(monkeypatch: pytest.MonkeyPatch) -> None:
+    labels, compared, equal = Labels(MemoryStore(), ZKBTC), list[App](), App.__eq__
+    for number in range(50):
+        labels.give(f"T{number}", _numbered(number))
+    monkeypatch.setattr(App, "__eq__", lambda a, b: compared.append(a) or equal(a, b))
+    assert labels.show(_numbered(49)) == "T49"
+    assert len(compared) <= 2
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_an_app_is_shown_by_the_first_name_that_fits(seed: int) -> None:
+    """Names are given, passed on and given by another program. A scan of the names must agree."""
+    dice, store = random.Random(seed), MemoryStore()
+    labels, apps = Labels(store, ZKBTC), [_numbered(n, tag) for n in range(4) for tag in "tn"]
+
+    def scanned(app: App) -> str:
+        for name in labels.names:
+            if labels.find(name) == app:
+                return name
+            if labels.find(name) == app.contract.token:
+                return f"{app.tag} of {name}"
+        return str(app)
+
+    for number in range(20):
+        step = dice.randrange(3)
+        if step == 0 and labels.names[1:]:
+            labels.pass_on(dice.choice(labels.names[1:]))
+        elif step == 1:
+            Labels(store, ZKBTC).give(f"T{number}", dice.choice(apps))
+            labels.read()
+        else:
+            labels.give(f"T{number}", dice.choice(apps))
+        assert [labels.show(app) for app in apps] == [scanned(app) for app in apps]
