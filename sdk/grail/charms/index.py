@@ -53,19 +53,25 @@ class _Undo:
 
 
 class Unspent:
-    """Unspent outputs by outpoint, by script, by the apps of their charms, and by kind of state."""
+    """Unspent outputs by outpoint, by script, by the apps of their charms, and by kind of state.
+
+    `met` has each app that ever had a charm here, by the hash of its contract's token (`App.fe`).
+    """
 
     def __init__(self) -> None:
         self.all: dict[OutPoint, Coin] = {}
         self.at: dict[bytes, dict[OutPoint, Coin]] = {}
         self.holding: dict[App, dict[OutPoint, Coin]] = {}
         self.of_kind: dict[tuple[App, int], dict[OutPoint, Coin]] = {}
+        self.met: dict[int, set[App]] = {}
 
     def add(self, outpoint: OutPoint, coin: Coin) -> None:
         """Add an output."""
         self.all[outpoint] = coin
         self.at.setdefault(coin.script, {})[outpoint] = coin
         for app in coin.charms or ():
+            if app not in self.holding:
+                self.met.setdefault(app.contract.token.fe, set()).add(app)
             self.holding.setdefault(app, {})[outpoint] = coin
         for kind in _kinds(coin):
             self.of_kind.setdefault(kind, {})[outpoint] = coin
@@ -153,6 +159,11 @@ class MempoolCharms:
         """The apps that have charms on unspent coins."""
         known = self.coins.holding.keys() | self.made.holding.keys()
         return {app for app in known if any(self.holding(app))}
+
+    def token(self, fe: int) -> App | None:
+        """The token with this hash (`App.fe`). None unless its contract has an unspent charm."""
+        met = (app for source in (self.coins, self.made) for app in source.met.get(fe, ()))
+        return next((app.contract.token for app in met if any(self.holding(app))), None)
 
     def _left(self, *found: Mapping[OutPoint, Coin]) -> Iterator[tuple[OutPoint, Coin]]:
         for source in found:

@@ -58,6 +58,7 @@ from grail.types import OutPoint
 from grail.user_input import at_a_glance, limit
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
+from grail.wallet.ledger import Tokens
 from grail.wallet.payee import Payee, owner_here
 
 JUST_MOVED = 1_000
@@ -259,7 +260,7 @@ class AsyncDeployedApp:
         return self.now() if self._guarded() else self._on_chain(None)
 
     def _on_chain(self, pool: Coin | None) -> AppOnChain:
-        tokens = {each.token.fe: each.token for each in self.session.ledger.contracts()}
+        tokens = Tokens(self.session.ledger)
         context, shown = self.session.context(), self.labels.show
         return AppOnChain(self.description, self.contract, context, pool, tokens, shown)
 

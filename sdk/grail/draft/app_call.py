@@ -68,13 +68,14 @@ class AppOnChain:
     """An app's contract, and the coin that holds the app's state now.
 
     A state stores a token as a hash. `tokens` maps such hashes to the tokens known on this machine.
+    Comparisons ignore `tokens`: the tokens of other apps make no difference to a call.
     """
 
     description: Description
     contract: Contract
     context: Context
     pool: Coin | None
-    tokens: Mapping[int, App]
+    tokens: Mapping[int, App] = field(compare=False)
     shown: Callable[[App], str] = str
 
     @property

@@ -227,7 +227,7 @@ class NetworkAccess:
 
     def check_here(self, token: App) -> None:
         """Raise `InvalidInput` for a token that no output of this network holds."""
-        if token.contract not in self.ledger.contracts():
+        if self.ledger.token(token.contract.token.fe) is None:
             raise InvalidInput(
                 f"{token.name or token} is not a token of this network: nothing was paid",
                 hint="get this network's token with net.token(name). Yours is from another "

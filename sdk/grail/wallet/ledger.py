@@ -212,6 +212,11 @@ class Ledger:
         """The contracts that have a charm on an unspent output, and the contract of zkBTC."""
         return {app.contract for app in self._view.apps()} | {self._zkbtc}
 
+    def token(self, fe: int) -> App | None:
+        """The token with this hash (`App.fe`), if its contract is one of `contracts()`."""
+        zkbtc = self._zkbtc.token
+        return zkbtc if fe == zkbtc.fe else self._view.token(fe)
+
     def at(self, scripts: Collection[bytes]) -> list[Coin]:
         """The unspent outputs at any of these scripts, chosen and sorted as by `coins`."""
         return sorted(
@@ -420,6 +425,29 @@ class Ledger:
         txids = self._txids[height]
         coinbase = self._transactions[txids[0]].serialize()
         return prove_inclusion(self._hashes[height], txids, txid, coinbase)
+
+
+class Tokens(Mapping[int, App]):
+    """The tokens of a ledger's contracts by their hashes. A lookup does not read the other tokens.
+
+    A token that was found once is found again, even if the ledger has lost it meanwhile.
+    """
+
+    def __init__(self, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self._found: dict[int, App] = {}
+
+    def __getitem__(self, fe: int) -> App:
+        token = self._found.get(fe) or self._ledger.token(fe)
+        if token is None:
+            raise KeyError(fe)
+        return self._found.setdefault(fe, token)
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._found.keys() | {each.token.fe for each in self._ledger.contracts()})
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
 
 
 def parents_first(txs: Mapping[Txid, Tx]) -> dict[Txid, Tx]:

@@ -315,8 +315,8 @@ def test_lookups_equal_a_scan_of_all_coins(seed: int, monkeypatch: pytest.Monkey
         both = state | {other.token: 5}, state | {other.nft: [0]}
         return dice.choice([None, {}, {one.token: 5}, state, *both, *odd])
 
-    def judge(_: Judge, tx: Tx, coins: object, bundles: object, record: Any, height: int) -> Judged:
-        return Judged(tx, tuple(charms() for _ in tx.outputs), record)
+    def judge(_: Judge, tx: Tx, *__: object) -> Judged:
+        return Judged(tx, tuple(charms() for _ in tx.outputs), index.record)
 
     def spends(view: MempoolCharms) -> list[Tx]:
         """Some transactions on the coins of a view. Later ones may spend the earlier ones."""
@@ -349,6 +349,9 @@ def test_lookups_equal_a_scan_of_all_coins(seed: int, monkeypatch: pytest.Monkey
 def _check_lookups(view: MempoolCharms) -> None:
     held = [(at, *charm) for at, coin in view.unspent() for charm in (coin.charms or {}).items()]
     for contract in CONTRACTS:
+        there = any(app.contract == contract for _, app, _ in held)
+        assert view.token(contract.token.fe) == (contract.token if there else None)
+        assert view.token(contract.nft.fe) is None
         for kind in range(3):
             scanned = [at for at, app, data in held if (app, kind_of(data)) == (contract.nft, kind)]
             found = sorted(view.of_kind(contract.nft, kind), key=lambda pair: pair[0])

@@ -16,6 +16,7 @@ from grail import Call, Guarded, Owner, PooledApp, Token, action
 from grail.charms.index import MempoolCharms
 from grail.errors import InvalidInput
 from grail.quorum.pool_queue import Turns
+from grail.wallet.ledger import Tokens
 from grail_devnet.local.connection import LocalConnection
 
 
@@ -71,6 +72,28 @@ def test_a_use_reads_no_more_coins_in_an_app_with_more_guarded_coins(
         counts.append(len(coins_read(lambda: alice.use(app.lock, 10))))
         local.mine()
     assert counts[-1] == counts[1]
+
+
+def test_a_use_reads_no_more_coins_beside_more_apps(local: LocalConnection, app: Any) -> None:
+    alice, bob = local.wallet("alice"), local.wallet("bob")
+    alice.use(app.lock, 10)
+    local.mine()
+    before = len(coins_read(lambda: alice.use(app.lock, 10)))
+    for number in range(3):
+        bob.deploy(Lockers, token="GOLD", name=f"LOCK{number}")
+        local.mine()
+    assert len(coins_read(lambda: alice.use(app.lock, 10))) == before
+
+
+def test_tokens_are_those_of_the_contracts_and_a_found_one_stays(local: LocalConnection) -> None:
+    ledger = local.session.ledger
+    with local.undo():
+        gold = local.wallet("alice").issue(1_000, "GOLD").token
+        local.mine()
+        tokens = Tokens(ledger)
+        assert dict(tokens) == {each.token.fe: each.token for each in ledger.contracts()}
+    assert tokens[gold.fe] == gold
+    assert dict(Tokens(ledger)) == {local.session.zkbtc.token.fe: local.session.zkbtc.token}
 
 
 def test_a_wallet_in_a_queue_watches_only_the_pool(
