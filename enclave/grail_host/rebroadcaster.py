@@ -80,7 +80,10 @@ class Rebroadcaster:
         for family, kept in list(self._kept.items()):
             kept.since = kept.since or self.conflicts.height
             over = self.conflicts.height > kept.since + GIVEN_UP
-            if over or (kept.tx is not None and not self.conflicts.watches(family)):
+            # A transaction that confirmed between two calls was never seen in the mempool. It is
+            # kept for k blocks, because `conflicts` begins to watch it a moment after `keep`.
+            known = kept.tx is not None or self.conflicts.height >= kept.since + self.network.k
+            if over or (known and not self.conflicts.watches(family)):
                 del self._kept[family]
             elif self.conflicts.in_block(family) or kept.tx is None or kept.tx.txid in waiting:
                 continue

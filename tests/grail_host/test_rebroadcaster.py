@@ -130,6 +130,40 @@ def test_what_is_deep_is_forgotten(node: Mempool, kept: Rebroadcaster) -> None:
     assert node.sent == []
 
 
+def test_what_confirmed_unseen_is_not_asked_for_once_it_is_deep(
+    node: Mempool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each block has one transaction, which was signed and mined between two looks."""
+    made = Rebroadcaster(node, NETWORK, node)  # type: ignore[arg-type]
+    asked, call, families = list[int](), node.call, list[Family]()
+
+    async def counted(method: str, outpoints: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        asked.append(len(outpoints))
+        return await call(method, outpoints)
+
+    monkeypatch.setattr(node, "call", counted)
+    for number in range(10 * NETWORK.k):
+        tx = spending(OutPoint(PORT.txid, number))
+        families.append(name(tx))
+        made.keep(name(tx), tx.inputs[0].outpoint)
+        node.height += 1
+        node.blocks = node.watched = set(families[-NETWORK.k :])
+        asyncio.run(made.look())
+    assert max(asked) == NETWORK.k + 1
+
+
+def test_what_is_published_late_is_still_kept(node: Mempool) -> None:
+    made = Rebroadcaster(node, NETWORK, node)  # type: ignore[arg-type]
+    made.keep(name(PARENT), PORT)
+    asyncio.run(made.look())  # before the host watches it
+    node.watched.add(name(PARENT))
+    node.height += 2 * NETWORK.k
+    for waiting in ({}, {PARENT.txid: PARENT}, {}):
+        node.txs = waiting
+        asyncio.run(made.look())
+    assert node.sent == [PARENT.txid]
+
+
 def test_what_the_node_does_not_take_is_tried_less_and_less(
     node: Mempool, kept: Rebroadcaster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
