@@ -123,5 +123,6 @@ class Merging:
             [str(self.token)] if self.once else details,
             build,
             fee_limit=FeeLimit(self.fee_limit, 0 if self.token else total),
+            funded=self.token is None,
             once=self._key(number),
         )

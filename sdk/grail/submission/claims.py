@@ -15,7 +15,7 @@ import contextlib
 import json
 import os
 import secrets
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 
 from grail import open_payments
@@ -35,16 +35,21 @@ class Claims:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._claimed: dict[str, OutPoint] = {}
+        self._by_call: dict[str, frozenset[OutPoint]] = {}
 
     def claimed(self) -> set[OutPoint]:
         """Return the coins that running calls have claimed. Raises `DecodeError` or `TooNew`."""
+        return set[OutPoint]().union(*self.by_call())
+
+    def by_call(self) -> list[frozenset[OutPoint]]:
+        """Return the coins of each claim, the newest first. Raises the same errors as `claimed`."""
         open_payments.settle()
-        before = self._claimed  # avoids parsing outpoints again: a merge claims thousands
-        self._claimed = {
-            text: before.get(text) or OutPoint.from_text(text) for text in self._read()
+        held, known = self._read(), self._by_call
+        # A claim never changes, so its coins are parsed only once: a merge claims thousands.
+        found = self._by_call = {
+            call: known.get(call) or _coins_of(call, held) for call in dict.fromkeys(held.values())
         }
-        return set(self._claimed.values())
+        return [*reversed(found.values())]
 
     @contextlib.contextmanager
     def claiming(self, coins: Collection[OutPoint]) -> Iterator[None]:
@@ -60,6 +65,7 @@ class Claims:
                 held = self._read()
                 _check_free(coins, held)
                 self._write(held | dict.fromkeys(map(str, coins), call))
+            self._by_call = {**self._by_call, call: frozenset(coins)}
             yield
         except BaseException:
             self._release(call)
@@ -95,6 +101,10 @@ class Claims:
             self._store.write(CLAIMS, json.dumps({"format": FORMAT, "coins": held}).encode())
         else:
             self._store.remove(CLAIMS)
+
+
+def _coins_of(call: str, held: Mapping[str, str]) -> frozenset[OutPoint]:
+    return frozenset(OutPoint.from_text(text) for text, by in held.items() if by == call)
 
 
 def _check_free(coins: Collection[OutPoint], held: Collection[str]) -> None:

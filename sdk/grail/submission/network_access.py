@@ -310,6 +310,7 @@ class NetworkAccess:
         foreign: bool = False,
         intent: bytes = b"",
         give_up: bool = False,
+        empty: bool = False,
     ) -> Purse:
         """Return the coins with which the owner of a script can pay.
 
@@ -323,9 +324,13 @@ class NetworkAccess:
         - `foreign`: include unconfirmed coins from other people, who can still double-spend them.
         - `give_up`: include the coins of unfinished transactions. The new transaction then pays a
           fee rate that is high enough that no unfinished transaction can replace it.
+        - `empty`: include only the coins that the new transaction must spend.
         """
         height = self.ledger.height + 1
         first = self.reserved.must_respend(intent, script)
+        rate = max(self.rate, self.reserved.rate_above()) if give_up else self.rate
+        if empty:
+            return Purse(first, script, rate, (), first)
         reserved = self.reserved.coins(intent, give_up=give_up)
         coins, waiting = list[Coin](), list[Coin]()
         own, here = dict[Txid, bool](), set[bytes]()
@@ -343,7 +348,6 @@ class NetworkAccess:
             wanted = coin.height is not None or coin.own or foreign
             free = wanted and coin.spendable(height, unconfirmed=unconfirmed)
             (coins if free else waiting).append(coin)
-        rate = max(self.rate, self.reserved.rate_above()) if give_up else self.rate
         return Purse([*first, *coins], script, rate, waiting, first)
 
     def vault(self) -> list[Coin]:

@@ -9,6 +9,7 @@ it again, unless another transaction has spent one of its inputs.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
 
 from grail import codec
 from grail.bitcoin.node import Node
@@ -46,6 +47,11 @@ class Sent:
     height: int
     request: bytes = field(default=b"", repr=False)
     replaces: Mapping[Txid, bool] = field(default_factory=dict)
+
+    @cached_property
+    def spends(self) -> frozenset[OutPoint]:
+        """All inputs."""
+        return frozenset(txin.outpoint for txin in self.tx.inputs)
 
     def serialize(self) -> bytes:
         """Encode the transaction for its file."""

@@ -95,7 +95,8 @@ class Reserved:
 
     def busy(self, script: bytes) -> bool:
         """Whether another running call spends coins of this script."""
-        claimed = map(self.ledger.coin, self.claims.claimed())
+        # The newest claims come first, because the coins of older ones are usually spent.
+        claimed = (self.ledger.coin(coin) for coins in self.claims.by_call() for coin in coins)
         return any(coin is not None and coin.output.script == script for coin in claimed)
 
     def replaced(self, job: Unfinished) -> bool:
@@ -117,11 +118,11 @@ class Reserved:
         spent, found = {txin.outpoint for txin in tx.inputs}, dict[Txid, bool]()
         for txid, job in self.unfinished.jobs():
             old = job.psbt.tx
-            if spent & {txin.outpoint for txin in old.inputs}:
+            if not spent.isdisjoint(job.spends):
                 again = any(job.made_by(script, made.intent) for script in made.accounts)
                 found[txid] = again or same_but_fee(old, tx)
         for sent in self.outbox:
-            if spent & {txin.outpoint for txin in sent.tx.inputs}:
+            if not spent.isdisjoint(sent.spends):
                 same = found.get(sent.tx.txid, False) or same_but_fee(sent.tx, tx)
                 found |= {old: also and same for old, also in sent.replaces.items()}
                 found[sent.tx.txid] = same

@@ -59,6 +59,7 @@ class Sender:
         allowed: Callable[[], object] = lambda: None,
         unconfirmed: bool = False,
         foreign: bool = False,
+        funded: bool = False,
         once: str | None = None,
         app: Contract | None = None,
         patience: float = 0,
@@ -76,6 +77,7 @@ class Sender:
           the other coins are not enough, it also spends the coins of unfinished transactions, which
           are thereby cancelled.
         - `foreign`: the transaction may spend unconfirmed coins from other people.
+        - `funded`: `build` has its coins already, so the purse does not list the wallet's coins.
         - `app`: the app whose coin the transaction spends. All users of the app queue for this
           coin. If too many uses of the app are unconfirmed, the call waits up to `patience` seconds
           for a block, and then raises `ChainFull`.
@@ -109,6 +111,7 @@ class Sender:
                     foreign=foreign,
                     intent=intent,
                     give_up=give_up,
+                    empty=funded,
                 )
                 last = session.configuration.max_unconfirmed
                 built = await ancestor_fees.built(session.ledger, build, purse, fee_limit, last)

@@ -59,6 +59,11 @@ class Unfinished(Wired):
         return self.psbt.extract() if final else None
 
     @cached_property
+    def spends(self) -> frozenset[OutPoint]:
+        """All inputs."""
+        return frozenset(txin.outpoint for txin in self.psbt.tx.inputs)
+
+    @cached_property
     def coins(self) -> frozenset[OutPoint]:
         """The inputs that users signed. If users signed none, as in a peg-in, all inputs.
 

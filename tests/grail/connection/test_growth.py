@@ -14,9 +14,12 @@ import pytest
 import grail
 from grail import Call, Guarded, Owner, PooledApp, Token, action
 from grail.charms.index import MempoolCharms
+from grail.connection import merging
 from grail.errors import InvalidInput
 from grail.quorum.pool_queue import Turns
+from grail.types import OutPoint
 from grail.wallet.ledger import Tokens
+from grail_devnet.faucet import Faucet
 from grail_devnet.local.connection import LocalConnection
 
 
@@ -121,3 +124,25 @@ def test_an_app_with_two_pools_is_refused(local: LocalConnection, app: Any) -> N
     ledger._transactions[made.txid] = replace(made, outputs=(pool.output,) * 100)
     with pytest.raises(InvalidInput, match="LOCK is not on this network"):
         local.wallet("alice").use(app.lock, 10)
+
+
+def test_each_transaction_of_a_merge_handles_only_its_own_coins(
+    local: LocalConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Counts how often the coins are looked up in any set or dict, with 20 coins a transaction."""
+    monkeypatch.setattr(merging, "MOST_COINS", 20)
+    faucet, plain_hash = Faucet(local.network.node, local.session.faucet()), OutPoint.__hash__
+
+    def lookups(name: str, many: int) -> int:
+        wallet, hashed = local.wallet(name), list[OutPoint]()
+        local.portal.call(faucet.pay, [(wallet.address, 20_000)] * (many - 1))
+        local.mine(local.session.network.k)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(OutPoint, "__hash__", lambda at: hashed.append(at) or plain_hash(at))
+            assert len(wallet.merge()) == many // 20
+        return len(hashed)
+
+    few, many = lookups("alice", 100), lookups("bob", 400)
+    assert (
+        many <= 4.5 * few
+    )  # a little over 4, since a merge reads all its transactions but the last

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import random
 import subprocess
 import sys
 from pathlib import Path
@@ -74,3 +76,23 @@ def test_a_file_that_cannot_be_read_is_named(store: DiskStore) -> None:
     store.write(CLAIMS, json.dumps({"format": 2, "coins": {}}).encode())
     with pytest.raises(TooNew):
         Claims(store).claimed()
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_claimed_coins_are_those_of_the_running_calls(store: DiskStore, seed: int) -> None:
+    """Two connections claim and release at random. Each remembers claims, and must not be stale."""
+    dice, both = random.Random(seed), [Claims(store), Claims(store)]
+    running: list[tuple[set[OutPoint], contextlib.ExitStack]] = []
+    for _ in range(40):
+        if running and dice.random() < 0.4:
+            running.pop(dice.randrange(len(running)))[1].close()
+        else:
+            coins = {OutPoint(ONE.txid, dice.randrange(12)) for _ in range(dice.randint(1, 3))}
+            with contextlib.suppress(CoinsTaken), contextlib.ExitStack() as stack:
+                stack.enter_context(dice.choice(both).claiming(coins))
+                running.append((coins, stack.pop_all()))
+        asked, expected = dice.choice(both), [coins for coins, _ in reversed(running)]
+        assert asked.by_call() == expected
+        assert asked.claimed() == set().union(*expected)
+    for _, stack in running:
+        stack.close()
