@@ -5,14 +5,19 @@
 
 The last column is how many times longer the larger network takes. Ten is in proportion; more is a
 fault. Proofs are off: their cost does not depend on the size of the network.
+
+Both networks must do the same kinds of work. So the operators audit each block's uses of apps at
+once (`mine`), and a connection begins with empty caches, as in a new process (`empty_caches`).
 """
 
 from __future__ import annotations
 
 import argparse
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from functools import lru_cache
 from typing import Any
 
 import grail
@@ -27,6 +32,9 @@ OUTPUTS = 1_000
 
 BEFORE_A_BLOCK = 10
 """Transactions that may wait for the same block."""
+
+CACHE = type(lru_cache(int))
+"""The class of functions with a cache."""
 
 
 class Lockers(PooledApp):
@@ -51,6 +59,32 @@ class Lockers(PooledApp):
         tx.close(locker)
 
 
+def mine(net: LocalConnection) -> None:
+    """Mine a block, and let the operators audit the histories that it confirms.
+
+    Hosts do that every few seconds. A small network would end before its first audit.
+    """
+    net.mine()
+    for operator in net.network.operators:
+        assert operator.host is not None
+        service = operator.host.service
+        assert service.auditor is not None
+        net.portal.call(service.conflicts.look)  # the enclave needs the block's header first
+        net.portal.call(service.auditor.look)
+
+
+def empty_caches() -> None:
+    """Empty the SDK's caches of limited size, such as that of valid proofs.
+
+    They would hold all of a small network, but only the end of a large one.
+    """
+    modules = [module for name, module in sys.modules.copy().items() if name.startswith("grail.")]
+    for module in modules:
+        for each in list(vars(module).values()):
+            if isinstance(each, CACHE) and each.cache_parameters()["maxsize"]:
+                each.cache_clear()
+
+
 def coins(net: LocalConnection, many: int, timed: Timed) -> None:
     """Measures a wallet that was paid so many times."""
     alice, bob = net.wallet("alice"), net.wallet("bob")
@@ -68,6 +102,7 @@ def coins(net: LocalConnection, many: int, timed: Timed) -> None:
         alice.pay(50_000, bob)
     with timed("merge"):
         alice.merge()
+        alice.balance()  # a merge reads its transactions from the mempool, except the last one
     with timed("balance after a block"):
         net.mine()
         alice.balance()
@@ -87,6 +122,7 @@ def blocks(net: LocalConnection, many: int, timed: Timed) -> None:
         alice.issue(1_000, "MORE")
     with timed("undo"), net.undo():
         net.mine()
+    empty_caches()
     with timed("connect"):
         net.connect()
 
@@ -121,7 +157,8 @@ def apps(net: LocalConnection, many: int, timed: Timed) -> None:
     with timed("use each"):
         for app in found:
             alice.use(app.lock, 10)
-            net.mine()
+            mine(net)
+    empty_caches()
     with timed("connect and use one"):
         net.connect().wallet("alice").use(found[0].lock, 10)
 
@@ -137,14 +174,15 @@ def guarded(net: LocalConnection, many: int, timed: Timed) -> None:
         for number in range(many):
             alice.use(app.lock, 10)
             if not number % BEFORE_A_BLOCK:
-                net.mine()
-        net.mine()
+                mine(net)
+        mine(net)
     with timed("positions"):
         found = app.positions
     with timed("close one"):
         alice.use(app.unlock, found[0])
     with timed("history"):
         app.history()
+    empty_caches()
     with timed("connect"):
         net.connect()
 
