@@ -29,6 +29,7 @@ from grail.dataclasses import dataclass, field
 from grail.errors import GrailError, InvalidInput, Refused, Unavailable
 from grail.http_library import httpx
 from grail.network_file import NetworkFile
+from grail.private_files import create_private, private_folder
 from grail.requests.frames import MAX_FRAME
 from grail_host.quota import Quota
 
@@ -66,6 +67,9 @@ MINING, MOST_MINED = "generatetodescriptor", 100
 FUNDS = 2_000_000_000
 """Sats that each student gets once: 20 bitcoins."""
 
+FUNDED = "funded"
+"""A folder in the network's folder. It has an empty file for each student who got play money."""
+
 MOST_STUDENTS = 200
 
 REQUESTS, SIZE = 3_000, 100_000_000
@@ -82,13 +86,6 @@ Pay = Callable[[str, int], Awaitable[object]]
 
 
 @dataclass
-class Student:
-    """A student. `funded` says whether the student already has the play money."""
-
-    funded: bool = False
-
-
-@dataclass
 class Classroom:
     """The server through which students use a network. They join with `code`.
 
@@ -98,8 +95,8 @@ class Classroom:
 
     network: NetworkFile
     pay: Pay
-    students: dict[str, Student] = field(default_factory=dict, repr=False)
-    """The students by their tokens."""
+    students: set[str] = field(default_factory=set, repr=False)
+    """The ids of the students that this server has seen. A token begins with its student's id."""
     quota: Quota = field(default_factory=lambda: Quota(REQUESTS, SIZE), repr=False)
 
     @property
@@ -153,7 +150,7 @@ class Classroom:
             raise Refused("ClassFull", f"{MOST_STUDENTS} students have joined already")
         drawn = secrets.token_hex(8)
         token = f"{drawn}.{self._drawn(drawn, 16)}"
-        self.students[token] = Student()
+        self.students.add(drawn)
         raw = await anyio.Path(self.network.configuration).read_bytes()
         operators = [{"name": each.name, "key": str(each.key)} for each in self.network.operators]
         return JSONResponse(
@@ -166,8 +163,8 @@ class Classroom:
             }
         )
 
-    def _student(self, request: Request, size: int) -> Student:
-        """Return the student with the request's token, and count the request towards the quota.
+    def _student(self, request: Request, size: int) -> str:
+        """Return the id in the request's token, and count the request towards the student's quota.
 
         Raises `Refused`.
         """
@@ -181,19 +178,22 @@ class Classroom:
         if not hmac.compare_digest(proof.encode(), self._drawn(drawn, 16).encode()):
             raise Refused("TokenMissing", "nobody has joined with this token", hint="join again")
         self.quota.take(given, size)
-        return self.students.setdefault(given, Student())
+        self.students.add(drawn)
+        return drawn
 
     async def _fund(self, request: Request) -> Response:
-        """Pay a student's play money, once."""
+        """Pay a student's play money once, even if the network is shared again."""
         asked = await _object(request)
         student = self._student(request, 0)
-        if student.funded:
-            raise Refused("QuotaExceeded", "you have your play money already")
-        student.funded = True
+        mark = private_folder(self.network.folder / FUNDED) / student
+        try:
+            create_private(mark, b"")
+        except FileExistsError:
+            raise Refused("QuotaExceeded", "you have your play money already") from None
         try:
             await self.pay(str(asked.get("address", "")), FUNDS)
         except BaseException:
-            student.funded = False
+            mark.unlink(missing_ok=True)
             raise
         return JSONResponse({"sats": FUNDS})
 

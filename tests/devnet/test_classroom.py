@@ -16,7 +16,9 @@ from typing import Any
 import httpx
 import pytest
 
+from grail.bitcoin.addresses import to_address
 from grail.connection.joining import join
+from grail.crypto.schnorr import KeyPair
 from grail_devnet.bitcoind_process import free_ports
 from grail_devnet.classroom import own_addresses
 from grail_devnet.devnet import Devnet
@@ -169,3 +171,24 @@ def test_students_keep_their_wallets_when_a_class_goes_on_at_another_address(
     with shared(devnet, "127.0.0.1", ports[1]) as line, join(line) as net:
         assert net.existing("ann").address == address
         assert net.existing("ann").balance().sats == 100_000_000
+
+
+def test_a_student_gets_play_money_once_although_the_network_is_shared_again(
+    devnet: Devnet,
+) -> None:
+    with free_ports(2) as ports:
+        pass
+
+    def post(line: str, path: str, body: Any, token: str = "") -> httpx.Response:
+        url = f"{line.partition('#')[0]}{path}"
+        return httpx.post(url, json=body, auth=("student", token), trust_env=False, timeout=60)
+
+    payee = {"address": to_address(b"\x51\x20" + bytes(KeyPair.generate().public), "bcrt")}
+    with shared(devnet, "127.0.0.1", ports[0]) as line:
+        code = {"code": line.partition("#")[2]}
+        ann, bo = (post(line, "join", code).json()["token"] for _ in range(2))
+        assert post(line, "fund", payee, ann).status_code == 200
+        assert post(line, "fund", {"address": "mistyped"}, bo).status_code == 400
+    with shared(devnet, "127.0.0.1", ports[1]) as line:
+        assert post(line, "fund", payee, ann).status_code == 429
+        assert post(line, "fund", payee, bo).status_code == 200, "a failed payment does not count"
