@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, Unavailable
 
 
 def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
@@ -26,29 +26,58 @@ def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
 def write_all(texts: Mapping[Path, str]) -> None:
     """Write each text to its file. If this raises `InvalidInput`, no file has changed.
 
-    Devices, pipes and files in read-only folders are the exception: they are written at once.
+    A file in a read-only folder cannot be replaced, so it is overwritten once the other files are
+    ready. It gets its old content back after a failure. Output to a device or pipe stays sent.
     """
-    with ExitStack() as stack:
+    with ExitStack() as cleanup:
         ready: dict[Path, Path] = {}
+        streams, in_place = list[Path](), list[Path]()
         for path, text in texts.items():
-            try:
-                if _is_kept(path) and os.access(path.resolve().parent, os.W_OK):
+            with _writing(path):
+                if not _is_kept(path):
+                    streams.append(path)
+                elif not os.access(path.resolve().parent, os.W_OK):
+                    in_place.append(path)
+                else:
                     target = path.resolve()
                     beside = target.with_name(f".{target.name}.{os.getpid()}")
-                    stack.callback(beside.unlink, missing_ok=True)
+                    cleanup.callback(beside.unlink, missing_ok=True)
                     beside.write_text(text)
                     if target.exists():
                         target.open("a").close()  # raises if the file is read-only
                         shutil.copymode(target, beside)
                     ready[beside] = target
-                else:
-                    path.write_text(text)
-            except OSError as exc:
-                raise InvalidInput(
-                    f"{path}: {exc.strerror}", hint="choose another path for the output"
-                ) from exc
+        with ExitStack() as undo:
+            for path in in_place:
+                with _writing(path):
+                    path.open("a").close()  # raises if the file is read-only or cannot be created
+                    undo.callback(_restore, path, path.read_bytes())
+                    path.write_text(texts[path])
+            for path in streams:
+                with _writing(path):
+                    path.write_text(texts[path])
+            undo.pop_all()
         for beside, target in ready.items():
             beside.replace(target)
+
+
+@contextmanager
+def _writing(path: Path) -> Iterator[None]:
+    """Raise `InvalidInput` with the name of this output in place of an `OSError`."""
+    try:
+        yield
+    except OSError as exc:
+        raise InvalidInput(
+            f"{path}: {exc.strerror}", hint="choose another path for the output"
+        ) from exc
+
+
+def _restore(path: Path, old: bytes) -> None:
+    """Write the old content back to a file. Raises `Unavailable` if that fails, too."""
+    try:
+        path.write_bytes(old)
+    except OSError as exc:
+        raise Unavailable(f"{path}: its old content is lost: {exc.strerror}") from exc
 
 
 def _is_kept(path: Path) -> bool:

@@ -226,6 +226,21 @@ def test_when_one_file_cannot_be_written_the_other_is_as_it_was(here: Path) -> N
     assert not list(here.glob(".p.json*"))
 
 
+@pytest.mark.parametrize("public", ["nowhere/u.json", "/dev/full"])
+def test_a_file_in_a_read_only_folder_is_as_it_was_when_another_cannot_be_written(
+    here: Path, public: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (here / "fixed").mkdir()
+    (here / "fixed" / "p.json").write_text("old " * 1_000)
+    # File modes do not stop root, so the folder only claims to be read-only.
+    monkeypatch.setattr("os.access", lambda path, _: Path(path).name != "fixed")
+    line = PROVE.replace("p.json", "fixed/p.json")
+    assert isinstance(fails(line.replace("u.json", public)), InvalidInput)
+    assert (here / "fixed" / "p.json").read_text() == "old " * 1_000
+    assert grail(line).exit_code == 0
+    assert json.loads((here / "fixed" / "p.json").read_text())["protocol"] == "groth16"
+
+
 def test_results_may_go_where_nothing_is_kept() -> None:
     assert grail(PROVE.replace("p.json", "/dev/null").replace("u.json", "/dev/null")).exit_code == 0
 
