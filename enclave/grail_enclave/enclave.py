@@ -285,7 +285,8 @@ class Enclave:
         except Refused as exc:
             return self._refused(raw, exc)
         except RuleBroken as exc:
-            return self._refused(raw, Refused(exc.rule, exc.detail, got=exc.got))
+            why = Refused(exc.rule, exc.detail, got=exc.got, expected=exc.expected)
+            return self._refused(raw, why)
         except DecodeError as exc:
             return self._refused(raw, Refused("FrameInvalid", str(exc)))
         except GrailError as exc:

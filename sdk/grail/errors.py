@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -187,7 +188,8 @@ class Unsatisfied(GrailError):
 class Refused(GrailError):
     """An operator refused a request.
 
-    `operator` is the operator's key or name. `rule` names the rule that the request broke.
+    `operator` is the operator's key or name. `rule` names the rule that the request broke. If
+    `operator` is set, `str(error)` is one printable line that also shows `got` and `expected`.
     """
 
     def __init__(
@@ -200,7 +202,13 @@ class Refused(GrailError):
         expected: str = "",
         hint: str = "",
     ) -> None:
-        super().__init__(f"{rule}: {message}", hint=hint)
+        text = f"{rule}: {message}"
+        if operator:
+            for name, value in (("got", got), ("expected", expected)):
+                if value and not re.search(rf"(?<!\w){re.escape(value)}(?!\w)", message):
+                    text += f"; {name} {value}"
+            text = "".join(c if c.isprintable() else "?" for c in text)
+        super().__init__(text, hint=hint)
         self.operator = operator
         self.rule = rule
         self.detail = message

@@ -19,6 +19,7 @@ from grail.charms.app import App
 from grail.charms.spell import Spell
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
+from grail.errors import RuleBroken
 from grail.requests.evidence import SigningRequest, assemble
 from grail.types import TxOut
 from grail.wallet.coins import Coin
@@ -235,3 +236,14 @@ def test_swap_that_takes_one_unit_too_much(market: Market) -> None:
     spell = replace(honest.spell, outs=tuple(outs))
     greedy = respelled(honest, spell, list(honest.tx.outputs))
     assert refusal(market.world.enclave(), market.request(greedy)) == "ProofInvalid"
+
+
+def test_a_broken_rule_outside_a_signing_request_says_what_was_expected(monkeypatch) -> None:
+    def broken(_raw: bytes) -> None:
+        raise RuleBroken("OriginWrong", "another host", got="this", expected="that")
+
+    enclave = World.begun().enclave()
+    monkeypatch.setattr("grail_enclave.enclave.Frame.parse", broken)
+    said = enclave.reply(b"").refusal
+    assert said is not None
+    assert (said.rule, said.got, said.expected) == ("OriginWrong", "this", "that")

@@ -156,7 +156,7 @@ class Operators:
             if said.refusal is not None:
                 key = self.scope.keys[operator]
                 said.refusal.verify(self.scope.network, key, frame.subject)
-                verdict, text = REFUSED, f"{said.refusal.rule}: {said.refusal.message}"
+                verdict, text = REFUSED, str(said.refusal.error())
                 if said.blocker is not None:
                     verdict, text = RIVAL, said.blocker.rule
                 if said.refusal.rule == "MemberExpelled":

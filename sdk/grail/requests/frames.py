@@ -82,7 +82,7 @@ from typing import Annotated, Any, Final
 from grail.bitcoin.spv import Inclusion
 from grail.codec import MAX_BYTES, MAX_ITEMS, decode, encode
 from grail.dataclasses import dataclass
-from grail.errors import DecodeError, Refused, TooLarge, Unavailable
+from grail.errors import DecodeError, TooLarge, Unavailable
 from grail.rounds.messages import (
     MAX_MESSAGE,
     MAX_OPERATORS,
@@ -253,14 +253,7 @@ class Reply:
         """Return the body. Raises `Refused` for a refusal, without checking its signature."""
         if self.refusal is None:
             return self.body
-        said = self.refusal
-        raise Refused(
-            said.rule,
-            said.message,
-            operator=said.operator.hex(),
-            got=said.got,
-            expected=said.expected,
-        )
+        raise self.refusal.error()
 
     def blob(self) -> bytes:
         """Return a body that must be bytes.

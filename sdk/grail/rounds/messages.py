@@ -24,7 +24,7 @@ from typing import Annotated, Any, ClassVar, Self
 from grail.codec import decode, encode
 from grail.crypto import schnorr
 from grail.dataclasses import dataclass, field, replace
-from grail.errors import DecodeError, InvalidInput, SignatureInvalid
+from grail.errors import DecodeError, InvalidInput, Refused, SignatureInvalid
 from grail.types import BlockHash, Fixed, OutPoint, Txid, XOnlyKey
 from grail.wire import U8, U32, Bits, Most, Rising, Size, Wired, parts_of, read, read_parts
 
@@ -369,6 +369,13 @@ class Refusal:
         if self.network != network or self.operator != operator or self.subject != subject:
             raise SignatureInvalid("refusal: it is for another network, operator or request")
         schnorr.verify(operator, self.digest(), self.signature)
+
+    def error(self) -> Refused:
+        """Return the refusal as an error. This does not check the signature."""
+        operator = self.operator.hex()
+        return Refused(
+            self.rule, self.message, operator=operator, got=self.got, expected=self.expected
+        )
 
 
 @dataclass(frozen=True, slots=True)

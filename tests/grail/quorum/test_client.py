@@ -451,15 +451,22 @@ def test_S16_rounds_that_liars_make_up_stop_nobody(world, deposit, operators, li
     verify_spend(done.tx.serialize(), one.spent_outputs)
 
 
-def refusing(operators, operator: int, rule: str = "InputSpent") -> Fault:
+def refusing(operators, operator: int, rule: str = "InputSpent", *compared: str) -> Fault:
     """An operator that refuses by this rule."""
 
     def answer(frame: Frame, _raw: bytes) -> bytes:
         key, scope = KEYS[operator], operators.scope
         about = (scope.network, scope.configuration, key.public, frame.subject)
-        return Reply(refusal=Refusal(*about, rule, "as it says").signed(key)).serialize()
+        return Reply(refusal=Refusal(*about, rule, "as it says", *compared).signed(key)).serialize()
 
     return Fault(tamper=answer)
+
+
+def test_the_caller_reads_what_the_operators_got_and_expected(world, deposit, operators):
+    operators.faults.update({i: refusing(operators, i, "RowShort", "5", "7") for i in range(16)})
+    with pytest.raises(QuorumNotReached, match="as it says; got 5; expected 7") as caught:
+        operators.collect(job(world, world.peg_in(*deposit)))
+    assert caught.value.rule == "RowShort"
 
 
 def test_four_liars_alone_call_no_coin_spent(world, deposit, operators):

@@ -142,6 +142,22 @@ def test_a_refused_reply_is_unwrapped_as_an_error_that_names_all():
     assert Reply(7).unwrap() == 7
 
 
+@pytest.mark.parametrize(
+    ("texts", "shown"),
+    [
+        (("too old", "90", "100"), "too old; got 90; expected 100"),
+        (("too old", "", ""), "too old"),
+        (("height 90 is old", "90", "9"), "height 90 is old; expected 9"),
+        (("a\nb", "\x1b[2J", "\u202ec"), "a?b; got ?[2J; expected ?c"),
+    ],
+)
+def test_an_operators_refusal_says_got_and_expected_as_plain_text(texts, shown):
+    refusal = Refusal(NETWORK, CONFIGURATION, KEY.public, bytes(32), "HeightStale", *texts)
+    with pytest.raises(Refused) as caught:
+        Reply(None, refusal).unwrap()
+    assert str(caught.value) == f"HeightStale: {shown}"
+
+
 @pytest.mark.parametrize("verdict", ["OK", "", "refused "])
 def test_another_verdict_is_no_reply(verdict):
     with pytest.raises(DecodeError):
