@@ -13,14 +13,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import hashlib
+import itertools
 import logging
 from collections import OrderedDict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from grail.bitcoin.network import Network
 from grail.bitcoin.node import NOT_FOUND, Node
-from grail.bitcoin.spv import prove_inclusion
+from grail.bitcoin.spv import prove_inclusions
 from grail.bitcoin.tx import Tx
+from grail.codec import MAX_BYTES
 from grail.dataclasses import dataclass
 from grail.errors import InvalidInput, NodeError, Refused
 from grail.requests.evidence import SigningRequest
@@ -51,6 +53,9 @@ LOOKBACK = 144
 
 MAX_ASKED = 16
 """Maximum number of blocks in `Watched.made` whose heights are looked up, to shorten a search."""
+
+MAX_BATCH = 1_000_000
+"""Maximum number of bytes of invalidated transactions that are joined into one `spent` frame."""
 
 Spend = tuple[int, Family, tuple[bytes, ...]]
 """A spend in a block: the index of the spending transaction, the watched family that it affects,
@@ -298,14 +303,14 @@ class Conflicts:
         spends = self._spends(txs, set(families))
         # Even a small block can conflict with thousands of watched transactions.
         work = sum(size + sum(map(len, path)) for _, _, path in spends)
-        for frame, family in await off_loop(work, _frames, block, raws, txs, spends):
+        for frame, reported in await off_loop(work, _frames, block, raws, txs, spends):
             try:
                 (await self._enclave.ask(frame)).unwrap()
             except Refused as exc:
                 if exc.rule == "NotConfirmed":
                     raise  # the enclave does not have the header yet: retry
                 log.warning("a spend in block %s: %s", block, exc)
-            self._found[family] = height
+            self._found.update(dict.fromkeys(reported, height))
 
     def _spends(self, txs: Sequence[Tx], families: set[Family]) -> list[Spend]:
         """The spends in a block that concern these transactions."""
@@ -356,9 +361,42 @@ class Conflicts:
 
 def _frames(
     block: BlockHash, raws: Sequence[bytes], txs: Sequence[Tx], spends: Sequence[Spend]
-) -> list[tuple[Frame, Family]]:
-    """The frames that prove these spends to the enclave, each with its family."""
-    txids = [tx.txid for tx in txs]
-    spenders = {index for index, _, _ in spends}
-    proofs = {index: prove_inclusion(block, txids, txids[index], raws[0]) for index in spenders}
-    return [(spent_frame(raws[at], proofs[at], path), family) for at, family, path in spends]
+) -> list[tuple[Frame, list[Family]]]:
+    """The frames that prove these spends to the enclave, each with the families that it reports.
+
+    Each frame repeats the spending transaction, so one frame carries many paths. A path is sent
+    only once, even if several transactions of the block conflict with it.
+    """
+    txids, sent = [tx.txid for tx in txs], set[tuple[bytes, ...]]()
+    proofs = prove_inclusions(block, txids, {index for index, _, _ in spends}, raws[0])
+    found: list[tuple[Frame, list[Family]]] = []
+    for index, group in itertools.groupby(spends, key=lambda spend: spend[0]):
+        paths = []
+        for _, family, path in group:
+            paths.append((family, () if path in sent else path))
+            sent.add(path)
+        # The frame also holds the spending transaction, and the coinbase as a part of the proof.
+        room = min(MAX_BATCH, MAX_BYTES - len(raws[index]) - len(raws[0]))
+        for lost, families in _batches(paths, room):
+            found.append((spent_frame(raws[index], proofs[index], lost), families))
+    return found
+
+
+def _batches(
+    paths: Iterable[tuple[Family, tuple[bytes, ...]]], room: int
+) -> Iterator[tuple[list[bytes], list[Family]]]:
+    """Join paths into lists of at most `MAX_PATH` transactions and `room` bytes, with the families.
+
+    A path is never split. A path that exceeds a limit gets a list of its own, so the enclave cannot
+    refuse other paths because of it.
+    """
+    lost, families, size = list[bytes](), list[Family](), 0
+    for family, path in paths:
+        more = sum(map(len, path))
+        if families and (len(lost) + len(path) > MAX_PATH or size + more > room):
+            yield lost, families
+            lost, families, size = [], [], 0
+        lost += path
+        families.append(family)
+        size += more
+    yield lost, families

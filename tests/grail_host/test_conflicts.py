@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import threading
 
 import pytest
 from enclave_world import ALICE, World, acting, rule, two_coins, vote
 
+from grail.bitcoin import spv
 from grail.bitcoin.tx import Tx, TxIn
 from grail.requests import frames
 from grail.requests.frames import Frame, Reply
 from grail.requests.key_frames import commit_frame
+from grail.rounds.certificates import Proposal
 from grail.rounds.messages import Vote
-from grail.rounds.spent import family_of
-from grail.types import OutPoint, TxOut
+from grail.rounds.spent import MAX_PATH, family_of
+from grail.types import OutPoint, Txid, TxOut
 from grail_host import conflicts
 from grail_host.conflicts import read_watched
 
@@ -74,7 +77,7 @@ def test_requests_change_what_is_watched_while_a_block_is_read(host, world, monk
     """Proofs are made in a thread, and a vote may push a transaction out meanwhile."""
     _, vault, held = pegged(world)
     request = world.request(world.peg_out(vault, held, 60_000), ALICE).serialize()
-    prove = conflicts.prove_inclusion
+    prove = conflicts.prove_inclusions
 
     async def main() -> None:
         async with host() as running, running.client() as client:
@@ -85,7 +88,7 @@ def test_requests_change_what_is_watched_while_a_block_is_read(host, world, monk
                 running.conflicts._unwatch(family)
                 return prove(*args)
 
-            monkeypatch.setattr(conflicts, "prove_inclusion", pushed_out)
+            monkeypatch.setattr(conflicts, "prove_inclusions", pushed_out)
             world.confirm(spending(held.outpoint, vault.outpoint))
             await running.conflicts.look()
             assert families(running.enclave) == 0
@@ -97,7 +100,7 @@ def test_S33_a_small_block_with_much_to_report_does_not_block_the_host(host, wor
     """One block of 30 kB conflicted with 7,600 votes, and stopped every host for 13 s."""
     _, vault, held = pegged(world)
     request = world.request(world.peg_out(vault, held, 60_000), ALICE).serialize()
-    prove, threads = conflicts.prove_inclusion, []
+    prove, threads = conflicts.prove_inclusions, []
 
     def noted(*args):
         threads.append(threading.current_thread())
@@ -106,7 +109,7 @@ def test_S33_a_small_block_with_much_to_report_does_not_block_the_host(host, wor
     async def main() -> None:
         async with host() as running, running.client() as client:
             assert (await asked(client, frames.vote_frame(request))).refusal is None
-            monkeypatch.setattr(conflicts, "prove_inclusion", noted)
+            monkeypatch.setattr(conflicts, "prove_inclusions", noted)
             monkeypatch.setattr("grail_host.off_loop.SHORT", 500)  # the block is smaller
             world.confirm(spending(held.outpoint, vault.outpoint))
             await running.conflicts.look()
@@ -114,6 +117,75 @@ def test_S33_a_small_block_with_much_to_report_does_not_block_the_host(host, wor
     asyncio.run(main())
     assert threads
     assert threading.main_thread() not in threads
+
+
+def outpoint(name: str) -> OutPoint:
+    return OutPoint(Txid(hashlib.sha256(name.encode()).digest()), 0)
+
+
+def voted(running, world: World, txs: list[Tx]) -> None:  # type: ignore[no-untyped-def]
+    """Have the enclave know these transactions and the host watch them, without their proofs."""
+    memory = acting(running.enclave).memory
+    for tx in txs:
+        name, inputs = family_of(world.network.id, tx), [txin.outpoint for txin in tx.inputs]
+        memory.change(Proposal(name, (inputs[0],), tx.txid, b"request", tuple(inputs)))
+        paths = dict.fromkeys(inputs, (tx.serialize_unsigned(),))
+        running.conflicts._keep(conflicts.Watched(name, paths, frozenset()), decided=False)
+
+
+def reported(host, world, monkeypatch, watched: list[Tx], block: list[Tx]) -> list[list[bytes]]:  # type: ignore[no-untyped-def]
+    """The paths in the frames with which a host reports a block that conflicts with all votes."""
+    made, paths = conflicts.spent_frame, []
+
+    def noted(raw, proof, path):  # type: ignore[no-untyped-def]
+        paths.append(list(path))
+        return made(raw, proof, path)
+
+    async def main() -> None:
+        async with host() as running:
+            await running.conflicts.look()
+            voted(running, world, watched)
+            monkeypatch.setattr(conflicts, "spent_frame", noted)
+            world.confirm(*block)
+            await running.conflicts.look()
+            names = {family_of(world.network.id, tx) for tx in watched}
+            assert acting(running.enclave).log.dead() == names
+            assert all(map(running.conflicts.in_block, names))
+
+    asyncio.run(main())
+    return paths
+
+
+def test_S33_many_conflicts_of_one_spend_take_few_frames(host, world, monkeypatch):
+    """Each frame repeats the spending transaction, so a frame per vote took quadratic time."""
+    coins = [outpoint(f"coin {n}") for n in range(MAX_PATH + 8)]
+    watched = [spending(coin) for coin in coins]
+    paths = reported(host, world, monkeypatch, watched, [spending(*coins)])
+    assert list(map(len, paths)) == [MAX_PATH, 8]
+
+
+def test_S33_a_vote_is_reported_once_however_many_spends_conflict(host, world, monkeypatch):
+    coins = [outpoint(f"coin {n}") for n in range(10)]
+    watched = [spending(*coins, outpoint(f"own {n}")) for n in range(20)]
+    paths = reported(host, world, monkeypatch, watched, [spending(coin) for coin in coins])
+    assert list(map(len, paths)) == [20] + [0] * 9
+
+
+def test_a_blocks_tree_is_not_hashed_again_for_each_conflict(host, world, monkeypatch):
+    coins = [outpoint(f"coin {n}") for n in range(10)]
+    watched = [spending(coin, outpoint(f"own {coin}")) for coin in coins]
+    levels, trees = spv._levels, []
+    monkeypatch.setattr(spv, "_levels", lambda txids: trees.append(txids) or levels(txids))
+    reported(host, world, monkeypatch, watched, [spending(coin) for coin in coins])
+    assert len(trees) < len(coins), "the test's own chain hashes a few, too"
+
+
+def test_large_conflicts_are_split_among_frames(host, world, monkeypatch):
+    coins = [outpoint(f"coin {n}") for n in range(5)]
+    watched = [spending(coin) for coin in coins]
+    monkeypatch.setattr(conflicts, "MAX_BATCH", 2 * len(watched[0].serialize_unsigned()))
+    paths = reported(host, world, monkeypatch, watched, [spending(*coins)])
+    assert list(map(len, paths)) == [2, 2, 1]
 
 
 def test_G11_a_conflict_with_an_unconfirmed_parent_is_shown_with_the_path(host, world):

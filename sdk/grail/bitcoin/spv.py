@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 import struct
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 from operator import attrgetter
 from typing import Annotated, TypeAlias
@@ -140,15 +140,23 @@ def merkle_branch(txids: Sequence[Txid], index: int) -> tuple[bytes, ...]:
     """The siblings of leaf `index` up to the root, in a block with these transactions."""
     if not 0 <= index < len(txids):
         raise InvalidInput(f"merkle: index {index}, expected below {len(txids)}")
+    return _branch(_levels(txids), index)
+
+
+def _levels(txids: Sequence[Txid]) -> list[list[bytes]]:
+    """The levels of a Merkle tree, without the root. Each is padded to an even length."""
     level: list[bytes] = [bytes(txid) for txid in txids]
-    branch = []
+    levels = []
     while len(level) > 1:
         if len(level) % 2:
             level.append(level[-1])
-        branch.append(level[index ^ 1])
+        levels.append(level)
         level = [hash256(level[i] + level[i + 1]) for i in range(0, len(level), 2)]
-        index >>= 1
-    return tuple(branch)
+    return levels
+
+
+def _branch(levels: Sequence[Sequence[bytes]], index: int) -> tuple[bytes, ...]:
+    return tuple(level[(index >> height) ^ 1] for height, level in enumerate(levels))
 
 
 def prove_inclusion(
@@ -161,7 +169,16 @@ def prove_inclusion(
     if txid not in txids:
         raise InvalidInput(f"transaction {txid} is not in block {block}")
     index = list(txids).index(txid)
-    return Inclusion(block, index, merkle_branch(txids, index), coinbase, merkle_branch(txids, 0))
+    return prove_inclusions(block, txids, [index], coinbase)[index]
+
+
+def prove_inclusions(
+    block: BlockHash, txids: Sequence[Txid], indices: Collection[int], coinbase: bytes
+) -> dict[int, Inclusion]:
+    """Build the proofs for the transactions at these indices. The tree is hashed only once."""
+    levels = _levels(txids) if indices else []
+    first = _branch(levels, 0)
+    return {at: Inclusion(block, at, _branch(levels, at), coinbase, first) for at in indices}
 
 
 def merkle_root_of(leaf: bytes, index: int, branch: Sequence[bytes]) -> bytes:
