@@ -387,7 +387,7 @@ class Enclave:
         """Record confirmed spends, after checking again which blocks a quorum has."""
         self._follow_others()
         for acceptor in acceptors:
-            acceptor.record_spends(spends)
+            acceptor.record_spends(spends, chain_checked=True)
 
     def _latest(self, headers: Sequence[Header]) -> float:
         if self._peers is None:

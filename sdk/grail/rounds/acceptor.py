@@ -302,11 +302,26 @@ class Acceptor:
         if (block := next(filter(None, map(self.log.family_conflict, names)), None)) is not None:
             raise _spent(f"block {block}")
 
-    def record_spends(self, spends: Iterable[Spend]) -> None:
-        """Record confirmed spends, and delete the transactions whose outcome is now final."""
-        concerned, known = self.concerned(), self.memory.known
-        news = [self.log.note(spend, concerned, known) for spend in spends]
-        if any(news):
+    def record_spends(self, spends: Iterable[Spend], *, chain_checked: bool = False) -> None:
+        """Record confirmed spends, and delete the transactions whose outcome is now final.
+
+        `chain_checked` says that `recheck_chain` has run since the chain last changed. Then only
+        the transactions that a new spend affects are checked again, so the work for a spend does
+        not grow with the number of other transactions in memory (threat S33).
+        """
+        memory, names, outpoints = self.memory, set[Family](), list[OutPoint]()
+        new = False
+        for spend in spends:
+            spenders = memory.spenders(spend.inputs, (lost.txid for lost in spend.lost))
+            guarded = [o for o in spend.inputs if o in memory.outpoints]
+            if self.log.note(spend, {*spenders, *guarded}, memory.known):
+                new = True
+                names.update(*spenders.values())
+                names.update(f for lost in spend.lost if (f := lost.family) and f in memory.known)
+                outpoints += guarded
+        if chain_checked:
+            self.recheck_chain(sorted(names), outpoints)
+        elif new:
             self.recheck_chain()
 
     def concerned(self) -> frozenset[OutPoint]:
@@ -314,16 +329,24 @@ class Acceptor:
         known = (proposal.spends for proposal in self.memory.known.values())
         return frozenset(self.memory.outpoints).union(*known)
 
-    def recheck_chain(self) -> None:
-        """Check the known transactions again after this enclave's or the quorum's chain changed."""
-        for name, known in self.memory.known.items():
+    def recheck_chain(
+        self, names: Iterable[Family] | None = None, outpoints: Iterable[OutPoint] | None = None
+    ) -> None:
+        """Check the known transactions again after this enclave's or the quorum's chain changed.
+
+        `names` and `outpoints` limit the check to these transactions and guarded outpoints.
+        """
+        memory = self.memory
+        checked = memory.known if names is None else {name: memory.known[name] for name in names}
+        for name, known in checked.items():
             block = self.log.conflict(known)
             if block is not None:
                 self.log.mark_dead(name, self.log.dead_by(known) or block)
         # Also delete transactions that can never confirm because one of their unguarded inputs was
         # spent. Otherwise they would fill the memory (threat S33).
-        over = [name for name, known in self.memory.known.items() if self.log.over(known)]
-        self.memory.close([o for o in self.memory.outpoints if self.log.settled(o)], over)
+        over = [name for name, known in checked.items() if self.log.over(known)]
+        guarded = memory.outpoints if outpoints is None else outpoints
+        memory.close([o for o in guarded if self.log.settled(o)], over)
 
     # Rule 7: the end of an epoch, and the beginning of the next
 

@@ -23,7 +23,7 @@ from grail.dataclasses import dataclass, field
 from grail.errors import InvalidInput, Refused
 from grail.rounds.certificates import Decision, Proposal
 from grail.rounds.messages import Family
-from grail.types import OutPoint
+from grail.types import OutPoint, Txid
 
 MAX_FAMILIES = 4_096
 """Maximum number of transactions in memory. The limit applies separately to locked and to unlocked
@@ -81,6 +81,27 @@ class Memory:
     changed: set[OutPoint] = field(default_factory=set, repr=False)
     relocked: set[Family] = field(default_factory=set, repr=False)
     forgotten: tuple[int, Family] = NO_BALLOT
+    _spenders: dict[Txid, dict[OutPoint, list[Family]]] | None = field(
+        init=False, default=None, repr=False, compare=False
+    )
+    """A cache of the known transactions by their inputs. Storing a transaction resets it. It may
+    still name deleted transactions."""
+
+    def spenders(
+        self, outpoints: Iterable[OutPoint], parents: Iterable[Txid]
+    ) -> dict[OutPoint, list[Family]]:
+        """Return the known transactions that spend these outpoints, or outputs of `parents`."""
+        if self._spenders is None:
+            self._spenders = {}
+            for name, known in self.known.items():
+                for spent in known.spends:
+                    self._spenders.setdefault(spent.txid, {}).setdefault(spent, []).append(name)
+        index = self._spenders
+        found = {o: index.get(o.txid, {}).get(o, []) for o in outpoints}
+        for parent in set(parents):
+            found |= index.get(parent, {})
+        kept = {o: [name for name in names if name in self.known] for o, names in found.items()}
+        return {outpoint: names for outpoint, names in kept.items() if names}
 
     def places(self, proposal: Proposal) -> list[OutpointState]:
         """Return the states of a proposal's outpoints, for reading only."""
@@ -127,6 +148,7 @@ class Memory:
             # store the lock again, now with its request
             self.relocked.update({proposal.family} & self.locks.keys())
         self.known[proposal.family] = known  # the newest is the last
+        self._spenders = None
         self.changed.update(proposal.outpoints)
         blank = self.forgotten
         return [self.outpoints.setdefault(o, OutpointState(blank)) for o in proposal.outpoints]

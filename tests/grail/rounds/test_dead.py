@@ -292,6 +292,43 @@ def test_S33_marks_are_of_outpoints_that_concern_and_bounded(monkeypatch):
     assert list(one.log._marks) == [outpoint(name) for name in "bcd"]
 
 
+def test_S33_a_spend_has_only_the_votes_checked_again_that_it_affects(monkeypatch):
+    """Else a block with a spend for each vote takes quadratic time."""
+    one = acceptors(depths={block(1): 1})[0]
+    coins = [outpoint(f"coin {n}") for n in range(50)]
+    known = [replace(proposal(str(coin), "a"), inputs=(coin,)) for coin in coins]
+    for each in known:
+        one.memory.change(each)
+    conflict, checked = one.log.conflict, []
+    monkeypatch.setattr(one.log, "conflict", lambda each: checked.append(each) or conflict(each))
+    for coin in coins:
+        one.record_spends([elsewhere(coin)], chain_checked=True)
+    assert checked == known
+    assert one.log.dead() == {each.family for each in known}
+
+
+@pytest.mark.parametrize("depth", [1, DEPTH])
+def test_checking_only_what_a_spend_affects_ends_as_checking_all(depth):
+    parent = tx(outpoint("x"))
+    hangs = replace(proposal("T", "c"), inputs=(parent.outpoint(0),))
+    named, spared = proposal("N", "d"), proposal("S", "e")
+    lost = (Lost(parent.txid, None),), (Lost(named.txid, named.family),)
+    shown = [replace(elsewhere(outpoint("x")), lost=each) for each in lost]
+    narrow, full = acceptors(depths={block(1): depth})[:2]
+    for each in (A, B, WIDE, hangs, named, spared):
+        narrow.memory.change(each)
+        full.memory.change(each)
+    for each in (*shown, elsewhere(OWN), spend(B)):
+        before = narrow.state_hash()
+        narrow.record_spends([each], chain_checked=True)
+        full.record_spends([each])
+        assert before != narrow.state_hash()
+        assert narrow.log._dead.items() == full.log._dead.items()
+        assert narrow.memory.state() == full.memory.state()
+        assert narrow.memory.known == full.memory.known
+    assert spared.family in narrow.memory.known
+
+
 def test_I11_S12_two_locks_that_a_reorganisation_left_do_not_stop_a_quorum():
     """A block killed A for some, who locked B; it is undone, and one of them is down."""
     seen = [Depths() for _ in range(4)]
