@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from grail.bitcoin.network import REGTEST
+from grail.bitcoin.node import VERIFY_REJECTED
 from grail.charms.app import Contract
 from grail.connection.deposits import PendingDeposit
 from grail.dataclasses import dataclass
@@ -38,6 +39,9 @@ deposit and keep half of the zkBTC."""
 
 BITCOIN = "Bitcoin"
 """The key in `Theft.answers` if the Bitcoin node refused the theft, and no operator was asked."""
+
+BAD_WITNESS = ("script-verify-flag", "bad-witness")
+"""Parts of Bitcoin Core's reject reasons for an input without a valid signature."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -200,7 +204,10 @@ async def _ask(session: Session, thief: Account, what: str, built: Assembled) ->
 
 
 async def _coins(session: Session, thief: Account, owner: HasScript, purse: Purse) -> Theft:
-    """Spend a coin of somebody's wallet without the owner's signature."""
+    """Spend a coin of somebody's wallet without the owner's signature.
+
+    Raises `NodeError` if the node fails, or rejects the transaction for another reason.
+    """
     found = [coin for coin in session.usable(owner.script) if not coin.charms]
     if not found:
         raise InvalidInput("there is nothing to take: this wallet has no coin without tokens")
@@ -210,6 +217,9 @@ async def _coins(session: Session, thief: Account, owner: HasScript, purse: Purs
     quorum = session.scope().quorum
     try:
         await session.node.sendrawtransaction(built.signed_by(thief).serialize())
-    except NodeError:
+    except NodeError as exc:
+        # Bitcoin Core has one code for all rejections, and names the reason only in its message.
+        if exc.code != VERIFY_REJECTED or not any(reason in str(exc) for reason in BAD_WITNESS):
+            raise
         return Theft(what, {BITCOIN: "WitnessInvalid"}, quorum)
     raise AssertionError("a Bitcoin node took a coin without its owner's signature")

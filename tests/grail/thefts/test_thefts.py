@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 import grail
-from grail.errors import InvalidInput
+from grail.bitcoin.node import VERIFY_ERROR, VERIFY_REJECTED, WARMING_UP
+from grail.errors import InvalidInput, NodeError
 from grail.thefts.attempt import SILENT, Theft
 from grail.thefts.gates import GATES, gate_of
 from grail_enclave.signing_rules import RULES, rule_names
@@ -93,6 +94,25 @@ def test_only_the_owner_spends_a_wallets_coins(world: World) -> None:
     theft = world.mallory.steal(world.alice)
     assert not theft.succeeded
     assert "every Bitcoin node" in str(theft)
+
+
+@pytest.mark.parametrize(
+    ("said", "code"),
+    [
+        ("Loading block index", WARMING_UP),
+        ("bad-txns-inputs-missingorspent", VERIFY_ERROR),
+        ("mempool min fee not met", VERIFY_REJECTED),
+    ],
+)
+def test_a_node_that_did_not_check_the_signature_has_refused_no_theft(
+    world: World, said: str, code: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def fail(*_: object) -> None:
+        raise NodeError(f"sendrawtransaction: {said}", code=code)
+
+    monkeypatch.setattr(type(world.net.session.node), "sendrawtransaction", fail)
+    with pytest.raises(NodeError, match=said):
+        world.mallory.steal(world.alice)
 
 
 @pytest.mark.devnet
