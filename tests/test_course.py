@@ -178,6 +178,18 @@ def test_a_wrong_answer_is_refused_and_the_student_is_told_why(
     assert said in str(result)
 
 
+def test_a_promise_that_raises_is_told_from_a_broken_one_whatever_its_words(
+    tmp_path: Path, monkeypatch: Any
+) -> None:
+    def right(self, step):
+        """The bank cannot be asked for more than it holds."""
+        return sum(book.saved for book in step.coins(self.Book)) <= self.holds(self.money)
+
+    monkeypatch.chdir(tmp_path)
+    assert course.promise.check(right).solved
+    assert "stopped with an error" in str(course.promise.check(lambda self, _: self.missing))
+
+
 def test_what_the_hint_switches_off_can_be_switched_on_again() -> None:
     with grail.local(4, 3, proofs=False) as net:
         [operator] = re.findall(r'net\.network\.kill\("(.+)"\)', course.dark.hints[0])

@@ -181,7 +181,7 @@ def _promised(promise: Callable[[Any, Step], bool]) -> Iterator[Tried]:
     if not found.broken:
         yield Tried(what, "it finds nothing: what does Mallory get that is not his?")
         return
-    if "cannot be asked" in found.broken:
+    if found.raised:
         yield Tried("your function stopped with an error", found.broken)
         return
     if len(found.story) < 3:

@@ -324,13 +324,15 @@ class Promise:
     name: str
     says: str
     holds: Callable[[Step], bool]
+    raised: bool = False
+    """Whether the check raised an error. `says` is then the error's message."""
 
     def broken(self, step: Step) -> Promise | None:
         """Return this promise if a step breaks it or its check raises an error, else None."""
         try:
             return None if self.holds(step) else self
         except InvalidInput as exc:
-            return replace(self, says=str(exc.args[0]))
+            return replace(self, says=str(exc.args[0]), raised=True)
 
 
 def promises(app: type[Pooled]) -> list[Promise]:
@@ -353,7 +355,7 @@ def _asked(method: Callable[..., Any], step: Step) -> bool:
         # `inside` is empty if the call failed before any line of the invariant ran
         line = inside[-1] if inside else method.__code__.co_firstlineno
         file = PurePath(whole).name
-        raise InvalidInput(  # grail.course.bank looks for the words "cannot be asked"
+        raise InvalidInput(
             f"{file}:{line}: the invariant {method.__name__} cannot be asked: {exc!r}",
             hint="compute with plain integers, and read the earlier state from step.before",
         ) from exc

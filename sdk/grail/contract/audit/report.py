@@ -66,6 +66,8 @@ class Audit(Shown):
     such a promise by an invariant of this name."""
     actions: tuple[tuple[str, int, int], ...] = ()
     """Each action, with the number of successful calls and the number of refused calls."""
+    raised: bool = False
+    """Whether the broken promise raised an error. `broken` is then the error's message."""
 
     @property
     def passed(self) -> bool:
@@ -151,8 +153,8 @@ def audit(app: type[Pooled], *, seed: int = 1, effort: int = 1, progress: bool =
             story, said = tuple(_told(search.chain, breach)), breach.promise.says
             name = breach.promise.name
             common = "" if hasattr(app, name) else name
-            tried = tuple(search.tried())
-            return Audit(app.__name__, search.count, said, story, (), (), common, tried)
+            tried, raised = tuple(search.tried()), breach.promise.raised
+            return Audit(app.__name__, search.count, said, story, (), (), common, tried, raised)
 
         for each in seeds:
             search.begin(each)
