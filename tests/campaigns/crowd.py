@@ -151,7 +151,7 @@ class Crowd:
             try:
                 receipt = wallet.swap(self.pool, give, amount, least=least, patience=PATIENCE)
             except (Refused, Unavailable, InsufficientFunds) as exc:  # a reorg takes coins away
-                limit = isinstance(exc, Refused) and exc.rule == "StaleTip"
+                limit = isinstance(exc, Refused) and exc.rule in {"StaleTip", "PriceUnfair"}
                 if limit and not exc.detail.startswith("others were faster"):
                     self.refused.append(f"{wallet.name}: {exc}")
                     return

@@ -300,7 +300,7 @@ class Campaign:
             return False
         if isinstance(said, InvalidInput | Unsatisfied):
             return "would cost" not in str(said) and "the fee is" not in str(said)
-        return isinstance(said, Refused) and said.rule == "StaleTip"
+        return isinstance(said, Refused) and said.rule in {"StaleTip", "PriceUnfair"}
 
     def note(self, wish: Wish | None, said: Any) -> None:
         """Keep what a user was told."""

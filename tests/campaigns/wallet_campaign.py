@@ -205,8 +205,8 @@ class Campaign:
         if isinstance(said, InvalidInput | InsufficientFunds) and "the fee is" not in str(said):
             self.found.refused[type(said).__name__] += 1
             return True
-        if isinstance(said, Refused) and said.rule == "StaleTip":
-            self.found.refused["StaleTip"] += 1
+        if isinstance(said, Refused) and said.rule in {"StaleTip", "PriceUnfair"}:
+            self.found.refused[said.rule] += 1
             return True
         return False
 

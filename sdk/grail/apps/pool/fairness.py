@@ -38,7 +38,7 @@ def is_vague(least: int | None, gets: int) -> bool:
 
 
 def check_swap(state: PoolState, quote: SwapQuote, names: Names, *, refuse: bool = True) -> None:
-    """Warn about a swap that is too large for its pool, or raise `Refused` with rule StaleTip.
+    """Warn about a swap that is too large for its pool, or raise `Refused` with rule PriceUnfair.
 
     A swap is too large if it moves the price far. If `refuse` is False, the user is only warned.
     """
@@ -87,7 +87,7 @@ def check_size(paid: int, gets: int, small: tuple[int, int], names: Names) -> No
 def check_removal(
     state: PoolState, quote: ShareQuote, names: Names, *, refuse: bool = True
 ) -> None:
-    """Warn about shares that give back too little, or raise `Refused` with rule StaleTip.
+    """Warn about shares that give back too little, or raise `Refused` with rule PriceUnfair.
 
     This happens if one reserve has few units, because payouts are rounded down to whole units.
     """
@@ -109,7 +109,7 @@ def check_removal(
 def check_deposit(
     state: PoolState, a: int, b: int, quote: ShareQuote, names: Names, *, refuse: bool = True
 ) -> None:
-    """Raise `Refused` with rule StaleTip for a deposit into an empty pool at an unfair price.
+    """Raise `Refused` with rule PriceUnfair for a deposit into an empty pool at an unfair price.
 
     When all users have left, a pool holds only the tiny reserves of its locked shares. Anybody can
     then move its price at almost no cost, and the next depositor would lose most of his tokens. If
@@ -140,7 +140,7 @@ def check_deposit(
     except GrailError:  # the pool is too small for this swap
         pass
     raise Refused(
-        "StaleTip",
+        "PriceUnfair",
         f"not added: {said}",
         got=f"{quote.a} and {quote.b}",
         expected=f"about {a} and {b}",
@@ -196,6 +196,8 @@ def _compare(got: int, fair: int, said: str, hint: str, refused: int | None) -> 
     If `refused` is None, nothing is refused, and the user is warned below half of `fair`.
     """
     if refused and got * refused <= fair:
-        raise Refused("StaleTip", f"not done: {said}", got=str(got), expected=str(fair), hint=hint)
+        raise Refused(
+            "PriceUnfair", f"not done: {said}", got=str(got), expected=str(fair), hint=hint
+        )
     if got * 10 < fair * (9 if refused else 5):
         warnings.warn(said, stacklevel=3)
