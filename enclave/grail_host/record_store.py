@@ -119,8 +119,8 @@ class RecordStore(ABC):
             same = "UPDATE grail_store SET opening = opening WHERE opening = ? RETURNING opening"
             if not run(same, (opening,)):
                 raise StoreTaken(
-                    f"store: opening {opening} may no longer write to the store, "
-                    "because another enclave of this operator has it",
+                    "store: this enclave may no longer write, "
+                    "because another enclave of this operator has opened the store",
                     hint="stop this enclave: only one enclave of an operator may vote at a time",
                 )
             for name, value in changes.items():

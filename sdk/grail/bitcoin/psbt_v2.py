@@ -66,7 +66,7 @@ def parse(raw: bytes) -> Psbt:
         raise TooLarge(f"PSBT: got {len(raw)} bytes, expected at most {MAX_BYTES}")
     reader = Reader(raw, "PSBT")
     if reader.take(len(MAGIC)) != MAGIC:
-        raise DecodeError("PSBT: the first five bytes are not psbt, ff")
+        raise DecodeError(f"PSBT: the data does not begin with the magic bytes {MAGIC.hex()}")
     whole = _read(reader, "global", _GLOBAL, set(), 0)
     if whole.number(_VERSION) != 2:
         raise DecodeError(f"PSBT: version {whole.number(_VERSION)}, expected 2")

@@ -49,8 +49,8 @@ async def keep(asking: Operators, entry: Entry) -> int:
         return len(kept) == asking.scope.n
 
     quorum, frame = asking.scope.quorum, Frame(KEYSTORE_PUT, entry.serialize())
-    await asking.ask("kept it", frame, heard, patient=lambda: len(kept) < quorum)
-    _require(asking, "kept it", len(kept))
+    await asking.ask("stored the entry", frame, heard, patient=lambda: len(kept) < quorum)
+    _require(asking, "stored the entry", len(kept))
     return len(kept)
 
 
@@ -69,9 +69,9 @@ async def newest(asking: Operators, owner: XOnlyKey) -> Entry | None:
         return len(answered) == asking.scope.n
 
     quorum, frame = asking.scope.quorum, Frame(KEYSTORE_GET, bytes(owner))
-    await asking.ask("looked", frame, heard, patient=lambda: len(answered) < quorum)
+    await asking.ask("answered the lookup", frame, heard, patient=lambda: len(answered) < quorum)
     if not found:
-        _require(asking, "looked", len(answered))
+        _require(asking, "answered the lookup", len(answered))
     return max(found, key=lambda entry: entry.rank, default=None)
 
 

@@ -87,7 +87,7 @@ HOSTILE = {
     "keys that fall": (MAGIC + cs(b"\x04") + cs(b"\x01") + cs(b"\x02") + cs(le(2)), NotCanonical, "unsorted"),
     "a key twice": (MAGIC + (cs(b"\x02") + cs(le(2))) * 2, DecodeError, "twice"),
     "version 0": (funded().serialize(), DecodeError, "0x00 is not allowed"),
-    "another magic": (b"psbt\x00" + GOOD[5:], DecodeError, "psbt, ff"),
+    "another magic": (b"psbt\x00" + GOOD[5:], DecodeError, "magic bytes 70736274ff"),
     "bytes without end": (GOOD + bytes(4_000_000), TooLarge, "at most"),
 }  # fmt: skip
 
