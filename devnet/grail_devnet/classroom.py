@@ -1,8 +1,8 @@
 """Shares a running network with the machines of a class: `grail devnet share`.
 
-All other parts of a devnet listen only on this machine. Each student gets a token and a quota. This
-server forwards students' requests to the operators' hosts and to the Bitcoin node. Only the RPC
-calls in `CALLS` reach the node. Students' keys stay on their own machines.
+All other parts of a devnet listen only on this machine. Each student gets an access token and a
+quota. This server forwards students' requests to the operators' hosts and to the Bitcoin node. Only
+the RPC calls in `CALLS` reach the node. Students' keys stay on their own machines.
 """
 
 from __future__ import annotations
@@ -198,10 +198,6 @@ class Classroom:
         return JSONResponse({"sats": FUNDS})
 
     async def _node(self, request: Request) -> Response:
-        """Forward calls to the Bitcoin node.
-
-        Raises `InvalidInput` for calls that students may not make.
-        """
         raw = await _body(request)
         self._student(request, len(raw))
         try:
@@ -261,7 +257,6 @@ def _check_call(asked: object) -> None:
 
 
 async def _body(request: Request) -> bytes:
-    """Return the body of a request. Raises `InvalidInput` if it is larger than `MAX_FRAME`."""
     raw = bytearray()
     async for part in request.stream():
         raw += part
@@ -271,7 +266,6 @@ async def _body(request: Request) -> bytes:
 
 
 async def _object(request: Request) -> dict[str, Any]:
-    """Return the JSON object in the body of a request. Raises `InvalidInput`."""
     try:
         asked = json.loads(await _body(request))
     except (ValueError, RecursionError) as exc:

@@ -168,7 +168,7 @@ class Container(Child):
 
 
 class ContainerBackend(ProcessBackend):
-    """Runs a network's nodes in containers. `attach()` finds the containers of another process."""
+    """Runs a devnet in containers. `attach()` finds the containers of another process."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -230,7 +230,7 @@ class ContainerBackend(ProcessBackend):
         self,
         name: str,
         command: list[str],
-        passed: Sequence[int] = (),  # noqa: ARG002 -- descriptors stay on this machine
+        passed: Sequence[int] = (),  # noqa: ARG002 -- containers inherit no open files
         later: int | None = None,  # noqa: ARG002
     ) -> Container:
         given = dict(each.split("=", 1) for each in command if each.startswith("-rpcport="))
@@ -248,7 +248,7 @@ class ContainerBackend(ProcessBackend):
         arguments: list[str],
         kept: list[str] | Hosted,
     ) -> Container:
-        """Start a command in a container of the project's image, behind a relay."""
+        """Start a command in a container of the project's image, as a child of `relay`."""
         program = "python" if command[0] == sys.executable else Path(command[0]).name
         first = ["python", "-P", "-m", "grail_devnet.relay", "--while-open"]
         first += ["--log", str(self._log(name))]
@@ -378,7 +378,7 @@ class ContainerBackend(ProcessBackend):
             time.sleep(0.01)
 
     def kill(self, name: str) -> None:
-        """End a node, or one process of it, without warning. Returns when it has ended."""
+        """Kill an emulated machine, or one of its processes. Returns when it has ended."""
         super().kill(name)
         for process in self.named(name):
             if process.name in self._children:
@@ -395,9 +395,9 @@ class ContainerBackend(ProcessBackend):
         return "\n".join(inert(line) for line in both[-lines:])
 
     def stop(self, names: Iterable[str] | None = None) -> None:
-        """End these nodes, and remove their containers.
+        """End these emulated machines, and remove their containers.
 
-        Without `names`, end all nodes, and remove the Docker network, too.
+        Without `names`, end all machines, and remove the Docker network, too.
         """
         chosen = None if names is None else [each.name for n in names for each in self.named(n)]
         super().stop(chosen)

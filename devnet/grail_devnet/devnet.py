@@ -64,7 +64,7 @@ from grail_devnet.upgrade import Upgrade, installed
 from grail_devnet.zones import ZONES
 
 LINE = b"# another build\n"
-"""`accept_build()` makes a build differ by appending this line: once, then twice, and so on."""
+"""The line that `accept_build()` appends to a file, once more for each new build."""
 
 STOP_SECONDS = 30.0
 """Seconds for which `stop()` waits for the manager to end."""
@@ -177,7 +177,7 @@ class Devnet(Shown):
     ) -> Self:
         """Bring back the chain of a network whose manager died, without its operators.
 
-        Wallets can move their own sats and charms as before, and take back a deposit once its
+        Wallets can move their own sats and tokens as before, and take back a deposit once its
         timelock has expired. Coins that only the operators can spend stay where they are, and calls
         that need operators raise `QuorumNotReached`. `close()` keeps the folder, and `down()`
         removes it.
@@ -385,10 +385,7 @@ class Devnet(Shown):
         return self.file.manager[0] == os.getpid()
 
     def _ask_manager(self, what: str, about: object, seconds: float = ASKED_SECONDS) -> None:
-        """Ask the manager for an action, then read the network's file again.
-
-        Raises the same errors as `ask_manager()`.
-        """
+        """Ask the manager for an action, then read the network's file again."""
         ask_manager(self.folder, what, about, seconds)
         self.file = load(self.file.folder)
         self.backend.close()
@@ -397,8 +394,8 @@ class Devnet(Shown):
     def pause(self, name: str) -> None:
         """Pause an operator. `resume()` lets the operator continue.
 
-        Raises `InvalidInput` for a zone of a network with replicas. A paused zone would keep the
-        ports that the other zones need.
+        Raises `InvalidInput` if `name` is a zone and operators have replicas: a paused zone would
+        keep the ports that the other zones need.
         """
         if self.file.replicated and name in clusters.zones_in(self.file.operators):
             raise InvalidInput(
@@ -452,7 +449,7 @@ class Devnet(Shown):
         return self._portal.call(attempt, self.folder, self.file.operator(operator), changed)
 
     def equivocate(self, operator: str) -> Equivocated:
-        """Have an operator sign two conflicting rosters, each for half of the other operators.
+        """Have an operator sign two conflicting lists of operators, each for half of the others.
 
         The others then expel that operator. Only a faulty build does this, so start the network
         with `rogue`. Raises `Refused` if the operator's build is honest, and `InvalidInput` for an
@@ -480,10 +477,10 @@ class Devnet(Shown):
         quorum: int | None = None,
         progress: Progress | None = None,
     ) -> RosterChanged:
-        """Change the roster: `add` new operators join, and the operators in `remove` leave.
+        """Change the roster (the list of operators): `add` new ones join, those in `remove` leave.
 
-        The old quorum signs a spell that names the next roster. When the spell is deep enough in
-        the chain, the operators' hosts pass the group key on to the next roster. All addresses stay
+        The old quorum signs a transaction that names the next roster. Once it has enough
+        confirmations, the operators' hosts pass the group key on to that roster. All addresses stay
         valid. Operators that left keep running without a share of the key, until `retire()` ends
         them. If an earlier change is not finished, this method waits for that change first. Raises
         `InvalidInput`, `Unavailable` and `QuorumNotReached`.
@@ -502,10 +499,7 @@ class Devnet(Shown):
             return self._portal.call(self._roster_change(say).run, remove, quorum, before)
 
     def _join(self, count: int, progress: Progress) -> None:
-        """Start new operators.
-
-        When this returns, they have the roster record, and are linked with all others.
-        """
+        """Start new operators. Returns when they know all rosters and have links to all others."""
         if not self._managed_here:
             self._ask_manager("join", count, JOIN_SECONDS)
             return
@@ -527,7 +521,7 @@ class Devnet(Shown):
         The new build is the network's first build with lines added to the file `changed`. Operators
         that join from now on run the new build. With `file`, the new build is instead the one in
         that file, such as dist/grail-enclave.eif for AWS Nitro. No operator of this network runs
-        it.
+        that build.
 
         Returns the new roster. Raises `InvalidInput` for an unsuitable file, and `Unavailable` if
         no quorum agrees.
@@ -579,8 +573,8 @@ class Devnet(Shown):
 
         Without an upgrade, a network keeps the enclaves with which it was made, even if a newer
         version of Grail Pro starts the network again. First, the quorum accepts the new build. Then
-        the operators move, a few at a time, and keep their keys and seats. Finally, the quorum
-        drops the old builds. After an interruption, call this again.
+        the operators move, a few at a time, and keep their keys and their places in the roster.
+        Finally, the quorum drops the old builds. After an interruption, call this again.
 
         Returns the newest roster. Raises `InvalidInput` if the installed version has other signing
         rules, and `Unavailable`.
@@ -633,8 +627,8 @@ class Devnet(Shown):
 
         The operator votes and signs as before, until `change_roster(remove=[name])` removes it.
         This returns after some seconds, when most other operators know of the request. `grail
-        roster` then shows the request. Raises `InvalidInput` for an operator without a seat, and
-        `Unavailable` for an operator that is down or cut off.
+        roster` then shows the request. Raises `InvalidInput` for an operator outside the roster,
+        and `Unavailable` for an operator that is down or cut off.
         """
         operator = self.file.operator(name)
         self._portal.call(self._roster_change().leave, operator, leaving=leaving)

@@ -1,4 +1,4 @@
-"""Sends frames directly to an enclave's socket, without a host. Startup and tests use this.
+"""Sends requests (frames) to an enclave's socket, without a host. Startup and tests use this.
 
 In production, only the host can reach this socket. The enclave checks every frame, whoever sent it.
 """

@@ -156,10 +156,7 @@ class ForkedHost(Child):
 
 
 class _Children:
-    """The running children of the fork server.
-
-    Each child has a descriptor that is readable when the child ends.
-    """
+    """The running children. Each has a file descriptor (pidfd) that is readable once it ends."""
 
     def __init__(self, channel: socket.socket) -> None:
         self._channel = channel
@@ -195,7 +192,7 @@ class _Children:
         self._channel.send(json.dumps({"ended": pid, "code": code}).encode())
 
     def forget(self) -> None:
-        """Close the fork server's descriptors in a new child."""
+        """In a new child, close the file descriptors that it inherited from the fork server."""
         self._channel.close()
         for handle in self._pids:
             os.close(handle)

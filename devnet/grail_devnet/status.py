@@ -56,7 +56,7 @@ class NodeStatus:
 
 @dataclass(frozen=True, slots=True)
 class Standby:
-    """An operator's spare enclave and host, which take over if its active zone fails."""
+    """An operator's spare enclave and host, which take over if its zone (data centre) fails."""
 
     zone: str
     enclave: ProcessStatus
@@ -67,8 +67,8 @@ class Standby:
 class OperatorStatus:
     """An operator.
 
-    - `rank`: the position of the operator's key in the roster. The protocol identifies operators by
-      it.
+    - `rank`: the operator's position in the roster, the list of operators. The protocol identifies
+      operators by their ranks.
     - `height`: the height of the best block that the enclave knows.
     - `error`: the reason why the operator does not answer, or an empty string.
     - `zone`, `enclave`, `host`: the operator's active zone, or its last active zone, and the two
@@ -97,7 +97,8 @@ class Status(Table):
     - `unconfined`: the reasons why enclaves are not fully confined to their sandbox.
     - `rogues`: the operators that run a faulty build, which the network accepts.
     - `processes`, `memory`: the number of running processes, and the sum of their memory in bytes.
-    - `modules_down`: dead processes of security modules. Without one, an enclave loses its links.
+    - `modules_down`: the dead processes that emulated security modules. An enclave needs its module
+      to make links to other enclaves.
     """
 
     name: str
@@ -147,7 +148,6 @@ class Status(Table):
 
 
 def _rows_of(o: OperatorStatus) -> list[Sequence[Cell]]:
-    """Return the rows of an operator: first its active zone, then the zones that stand by."""
     works = (o.name, o.rank, o.height, o.epoch, o.zone, str(o.enclave), str(o.host), _place(o.url))
     spare = (
         ("", None, None, None, each.zone, str(each.enclave), str(each.host), "stands by")
@@ -177,7 +177,6 @@ async def gather(
     seen = {process.name: ProcessStatus.of(process) for process in processes}
 
     def found(name: str) -> ProcessStatus:
-        """Return a process's status. It is "unknown" if the process is not in the list."""
         return seen.get(name, ProcessStatus(name, 0, "unknown", 0, ""))
 
     answers: dict[str, frames.Status | GrailError] = {}

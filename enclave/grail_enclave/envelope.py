@@ -1,4 +1,4 @@
-"""Decrypts the answers that AWS's key service encrypts for an enclave (the `Recipient`).
+"""Decrypts the answers that AWS's key service encrypts for an enclave.
 
 An answer is a CMS EnvelopedData (RFC 5652). AWS writes BER with indefinite lengths, which libraries
 for DER cannot read. The envelope has one recipient, and is encrypted by RSAES-OAEP (with SHA-256

@@ -3,7 +3,11 @@
 This is FROST's distributed key generation, in which nobody ever has the whole key. Each member
 publishes a *first message*, with its commitments and an encryption key. Then it splits its own
 secret into *parts*, one for each member. A member computes its share from the parts that it
-receives. Hosts carry the messages. They can lose a message, but can neither read nor change a part.
+receives. Hosts carry the messages. They can lose a message, but can neither read nor change a
+part.
+
+A *roster* is a list of members, and a *seat* is a member's number in it. A *dealing* is one
+distribution of shares: the key generation, or a later *handover* of the key to the next roster.
 """
 
 from __future__ import annotations
@@ -34,7 +38,7 @@ from grail.wire import U16, read
 from grail_enclave.records import Records
 
 SHARES = b"share/"
-"""Prefix for the names of the records with shares. There is one record for each roster."""
+"""Prefix for the names of stored records with shares. There is one record for each roster."""
 
 SETTLED = b"key"
 """Name of the record with the network's group key."""
@@ -132,9 +136,9 @@ class GroupKeys:
         return next(reversed(self.shares(terms)), None)
 
     def held(self, terms: KeyTerms, epoch: int) -> list[tuple[GroupKey, bytes]]:
-        """Sign that this enclave has its share in the roster with `terms`, once for each dealing.
+        """Sign a confirmation for each share that this enclave has in the roster with `terms`.
 
-        `epoch` is the epoch of the newest known roster.
+        `epoch` is the number of the newest known roster.
         """
         return [self._word(terms, epoch, share) for share in self.shares(terms)]
 
@@ -335,7 +339,7 @@ class GroupKeys:
         """Compute this enclave's share from the parts of a quorum of the roster `now`.
 
         Returns the group key, and a signature which says that this enclave has its share. `epoch`
-        is the epoch of the newest known roster.
+        is the number of the newest known roster.
 
         Each dealer's signature also covers the dealing from which its own share comes. The dealers
         are a quorum, so at least one of them is honest, and signs only for a real dealing. So liars
@@ -417,7 +421,7 @@ class GroupKeys:
             )
 
     def vouch(self, terms: KeyTerms, receivers: Sequence[XOnlyKey]) -> list[bytes]:
-        """For each receiver, sign that this enclave's host may send it the frames of a handover."""
+        """For each receiver, sign a permit for this enclave's host to send it handover messages."""
         digests = (terms.carrier_digest(self._network, key) for key in receivers)
         return [self._key.sign(digest) for digest in digests]
 
@@ -471,7 +475,6 @@ def _record_of(terms: KeyTerms) -> bytes:
 
 
 def _restored(raw: bytes) -> tuple[KeyTerms, tuple[Share, ...]]:
-    """Read the shares for one roster from their record."""
     fields, rows = read(
         tuple[KeyTerms, tuple[tuple[U16, bytes, GroupKey], ...]], decode(raw), "shares"
     )

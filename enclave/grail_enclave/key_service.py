@@ -43,10 +43,7 @@ def new_recipient() -> RSAPrivateKey:
 
 
 class KeyService:
-    """A connection to the key service, for one key.
-
-    Methods raise `Unavailable` or `DecodeError`.
-    """
+    """A connection to AWS KMS, for one key. Methods raise `Unavailable` or `DecodeError`."""
 
     def __init__(
         self,
@@ -86,7 +83,7 @@ class KeyService:
         self._connection.close()
 
     def check(self, images: Collection[str]) -> None:
-        """Raise `InvalidInput` unless only builds with these PCR0s can ever use the key."""
+        """Raise `InvalidInput` if anybody but these builds (PCR0 hashes) could ever use the key."""
         described = self._asked("DescribeKey", {})
         policy = self._asked("GetKeyPolicy", {"PolicyName": "default"})
         granted = self._asked("ListGrants", {})

@@ -107,7 +107,7 @@ class Socket:
 
 
 class Module:
-    """A security module. It is an `Attestor` that also gives access to PCRs and random bytes."""
+    """A security module. It signs attestations, holds measurements (PCRs), and has random bytes."""
 
     def __init__(self, exchange: Exchange) -> None:
         self._exchange = exchange

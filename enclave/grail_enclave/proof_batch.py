@@ -1,9 +1,9 @@
 """Verifies the proofs of a transaction's ancestors in one batch, which is over twice as fast.
 
-While an enclave checks a history, `verify()` only collects the proofs. `settle()` then checks all
-proofs in one equation with new random weights of 128 bits (threat Z23). The results for the history
-count only if every proof is valid. The proofs of the transaction that the enclave is asked to sign
-are never batched.
+While an enclave checks these ancestors (the *history*), `verify()` only collects the proofs.
+`settle()` then checks all proofs in one equation with new random weights of 128 bits (threat Z23).
+The results for the history count only if every proof is valid. The proofs of the transaction that
+the enclave is asked to sign are never batched.
 """
 
 from __future__ import annotations

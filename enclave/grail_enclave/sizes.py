@@ -1,4 +1,4 @@
-"""For signing rules 13 and 14: whether nodes relay an output, and a transaction's signed weight."""
+"""Checks that nodes relay an output, and computes a transaction's weight with its signatures."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The chain, rosters and settings that an enclave trusts. None come from a request (threat S4)."""
+"""The chain, operators and settings that an enclave trusts. No request sets them (threat S4)."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from grail_enclave.caches import BundleCache, VerdictCache
 
 @dataclass(frozen=True)
 class TrustedState:
-    """The configuration, headers, rosters and caches of one enclave at one moment.
+    """An enclave's configuration, headers, rosters (lists of operators) and caches right now.
 
     - `heard`: the best header that each operator has reported in a verified message.
-    - `agreed`: the next rosters that this enclave's operator chose. The present choice is last.
+    - `agreed`: this operator's choices for the next roster, in order. The last choice counts.
     - `alive`: the members with a recent heartbeat. It is None if enclaves send no heartbeats, or if
-      this enclave is not in the roster that decides.
+      this enclave is not in the current roster.
     """
 
     configuration: Configuration

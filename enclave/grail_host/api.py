@@ -1,4 +1,4 @@
-"""The host's HTTP API: CBOR frames for the enclave, and a few JSON requests to the host itself.
+"""The host's HTTP API: CBOR requests (frames) for the enclave, and a few JSON requests to the host.
 
 Each path is one `Endpoint`. The routes and the OpenAPI description are both made from the list of
 endpoints, so they always agree. Every request gets a response of limited size within a limited
@@ -44,10 +44,10 @@ S = TypeVar("S", bound=msgspec.Struct)
 class HostStatus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The state of the host, its enclave and its node. It contains no secrets.
 
-    `rank` is the enclave's index in the roster. `recovered` says whether the enclave votes in the
-    newest roster. `alarm` is the txid of an incorrect transaction that a quorum has signed; after
-    an alarm the enclave signs nothing. `instance` is always null, and exists for programs that were
-    written for an earlier version.
+    `rank` is the enclave's index in the roster, the list of operators. `recovered` says whether the
+    enclave has begun to vote in the newest roster. `alarm` is the txid of an incorrect transaction
+    that a quorum has signed; after an alarm the enclave signs nothing. `instance` is always null,
+    and exists for programs that were written for an earlier version.
     """
 
     enclave: str
@@ -222,10 +222,10 @@ class Api:
     def _count(self, request: Request, size: int) -> None:
         """Count a request against the caller's quota. Raises `Refused` QuotaExceeded.
 
-        Each token has separate quotas for links, for votes, and for all other requests. So a
-        program that sends too many requests does not block the votes of other operators. All
-        callers without a token share one quota. Quotas are not by IP address, because a malicious
-        web page in a user's browser has the same address as the user.
+        Each access token has separate quotas for links between enclaves, for votes, and for all
+        other requests. So a program that sends too many requests does not block the votes of other
+        operators. All callers without a token share one quota. Quotas are not by IP address,
+        because a malicious web page in a user's browser has the same address as the user.
         """
         known = request.scope.get(KNOWN)
         if known:

@@ -1,8 +1,9 @@
 """Stores the bundles and descriptions of apps, and serves them to wallets.
 
-The shelf accepts an app only if the enclave signed or checked a transaction of the app, or if the
-operator's node has such a transaction. So nobody can use the shelf as free storage. Wallets check
-the hash of what they receive.
+A bundle is an app as operators read it, and a description as wallets read it. The shelf accepts an
+app only if the enclave signed or checked a transaction of the app, or if the operator's node has
+such a transaction. So nobody can use the shelf as free storage. Wallets check the hash of what they
+receive.
 """
 
 from __future__ import annotations

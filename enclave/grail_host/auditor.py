@@ -1,12 +1,12 @@
-"""Sends the enclave the ancestors of the anchors that it accepted, for a full check.
+"""Has the enclave check afterwards the history of transactions that it accepted on trust.
 
 An anchor is a transaction that a quorum has signed. An enclave accepts an anchor without its
 history (protocol.md section 11). But an anchor can be incorrect: all enclaves may have the same
 bug, and keys can be stolen. So the host follows each anchor's history on its own node, back to the
-transactions that minted the charms. The enclave checks this history, and raises an alarm if a
-quorum signed an incorrect transaction. The host sends a few transactions at a time (a *part*), so
-that votes are hardly delayed. A host that withholds a part can prevent an alarm, but cannot cause a
-wrong signature.
+transactions that minted its tokens and app states. The enclave checks this history, and raises an
+alarm if a quorum signed an incorrect transaction. The host sends a few transactions at a time (a
+*part*), so that votes are hardly delayed. A host that withholds a part can prevent an alarm, but
+cannot cause a wrong signature.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ MAX_WHOLE = 2_048
 MAX_WALK = 50_000
 """Maximum number of transactions in the history of one anchor."""
 MAX_KEPT_BUNDLES = 256
-"""Maximum number of bundles in memory. A bundle has at most 64 KiB."""
+"""Maximum number of apps' bundles in memory. A bundle has at most 64 KiB."""
 MAX_READ = 256
 """Maximum number of requests to remember, so that a repeated request is not parsed again."""
 

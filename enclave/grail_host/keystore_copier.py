@@ -2,8 +2,8 @@
 
 An entry is a secret that the operators keep for a user. An enclave lacks an entry if the enclave
 was offline when the entry was written, or joined later. The host fetches the entry from another
-member. Entries are encrypted, and each enclave checks who wrote an entry, so any host may carry
-them.
+operator (a *member*). Entries are encrypted, and each enclave checks who wrote an entry, so any
+host may carry them.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class EntryCopier:
     async def look(self) -> None:
         """Copy missing entries from one other member. Raises `Unavailable` or `Refused`."""
         status = await self._enclave.status()
-        # Members of the previous roster may have entries that no new member has yet.
+        # After a change of operators, the previous ones may have entries that no new one has yet.
         members = sorted({key for seat in status.seats[-2:] for key in seat.keys} - {status.key})
         if not members:
             return

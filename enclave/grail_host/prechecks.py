@@ -1,10 +1,11 @@
 """Checks requests with the host's own node before the enclave votes for them.
 
-An enclave's vote blocks guarded outputs for other users. So the host refuses requests for
-transactions that cannot confirm: because an input is spent, or because the fee is too low for any
-node. The host also refuses a request that lacks the data for signing: each input's internal key and
-Merkle root. Without these, only the user could complete the transaction. These checks protect only
-liveness. The enclave alone decides what is safe to sign (protocol.md section 12).
+After an enclave's vote, other users cannot spend the same outputs of the app. So the host refuses
+requests for transactions that cannot confirm: because an input is spent, or because the fee is too
+low for any node. The host also refuses a request that lacks the data for signing: each input's
+internal key and Merkle root. Without these, only the user could complete the transaction. These
+checks protect only liveness. The enclave alone decides what is safe to sign (protocol.md section
+12).
 """
 
 from __future__ import annotations
@@ -65,8 +66,8 @@ class Prechecks:
         block the outputs that it spends until fees fall.
 
         A chain of unconfirmed transactions has a maximum length. Once it is full, no child can be
-        added to raise its fee. So the transaction that fills the chain must pay as much as all its
-        ancestors together, which makes miners include the whole chain.
+        added to raise its fee. So the transaction that fills the chain must pay as much in fees as
+        all its ancestors together, which makes miners include the whole chain.
         """
         key = hashlib.sha256(request).digest()
         if key not in self._valid:

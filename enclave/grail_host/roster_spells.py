@@ -1,11 +1,11 @@
-"""Finds the transactions that set a new roster, and sends them to the enclave.
+"""Finds the transactions that set a new roster (list of operators), and sends them to the enclave.
 
-The Grail NFT is the charm that holds the roster. The deploy transaction creates it, and each
+The roster is stored on the chain, in the Grail NFT. The network's deploy creates the NFT, and each
 transaction that spends it names the next roster. An enclave sees only block headers, so its host
-searches the blocks for these transactions. Once such a transaction is k blocks deep, the host sends
-it to the enclave, with a proof that it is in a block. A new enclave gets all such transactions,
-from the deploy on. If a host withholds one, its enclave never learns of the new roster, and can
-no longer sign. Safety is not affected.
+searches the blocks for these transactions. Once such a transaction is final (`k` blocks deep), the
+host sends it to the enclave, with a proof that it is in a block. A new enclave gets all such
+transactions, from the deploy on. If a host withholds one, its enclave never learns of the new
+roster, and can no longer sign. Safety is not affected.
 """
 
 from __future__ import annotations

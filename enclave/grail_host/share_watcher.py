@@ -1,8 +1,8 @@
 """Makes sure that the members of the newest roster get their shares of the group key.
 
-After a new roster is on the chain, the hosts of its members try one after the other to hand over
-the key. If a member was offline at that time, its host starts another handover when the member is
-back.
+A roster is a list of operators. After a new one is on the chain, the hosts of its members take
+turns at trying a *handover*, in which the old members deal new shares to the new members. If a
+member was offline at that time, its host starts another handover when the member is back.
 """
 
 from __future__ import annotations
@@ -100,10 +100,10 @@ class ShareWatcher:
     async def _needed(self, seats: Sequence[EpochSeat]) -> bool:
         """Whether there may be something to do for this host.
 
-        True if the enclave lacks its share of the key, or has not begun its epoch. Also True if it
-        still has earlier shares: these are deleted once all members have their new shares, so they
-        show that the handover is incomplete. An enclave that is new in the roster has no earlier
-        shares that could show this, so the answer is always True for it.
+        True if the enclave lacks its share of the key, or has not begun to vote in the newest
+        roster. Also True if it still has earlier shares: these are deleted once all members have
+        their new shares, so they show that the handover is incomplete. An enclave that is new in
+        the roster has no earlier shares that could show this, so the answer is always True for it.
         """
         *earlier, newest = (seat for seat in seats if seat.index is not None)
         if not earlier or not newest.begun or not await self._held(newest):
@@ -116,7 +116,7 @@ class ShareWatcher:
         return bool(read_words(reply.unwrap()))
 
     async def _carry(self, status: Status) -> bool:
-        """Hand the key over. Returns whether all members have shares of the same dealing."""
+        """Hand the key over. Returns whether all members got shares from the same handover."""
         keys = sorted({key for seat in status.seats for key in seat.keys})
         signed = await self._enclave.ask(Frame(KEY_CARRIER, [bytes(key) for key in keys]))
         signatures = signed.unwrap()
@@ -136,7 +136,7 @@ class ShareWatcher:
         """Wait briefly until all members have the newest roster on record.
 
         A member that does not know the roster yet refuses its share, and would need another
-        dealing.
+        handover.
         """
         until = time.monotonic() + self._turn
         while time.monotonic() < until:

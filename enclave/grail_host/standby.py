@@ -1,7 +1,8 @@
 """Keeps a standby host from listening on its port until its machine takes over.
 
-An operator may have machines in several zones, of which one works at a time. Only the host of the
-working machine accepts connections. So a load balancer in front of the machines finds that host.
+An operator may have machines in several data centres (zones), but only one machine is active. Only
+the host of the active machine accepts connections. So a load balancer in front of the machines
+finds that host.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Shows results as text tables in a terminal, and as HTML tables or pictures in a notebook.
 
-The HTML is made by `grail.markup`, which escapes all text. This module offers its names too.
+The HTML is made by `grail.markup`, which escapes all text. This module re-exports its names.
 """
 
 from __future__ import annotations

@@ -102,11 +102,11 @@ class Indefinite(NotCanonical):
 
 
 class InsufficientFunds(InvalidInput):
-    """The wallet's plain coins (those without charms) are worth less than the amount needed."""
+    """The wallet has too few units of a token, or too few sats on coins that hold only sats."""
 
 
 class WouldBurn(InvalidInput):
-    """The transaction would destroy charms, although the caller did not ask to burn them."""
+    """The transaction would destroy charms (tokens or app states), without being asked to."""
 
 
 class Incorrect(GrailError):
@@ -122,7 +122,7 @@ class SignatureInvalid(Incorrect):
 
 
 class PartInvalid(Incorrect):
-    """The members at `seats` have sent an invalid part of a shared key or signature."""
+    """The operators with the numbers `seats` sent an invalid part of a shared key or signature."""
 
     def __init__(self, seats: Sequence[int], message: str) -> None:
         self.seats = tuple(seats)
@@ -160,7 +160,7 @@ class PasskeyInvalid(RuleBroken):
 
 
 class SpellIncorrect(RuleBroken):
-    """A spell breaks a rule of the protocol, such as `TurnstileBroken`."""
+    """A spell, the part of a transaction that says where its charms go, breaks a protocol rule."""
 
 
 class Unsatisfied(GrailError):
@@ -274,4 +274,4 @@ class SourceUnfit(Unavailable):
 
 
 class StoreTaken(Unavailable):
-    """This enclave must stop, because another one has opened their operator's stored records."""
+    """This enclave must stop, because another enclave of its operator has taken over the store."""

@@ -357,7 +357,7 @@ def ptau_info(ptau: bytes) -> PtauInfo:
 
 
 r1cs_check = plain(_native.r1cs_check)
-"""The index of the first constraint that the witness breaks, or None. Raises `DecodeError`."""
+"""The index of the first constraint that the wires' values break, or None. Raises `DecodeError`."""
 
 
 def program_run(program: bytes, inputs: Sequence[int]) -> bytes:
@@ -368,7 +368,7 @@ def program_run(program: bytes, inputs: Sequence[int]) -> bytes:
 
 @dataclass(frozen=True, repr=False)
 class Wires(Sequence[int]):
-    """The wires (values) of a witness. Each is converted to an integer only when it is read."""
+    """The values of a circuit's variables (wires). Each becomes an integer only when it is read."""
 
     _raw: bytes
 

@@ -25,10 +25,10 @@ CACHED = BUILD.replace("main()", "main(cached=True)")
 """The same code, but with bytecode from the user's cache. Only devnets use it."""
 
 LEASH = ("setpriv", "--pdeathsig", "KILL")
-"""Prefix of the build's command. The kernel then kills the build if the calling thread ends."""
+"""Prefix of the command that makes an image. The kernel kills it if the calling thread ends."""
 
 SECONDS = 60.0
-"""Timeout of a build in seconds. A build usually takes approximately one second."""
+"""Timeout in seconds for making an image, which usually takes approximately one second."""
 
 ENVIRONMENT = {"LC_ALL": "C", "OPENSSL_CONF": "etc/openssl.cnf", "OPENSSL_MODULES": "lib"}
 """Environment variables of an enclave. The last two are paths in the image."""

@@ -68,7 +68,7 @@ NOBODY = op_return()
 
 
 class Client(Protocol):
-    """An open connection to the network. Reverts and switched-off rules apply to all of them."""
+    """An open connection to the network. Reverts and switched-off rules apply to all clients."""
 
     session: Session
 
@@ -101,8 +101,8 @@ class LocalNetwork:
         """Start the network. When this returns, the operators can sign.
 
         With `attested`, enclaves attest to each other by emulated security modules, and keep a
-        roster. With `simulated`, proofs are simulated from the secrets of the Groth16 setup. Raises
-        `InvalidInput` for an impossible quorum.
+        roster (a list of operators). With `simulated`, proofs are simulated from the secrets of the
+        Groth16 setup. Raises `InvalidInput` for an impossible quorum.
         """
         self.portal = Portal()
         self.store = MemoryStore()
@@ -154,7 +154,7 @@ class LocalNetwork:
         return Operator(name, key.public, EnclaveHere(made))
 
     def session(self, history: HistoryKind = "full") -> Session:
-        """Return a session for another user."""
+        """Return a new session, for one more user of the network."""
         return self.portal.call(self._session, history)
 
     async def _session(self, history: HistoryKind) -> Session:
@@ -233,7 +233,8 @@ class LocalNetwork:
     async def _revert(self, to: Moment) -> None:
         await self.operators.aclose()  # new hosts continue from the journals, as after a restart
         self.line.restore(to.bitcoin)
-        if self.line.up != to.node_up:  # a node that was off had an empty mempool anyway
+        # Switching the node off empties its mempool. No loss: the saved one is empty then, too.
+        if self.line.up != to.node_up:
             self.line.up = to.node_up
         self._ahead = to.ahead
         self._shown.clear()
@@ -300,7 +301,7 @@ class LocalNetwork:
             connection.session.ledger.judge_by([each for each in RULES if each.name not in off])
 
     def corrupt(self, count: int) -> None:
-        """Have the first `count` operators accept invalid spells, and vote for double spends."""
+        """Have the first `count` operators vote for invalid transactions and for double spends."""
         total = len(list(self.operators))
         if not 0 <= count <= total:
             raise InvalidInput(f"operators: got {count}, expected 0 to {total}")

@@ -1,8 +1,9 @@
-"""A transaction that is being checked, with its facts and the values that several rules need.
+"""A transaction that is being checked, with the values that several rules need.
 
-Each value is computed when a rule first needs it, and is then cached. `grail.charms.guarded_coins`
-explains ports, plain outputs and rows. An appref (`AppRef`) is an action's reference to a token.
-The sections named in comments are those of docs/protocol.md.
+Each value is computed when a rule first needs it, and is then cached. The transaction's *spell*
+says which tokens and app states (*charms*) its outputs get. `grail.charms.guarded_coins` explains
+ports, plain outputs and rows. An appref (`AppRef`) is an action's reference to a token. The
+sections named in comments are those of docs/protocol.md.
 
 A fact is a number that describes the transaction (section 6). A circuit sees the transaction only
 through its facts: their hash is a public input of the proof. A user cannot supply a fact directly.
@@ -56,7 +57,8 @@ class CheckedContract:
     """What one contract does in a transaction.
 
     `action` is None if the contract needs no proof here. `public_inputs` are the values that the
-    proof must have been made for: the two halves of the digest, and the hash of the facts.
+    proof must have been made for: the two halves of `digest`, and the hash of `facts`. `digest` is
+    a hash of the transaction, the contract and the action's number.
     """
 
     contract: Contract
@@ -120,7 +122,7 @@ class SpellCase:
 
     @cached_property
     def named(self) -> Roster | None:
-        """The roster that this transaction writes into the Grail NFT.
+        """The list of operators that this transaction writes into zkBTC's state, the Grail NFT.
 
         None if the spell moves no Grail NFT, or has no proof of zkBTC. Raises `SpellIncorrect` with
         rule RosterInvalid if the NFT's new state is not a roster.
@@ -278,7 +280,7 @@ class SpellCase:
 
     @cached_property
     def d0(self) -> bytes:
-        """D0, the digest that all proofs of this transaction have in common."""
+        """The hash of the transaction that all its proofs commit to. The docs call it D0."""
         return spells.digest0(self.network, self.tx, self.spell)
 
     @cached_property

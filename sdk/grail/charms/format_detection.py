@@ -1,9 +1,10 @@
 """Reads the first bytes of a spell's proof, to recognise the spell's format.
 
-Charms, the project whose layout of spells Grail Pro adopts, accepts CBOR in many forms: with tags,
-with indefinite lengths, and with arrays of integers in place of byte strings. This module accepts
-the same forms. It reads the data once and builds no objects, so the time for hostile data grows
-only with its length (threat C20).
+A spell is the part of a transaction that moves tokens and app states. Grail Pro takes its layout
+from the Charms project. Charms accepts CBOR in many forms: with tags, with indefinite lengths, and
+with arrays of integers in place of byte strings. This module accepts the same forms. It reads the
+data once and builds no objects, so the time for hostile data grows only with its length (threat
+C20).
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""An index of all unspent outputs and their charms. A wallet's ledger is built on it.
+"""An index of all unspent outputs and their charms (tokens and app states). Wallets use it.
 
-The caller adds each new block, and undoes blocks after a reorganisation. A charm exists only if all
-spells since its mint were correct (threat C7). After a reorganisation, the index is the same as if
-it had scanned only the new chain (threat C19).
+The caller adds each new block, and undoes blocks after a reorganisation. A transaction's *spell*
+says where its charms go. A charm exists only if all spells since its mint were correct (threat C7).
+After a reorganisation, the index is the same as if it had scanned only the new chain (threat C19).
 
 The index contains every unspent output since its first block. On a long chain, it begins at the
 block of the grail outpoint, the coin that the network's deploy spends. If a spell spends an older
@@ -43,7 +43,7 @@ again."""
 
 @dataclass(frozen=True, slots=True)
 class _Undo:
-    """How to undo a block: what it made and spent, and the height and record before it."""
+    """How to undo a block: what it made and spent, and the height and rosters before it."""
 
     block_hash: BlockHash
     below: int | None
@@ -55,7 +55,7 @@ class _Undo:
 class Unspent:
     """Unspent outputs by outpoint, by script, by the apps of their charms, and by kind of state.
 
-    `met` has each app that ever had a charm here, by the hash of its contract's token (`App.fe`).
+    `met` has all apps that ever had a charm here. Its keys are the hashes of their tokens (`fe`).
     """
 
     def __init__(self) -> None:
@@ -98,7 +98,6 @@ class Unspent:
 
 
 def _kinds(coin: Coin) -> Sequence[tuple[App, int]]:
-    """The app and the number of the kind, for each state on a coin."""
     if not coin.charms:
         return ()
     return [(app, kind) for app, data in coin.charms.items() if (kind := kind_of(data)) is not None]

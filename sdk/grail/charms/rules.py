@@ -1,10 +1,11 @@
 """Checks whether a spell is correct, by a list of rules (docs/protocol.md, section 9).
 
-The result depends only on the transaction, the outputs that it spends with their charms, the
-bundles of the apps, and the group key. So the result does not depend on the transaction's block.
-One function, `correct()`, checks the transactions that operators are asked to sign, the ancestors
-of these transactions, and the transactions that an index reads from blocks. It runs no code of any
-app.
+A spell is the part of a transaction that says where tokens and app states (charms) go. The result
+depends only on the transaction, the outputs that it spends with their charms, the bundles of the
+apps, and the operators' common key (the group key). So the result does not depend on the
+transaction's block. One function, `correct()`, checks the transactions that operators are asked to
+sign, the ancestors of these transactions, and the transactions that an index reads from blocks. It
+runs no code of any app.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ class CheckedTx:
 
     - `quorum_inputs`: exactly the inputs that the operators sign
     - `charms`: charms of each output
-    - `named`: the roster that the transaction writes into the Grail NFT, or None
+    - `named`: the new list of operators (roster) that the transaction sets, or None
     """
 
     tx: Tx
@@ -145,7 +146,7 @@ def correct(
     """Check a transaction's spell by each rule in order, up to the first rule that is broken.
 
     - `bundles`: bundles of the apps, by vk
-    - `record`: roster record. Only its group key matters.
+    - `record`: the list of all rosters. Only its group key matters.
     - `verify`: replaces the verifier of Groth16 proofs in tests
     - `spell`: the transaction's spell, if the caller has read it already (`spell.parse()`)
 
@@ -173,8 +174,8 @@ def to_prove(
     """Check all rules except that the proofs are valid. The result says what must be proved.
 
     The transaction may have placeholders for its proofs. What must be proved stays the same when
-    real proofs replace them, because the digest does not cover the proofs. Raises the same errors
-    as `correct()`.
+    real proofs replace them, because the hash that the proofs commit to leaves the proofs out.
+    Raises the same errors as `correct()`.
     """
     rules = tuple(rule for rule in RULES if rule is not proof_rules.proof_invalid)
     return correct(tx, prevouts, bundles, record, network, rules=rules)

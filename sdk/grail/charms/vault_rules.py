@@ -1,9 +1,9 @@
 """Rule E4: the vault has a sat for each unit of a backed token (docs/protocol.md, section 7).
 
-A token is backed if its contract holds sats for it, as zkBTC does. The vault consists of all plain
-outputs of the token's contract. The main rule is the turnstile: supply and vault change by the same
-amount. This rule needs no circuit, so nobody can mint unbacked units even if the proof system is
-broken (threat Z26). A row is an escrow that the transaction spends.
+A token is backed if its contract holds sats for it, as zkBTC does. The vault consists of the
+contract's outputs that hold only sats. The main rule is the turnstile: supply and vault change by
+the same amount. This rule needs no circuit, so nobody can mint unbacked units even if the proof
+system is broken (threat Z26). A row is an escrow that the transaction spends.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def mint_unseen(case: SpellCase) -> None:
 
 @rule("RowShort", "G3", "S22")
 def row_short(case: SpellCase) -> None:
-    """E4: the owner gets what an escrow holds, less a fee. The escrow's first term caps the fee."""
+    """E4: an escrow's owner gets what it holds, less a fee of at most `terms[0]` sats."""
     for classes in _backed(case):
         token = classes.contract.token
         for placed in classes.rows:
@@ -93,7 +93,7 @@ def row_short(case: SpellCase) -> None:
 
 @rule("VaultShape", "S22", "S24")
 def vault_shape(case: SpellCase) -> None:
-    """E4: vault outputs are few and large, and the sats at the Grail NFT never decrease."""
+    """E4: vault outputs are few and large, and the coin with the operators' list loses no sats."""
     for classes in _backed(case):
         _caps(classes)
         if classes.contract == case.zkbtc:

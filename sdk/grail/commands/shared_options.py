@@ -1,4 +1,4 @@
-"""Options and functions that many verbs use: the network, the wallet, and printing a result."""
+"""Options and functions for many verbs (subcommands): the network, the wallet, the output."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def opened(network: str | None) -> Iterator[Connection]:
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
-    from grail import connect  # `grail` pauses the garbage collector while it loads `connect`
+    from grail import connect  # loads faster this way: the garbage collector is paused
 
     with connect(network) as connection:
         try:

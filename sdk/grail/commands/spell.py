@@ -1,6 +1,8 @@
 """`grail spell ...`: shows spells, and verifies their proofs.
 
-It also reads the spells of Charms, another project whose layout Grail follows (docs/charms.md).
+A spell is the part of a transaction that says where tokens and app states (charms) go. These
+commands also read the spells of Charms, another project whose layout Grail follows
+(docs/charms.md).
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ from grail import open_payments
 from grail.errors import GrailError, InvalidInput, Refused, Unavailable
 
 Json = Annotated[bool, typer.Option("--json", help="Print JSON for programs.")]
-"""The option that every verb has."""
+"""The option that every verb (subcommand) has."""
 
 EXIT_CODES: Sequence[tuple[type[GrailError], int]] = (
     (InvalidInput, 2),

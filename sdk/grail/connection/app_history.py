@@ -18,7 +18,7 @@ from grail.types import OutPoint, Txid
 
 @dataclass(frozen=True, repr=False)
 class AppEvent(Shown):
-    """An action that somebody carried out on an app, and the app's pool after the action.
+    """An action of an app, and the coin with the app's state (its *pool*) after the action.
 
     `height` is None while the action is unconfirmed.
     """

@@ -44,8 +44,7 @@ from grail.user_input import SLIPPAGE, at_least, both_at_least, limit, whole
 from grail.wallet.names import Pool, Token
 
 SHARES_SLIPPAGE = 1_000
-"""How much worse the result may become when liquidity is added or removed, in hundredths of a
-percent."""
+"""Maximum loss against the quote when liquidity is added or removed, in hundredths of a percent."""
 
 HINT = "try again, or set the minimum that you accept with least= or --least"
 
@@ -57,7 +56,7 @@ class SwapReceipt(Receipt):
     - `gave`, `got`: the units that the user paid and received.
     - `overtaken`: the units that earlier quotes promised, before other users changed the pool.
     - `pool_fee`: the part of the payment that stays in the pool as its fee.
-    - `names`: the names of the paid and of the received token.
+    - `names`: the name of the token that was paid, then of the token that was received.
     """
 
     gave: int = 0
@@ -137,7 +136,7 @@ async def swap(
     """Pay units of `give` into a pool, for at least `least` units of the pool's other token.
 
     Without `least`, or if it is 0, the minimum is half a percent below the quote. The swap is then
-    also refused if a stranger has just moved the price by a tenth.
+    also refused if others' unconfirmed trades have made the result a tenth worse.
 
     A large swap moves the price, so it gets less than it would at the pool's present price. Without
     `least`, the call warns if this costs more than a tenth of the result, and is refused if it
@@ -203,7 +202,7 @@ async def swap(
 
 
 def _faster(session: Session, quotes: dict[OutPoint, SwapQuote]) -> str:
-    """The end of an error message: the transaction that used the pool since the last quote."""
+    """Text for an error message: which transaction has used the pool since the last quote."""
     for outpoint, quote in reversed(quotes.items()):
         if by := session.ledger.spender(outpoint):
             return f"; {by} was faster, the quote was {quote.taken:,}"

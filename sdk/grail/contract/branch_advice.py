@@ -1,7 +1,4 @@
-"""Suggests which `if` to rewrite when a method has too many execution paths.
-
-`grail.contract.branches` puts the suggestion into the hint of its error.
-"""
+"""Suggests which `if` to rewrite when a method has too many execution paths."""
 
 from __future__ import annotations
 

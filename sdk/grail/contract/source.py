@@ -1,7 +1,4 @@
-"""Finds the functions of an app and their syntax trees, with the line numbers of their files.
-
-The syntax check, the compiler and the audit use this module.
-"""
+"""Finds the functions of an app and their syntax trees, with the line numbers of their files."""
 
 from __future__ import annotations
 

@@ -5,10 +5,10 @@ To add a view, write a coroutine function that takes a `Visit` and returns a `Sh
 
 To handle a form or a request from the page's JavaScript, write a coroutine function that takes a
 `Visit`. It returns the path of the next view, or a mapping that the script gets as JSON. List it in
-`grail.page.views.ACTIONS`. Host, origin and token are checked before it runs
+`grail.page.views.ACTIONS`. The request's Host, Origin and access token are checked before it runs
 (`grail.page.access_checks`).
 
-Links have no leading slash. So they are relative to the page's address, which contains the token.
+The page's address contains the access token, so links must be relative: they have no leading slash.
 All values that are not `Html` are escaped.
 """
 

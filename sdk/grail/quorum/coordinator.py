@@ -1,11 +1,12 @@
 """Coordinates the operators until they have signed a transaction (docs/protocol.md, section 10).
 
-Any program can be a coordinator, and nobody has to trust it, because enclaves verify every
-certificate themselves. The coordinator first asks all operators for a vote in round 0. If there is
-no quorum of votes, or too few operators can lock the decision, the coordinator asks an operator to
-open the next round. In that round the operators make promises, as in Paxos: each operator promises
-to vote in no lower round, and names the decisions that it has locked. The promises show whether the
-operators may vote for the transaction, or which other transaction has to be completed first.
+Any program can be a coordinator, and nobody has to trust it, because enclaves verify all votes
+themselves. The coordinator first asks all operators for a vote in round 0. A quorum of votes is a
+*decision*, which each operator stores (*locks*) before it signs. If there is no decision, or too
+few operators can lock it, the coordinator asks an operator to open the next round. In that round
+the operators make promises, as in Paxos: each operator promises to vote in no lower round, and
+names the decisions that it has locked. The promises show whether the operators may vote for the
+transaction, or which other transaction has to be completed first.
 
 A rival is another transaction that blocks this one. docs/glossary.md explains the other terms.
 """
@@ -48,7 +49,7 @@ LONELY = 3
 """A coordinator gives up after this many consecutive rounds with fewer answers than a quorum."""
 
 Renew = Callable[[bytes], Awaitable[bytes]]
-"""Returns a signing request with new evidence of the chain."""
+"""Returns a signing request with up-to-date evidence: its ancestors, and their Merkle proofs."""
 
 Publish = Callable[[Tx], Awaitable[None]]
 """Sends a signed transaction to a node. Must not raise if the node already has the transaction."""
@@ -99,7 +100,7 @@ class Coordinator:
     - `read`: parses a signing request. Raises `InvalidInput`.
     - `publish`: is called with the completed transactions of other users.
     - `renew`: replaces the evidence in another user's request, which may be older than the newest
-      block or roster.
+      block or roster (the list of operators).
     """
 
     operators: Operators
@@ -394,7 +395,7 @@ class Coordinator:
     # Checks of the answers
 
     def _decided(self, blocker: Blocker, proposal: Proposal) -> list[Decision | _Rival]:
-        """Return the verified decision in a blocker, if there is one.
+        """Return the verified decision that came with an operator's refusal, if there is one.
 
         The decision is for our transaction or for a rival. Each rival is returned only once. So
         nobody can delay others by showing an old decision again and again.
@@ -418,9 +419,9 @@ class Coordinator:
     def _check_signed_for(
         self, operator: int, message: Open | Promise | Vote, number: int, of: Proposal
     ) -> None:
-        """Raise `SignatureInvalid` unless this operator signed the message for this ballot.
+        """Raise `SignatureInvalid` unless the operator signed for this round and transaction.
 
-        Raises `Refused` ViewStale for a message of another epoch, because either the operator or
+        Raises `Refused` ViewStale for a message of another roster, because either the operator or
         this coordinator may not have seen the newest block.
         """
         if message.head.roster != self._scope.roster:

@@ -1,7 +1,7 @@
-"""Queues for pools, so that users do not all try to spend the same output at once.
+"""Queues for pools. A pool is the one output with an app's state, which each user has to spend.
 
-The host of one operator keeps the queue of a pool. That host is chosen by the pool's guard id, a
-hash of its contract. If the host is down, the wallet asks the next one.
+The host of one operator keeps the queue of a pool. A hash of the pool's contract (its guard id)
+selects that host. If the host is down, the wallet asks the next one.
 
 A queue only avoids wasted work. A swap also works without the queue, because the operators' votes
 decide which transaction is signed (`grail.rounds.acceptor`). A wallet that has waited too long

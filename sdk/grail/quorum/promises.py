@@ -1,7 +1,7 @@
 """Collects the operators' promises in one round, and finds out whether they allow votes.
 
-The coordinator uses this module. As in Paxos, an operator promises to vote in no lower round, and
-names the decisions that it has locked (`grail.rounds.messages`). A rival is another transaction
+As in Paxos, an operator promises to vote in no lower round, and names the decisions (quorums of
+votes) that it has stored, or *locked* (`grail.rounds.messages`). A rival is another transaction
 that spends one of the same outpoints.
 """
 
@@ -28,7 +28,8 @@ from grail.rounds.messages import Blocker, Evidence, LockName, Promise, Promised
 class Promises:
     """The operators' answers to a request for promises, for one transaction.
 
-    - `stops`: tells whether a decision still blocks others, because its transaction can confirm.
+    - `stops`: tells whether a decision still blocks others. It does while its transaction can
+      confirm.
     - `above`: the highest round that an operator promised.
     - `refused`: operators whose promise is blocked by another transaction or round.
     - `lagging`: operators that refused this round as too far ahead, each with the highest round
@@ -140,8 +141,9 @@ class Promises:
     def _shown(self, promised: Promised) -> dict[LockName, Decision]:
         """Return the decisions in a promise, verified as far as a client can.
 
-        A client cannot verify decisions of earlier rosters. Enclaves verify those decisions, and
-        the present roster votes again on their transactions before it signs them.
+        A client cannot verify decisions of earlier rosters (sets of operators). Enclaves verify
+        those decisions, and the present roster votes again on their transactions before it signs
+        them.
         """
         found = {}
         for votes in promised.decisions:

@@ -33,8 +33,8 @@ UNKNOWN_GUARD = "UnknownGuard"
 _SPELL_RULES = [rule.name for rule in SPELL_RULES]
 
 UNKNOWN_GUARD_PLACE = _SPELL_RULES.index("RowUnknown")
-"""The index at which operators insert the rule `UNKNOWN_GUARD` into the rules of a spell
-(docs/protocol.md, section 9, step 9)."""
+"""The index at which operators insert the rule `UNKNOWN_GUARD` into the list of
+`grail.charms.rules` (docs/protocol.md, section 9, step 9)."""
 
 _SPELL_RULES.insert(UNKNOWN_GUARD_PLACE, UNKNOWN_GUARD)
 
@@ -82,8 +82,8 @@ class Configuration:
     """An operator's policy.
 
     - `pinned`: the enclave follows the chain from this header on.
-    - `operators`, `quorum`: the size and the quorum of the first roster. Later rosters come from
-      the chain.
+    - `operators`, `quorum`: the size and the quorum of the first roster (list of operators). Later
+      rosters come from the chain.
     - `min_fee_rate`, `max_fee_rate`: limits in sat/vB, for the size of the transaction with all
       signatures.
     - `max_fee`: the maximum fee in sats.
@@ -97,7 +97,8 @@ class Configuration:
     - `single_party`: accept proving keys that one party made alone, although that party could forge
       proofs. Only devnets set this.
     - `successor`: has no effect. Only networks of the first release used it.
-    - `attesting`: which enclaves are accepted. None accepts the members of the first roster.
+    - `attesting`: which enclaves are accepted. If it is None, the members of the first roster are
+      accepted without attestation.
     """
 
     network: Network
@@ -160,12 +161,12 @@ class Configuration:
 
     @property
     def zkbtc_identity(self) -> bytes:
-        """The identity of zkBTC: SHA-256 of the grail outpoint as text, "txid:vout"."""
+        """The identity of zkBTC: SHA-256 of "txid:vout" of the coin that its deploy spends."""
         return hashlib.sha256(str(self.network.grail_outpoint).encode("ascii")).digest()
 
     @property
     def zkbtc(self) -> bytes:
-        """The contract K of zkBTC: identity || vk."""
+        """The id of zkBTC's contract: identity || vk. docs/protocol.md calls it K."""
         return self.zkbtc_identity + self.zkbtc_vk
 
     @cached_property

@@ -1,1 +1,1 @@
-"""The roster of operators: its text, the members' heartbeats, and how enclaves exchange both."""
+"""The roster (the list of operators), its members' heartbeats, and how enclaves exchange both."""

@@ -5,15 +5,16 @@ an input of transaction T, or of an unconfirmed ancestor of T. Then T can confir
 reorganisation removes this block:
 
 - When the block is `void_depth` deep in this enclave's chain, the enclave refuses T.
-- When the block is `void_depth` deep in the chains of a quorum of enclaves, T is dead. A lock for T
-  then blocks no other transaction.
-- When the block is k deep, the spend is final, and the enclave deletes what it stored about T.
+- When the block is `void_depth` deep in the chains of a quorum of enclaves, T is dead. An earlier
+  decision to sign T then blocks no other transaction.
+- When the block is `k` deep (6 on a devnet), the spend is final, and the enclave deletes what it
+  stored about T.
 
 Each record names its block, and counts only while the block is on the heaviest chain. So T is valid
 again after a reorganisation.
 
-A family is all versions of a transaction that differ only in the amount of the change. If a family
-is dead, none of its versions can confirm.
+A family is all versions of a transaction that differ only in the amount of the change output. If a
+family is dead, none of its versions can confirm.
 """
 
 from __future__ import annotations
@@ -80,7 +81,7 @@ class Mark:
 
 
 def family_of(network: bytes, tx: Tx) -> Family:
-    """Return the family of a transaction, with or without a spell. Raises `InvalidInput`."""
+    """Return the family of any transaction, even a plain payment. Raises `InvalidInput`."""
     found = spell.readable(tx)
     return family(network, tx, len(found.outs) if found else len(tx.outputs))
 

@@ -4,8 +4,9 @@
     "l" || family      [txid, [outpoint of an input..], [vote..], signing request]
     "f"                the same four fields as "o": the highest promise on any deleted outpoint
 
-A value is written again whenever it changes. The caller encrypts the values. docs/protocol.md,
-section 10, explains the voting state.
+A family is all versions of a transaction that differ only in the change output's amount. A value is
+written again whenever it changes. The caller encrypts the values. docs/protocol.md, section 10,
+explains the voting state.
 """
 
 from __future__ import annotations

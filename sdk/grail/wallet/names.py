@@ -61,13 +61,13 @@ wallet can have such a name."""
 
 
 class Labels:
-    """The names of apps on this machine, and of the owners of scripts."""
+    """The names that this machine has for apps, and for the owners of output scripts."""
 
     def __init__(self, store: Store, zkbtc: App) -> None:
         self.store = store
         self._zkbtc = _called("zkBTC", zkbtc)
         self._apps: dict[str, App] = {}
-        self._first: dict[App, tuple[int, str]] = {}  # each app's first name, after its position
+        self._first: dict[App, tuple[int, str]] = {}  # position and text of an app's oldest name
         self.owners: dict[bytes, str] = {}
         """Names by script: those of wallets on this machine, and those of deposits and orders that
         this program made."""

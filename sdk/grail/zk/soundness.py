@@ -1,7 +1,8 @@
 """Finds wires that a circuit's constraints do not determine (threat Z1 in docs/threats.md).
 
-A wire is one variable of a circuit. An undetermined wire is a security hole, because a prover can
-choose its value. Tests of circuits use two functions to find such wires:
+A wire is one variable of a circuit, and a witness has a value for each wire. An undetermined wire
+is a security hole, because a prover can choose its value. Tests of circuits use two functions to
+find such wires:
 
 - `free_signals` looks at one witness. From the derivatives of the constraints, it computes which
   wires could change a little. It is fast enough for whole apps.
@@ -201,10 +202,10 @@ def _quadratic(square: int, linear: int, constant: int) -> tuple[int, ...]:
 
 
 _TWO_ADICITY = 28
-"""r - 1 is 2^28 times an odd number."""
+"""`MODULUS` - 1 is 2^28 times an odd number."""
 
 _NON_RESIDUE = 5
-"""5 has no square root modulo r, so a power of it generates the 2^28-th roots of unity."""
+"""5 has no square root in the field, so a power of it generates the 2^28-th roots of unity."""
 
 
 def _square_root(value: int) -> int | None:

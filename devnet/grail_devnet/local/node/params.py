@@ -36,7 +36,7 @@ def read_tx(text: str) -> Tx:
 
 
 def read_script(descriptor: str) -> bytes:
-    """Return the script of an address, or of a descriptor `raw(..)` or `addr(..)`."""
+    """Return the script of an address, or of an output descriptor `raw(..)` or `addr(..)`."""
     text = descriptor.partition("#")[0]
     try:
         if text.startswith("raw(") and text.endswith(")"):

@@ -25,8 +25,7 @@ from grail.display import amount
 from grail.errors import GrailError, Refused
 
 MOST_LOST = 25
-"""A deposit of at least this many units loses less than a tenth when it is rounded to whole
-units."""
+"""Number of units that is enough for a deposit to lose less than a tenth by rounding."""
 
 Names = tuple[str, str]
 """The names of the pool's first and second token on this machine."""
@@ -87,7 +86,7 @@ def check_size(paid: int, gets: int, small: tuple[int, int], names: Names) -> No
 def check_removal(
     state: PoolState, quote: ShareQuote, names: Names, *, refuse: bool = True
 ) -> None:
-    """Warn about shares that give back too little, or raise `Refused` with rule PriceUnfair.
+    """Warn if a pool pays too little for returned shares, or raise `Refused` (PriceUnfair).
 
     This happens if one reserve has few units, because payouts are rounded down to whole units.
     """
@@ -111,10 +110,10 @@ def check_deposit(
 ) -> None:
     """Raise `Refused` with rule PriceUnfair for a deposit into an empty pool at an unfair price.
 
-    When all users have left, a pool holds only the tiny reserves of its locked shares. Anybody can
-    then move its price at almost no cost, and the next depositor would lose most of his tokens. If
-    `refuse` is False, the user is only warned. For other pools, this function warns about shares
-    that give back less than 90 % of their cost.
+    When all users have left, a pool holds only the tiny reserves of the shares that nobody owns.
+    Anybody can then move its price at almost no cost, and the next depositor would lose most of his
+    tokens. If `refuse` is False, the user is only warned. For other pools, this function warns
+    about shares that give back less than 90 % of their cost.
     """
     fills = quote.shares > 9 * state.lp
     if not fills or (quote.a * 10 >= a * 9 and quote.b * 10 >= b * 9):

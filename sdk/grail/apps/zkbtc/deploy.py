@@ -39,7 +39,7 @@ def draft_deploy(
     """Draft the deploy transaction. `height` is the height of the next block.
 
     `grail_coin` is the coin at the grail outpoint. If it does not pay the whole fee, `purse` pays
-    the rest. Raises `InvalidInput` for another coin, and for a roster that is not of epoch 0.
+    the rest. Raises `InvalidInput` for another coin, and for any roster but the first (epoch 0).
     """
     if grail_coin.outpoint != network.grail_outpoint:
         raise InvalidInput(

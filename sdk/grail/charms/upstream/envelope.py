@@ -1,4 +1,4 @@
-"""Finds a spell of the upstream project, Charms, in a transaction.
+"""Finds the data that the upstream project, Charms, puts into a transaction: its *spell*.
 
 Since version 9 of Charms, the spell is in an output. In older versions it is in the last input's
 witness, in one piece or more:

@@ -1,8 +1,9 @@
 """Finds and reads the files with the verifying keys for proofs of the Charms project.
 
-Charms proves its spells with SP1, a zero-knowledge virtual machine that makes Groth16 proofs. Grail
-Pro does not ship SP1's verifying keys, because the Rust crates that contain them are too large. A
-key is accepted only if its SHA-256 is in `versions.TABLE`, so the files can come from anybody.
+Charms proves its token transactions with SP1, a zero-knowledge virtual machine that makes Groth16
+proofs. Grail Pro does not ship SP1's verifying keys, because the Rust crates that contain them are
+too large. A key is accepted only if its SHA-256 is in `versions.TABLE`, so the files can come from
+anybody.
 """
 
 from __future__ import annotations

@@ -165,7 +165,8 @@ class Step:
     def given(self) -> Any:
         """The action's arguments, as attributes.
 
-        A coin has its values from before the step. A price has `value` and `age`.
+        An argument that is a coin has its values from before the step. A price has `value` and
+        `age`.
         """
         return SimpleNamespace(**{n: self._shown(v) for n, v in self._deed.given.items()})
 
@@ -189,8 +190,9 @@ class Step:
     def gain(self, had: int, has: int) -> int:
         """Return a negative number if the worth of a share fell, and a positive number if it rose.
 
-        `had` and `has` are the worth of all shares before and after the step. A negative result is
-        the loss, in the unit of `had`. The result is 0 for a gain that rounding can explain.
+        A share is a unit of the app's own token. `had` and `has` are the worth of all shares before
+        and after the step. A negative result is the loss, in the unit of `had`. The result is 0 for
+        a gain that rounding can explain.
         """
         more, unit = _nobodys(self._chain.app)
         was: int = self.before.shares + more

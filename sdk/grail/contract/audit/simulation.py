@@ -135,7 +135,7 @@ class Deed:
 
 @dataclass(frozen=True, slots=True)
 class Coin:
-    """A guarded coin. `holds` has shares, units of each token, and sats, in this order."""
+    """A coin of the app. `holds` has shares, units of each token, and sats, in this order."""
 
     kind: int
     fields: tuple[int, ...]
@@ -144,7 +144,7 @@ class Coin:
 
 @dataclass(frozen=True, eq=False)
 class State:
-    """The app at one point in time. A state is equal only to itself.
+    """The app at one point in time. `pool` is its main coin. States are compared by identity.
 
     `got` has what each person has got from the app so far, minus what that person has paid. The
     numbers are in the order of `Coin.holds`.
@@ -209,15 +209,15 @@ class BroughtPrice(Price):
 
 
 class Given:
-    """Provides the facts and arguments for one run of an app's method."""
+    """Provides the inputs for one run of a method: its arguments, and facts of the transaction."""
 
     def __init__(self, chain: Chain, deed: Deed, state: State | None) -> None:
         self.chain, self.deed, self.state = chain, deed, state
         self.height = chain.first_block if state is None else state.height - deed.late
 
     def fact(self, fact: Fact) -> Field:
-        """Return a fact of this transaction."""
-        if fact.number is Name.STATE:  # the state of a new pool: the deployer gives its fields
+        """Return a number that describes this transaction, such as its height or its signer."""
+        if fact.number is Name.STATE:  # the app's first state: the deployer gives its fields
             return self.private_field(self.chain.names[0][cast(int, fact.args[3])])
         known = {Name.HEIGHT: self.height, Name.SIGNER: int(self.deed.by or 0)}
         return Field.constant(known.get(fact.number, 1))

@@ -8,8 +8,8 @@ docs/threats.md). So each `UInt` has a bound that is proven for its value:
   2^252, building the circuit fails (threat L4).
 - A difference is proven not to be negative.
 
-So each `UInt` is exactly the integer that the Python expression gives, or no witness satisfies the
-circuit.
+So each `UInt` is exactly the integer that the Python expression gives, or else no proof can be
+made.
 """
 
 from __future__ import annotations
@@ -251,9 +251,9 @@ def select_uint(condition: Bool, if_true: UInt | int, if_false: UInt | int) -> U
 def divide(left: UInt | int, right: UInt | int) -> tuple[UInt, UInt]:
     """Return quotient and remainder, both proven.
 
-    The constraints are left = quotient * right + remainder, and remainder < right. No witness
-    satisfies a division by zero, because no remainder is below 0. The quotient is unique, because
-    the bounds keep quotient * right + remainder below r (threat Z18).
+    The constraints are left = quotient * right + remainder, and remainder < right. A division by
+    zero cannot be proven, because no remainder is below 0. The quotient is unique, because the
+    bounds keep quotient * right + remainder below r (threat Z18).
 
     Raises: InvalidInput when the bounds are too wide for one field element; Unsatisfied when both
     values are constants and the divisor is 0.
