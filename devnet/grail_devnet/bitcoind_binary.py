@@ -29,8 +29,8 @@ from grail_devnet import node_build, node_release
 Progress = Callable[[str], None]
 
 OLDEST = 30
-"""Oldest suitable version of Bitcoin Core. A spell is an OP_RETURN of 300 to 1,000 bytes, and older
-versions do not relay such outputs."""
+"""Oldest suitable version of Bitcoin Core. An app's transaction has an OP_RETURN (its spell) of 300
+to 1,000 bytes, and older versions do not relay such outputs."""
 
 
 def find(progress: Progress = lambda _: None) -> Path:

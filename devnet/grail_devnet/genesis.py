@@ -1,9 +1,9 @@
-"""Makes the first roster of a network, and deploys zkBTC.
+"""Makes the first roster (list of operators) of a network, and deploys zkBTC.
 
 - The first roster (protocol.md, section 11): each enclave signs the sorted keys of all enclaves. An
   enclave accepts the roster when every member has signed it.
 - The deploy: a transaction spends the *grail outpoint*, a coin that the configuration names, and
-  creates the Grail NFT. Every enclave adds the confirmed transaction to its roster record.
+  creates the Grail NFT, which holds the roster. Every enclave is then shown this transaction.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ FEE_RATE = 2
 
 
 def seat(name: str, key: XOnlyKey, zones: Sequence[str]) -> Seat:
-    """Return the seat of a devnet's operator. No two operators share an owner or an account."""
+    """Return an operator's entry in the roster. Each has its own owner and cloud account."""
     return Seat(key, name, f"account-{name}", zone_text(zones))
 
 
@@ -90,7 +90,7 @@ async def until_shown(
 
 
 async def ask_all(transport: Transport, operators: int, frame: Frame) -> list[object]:
-    """Send one frame to all operators, and return their answers.
+    """Send one request to all operators, and return their answers.
 
     Raises the same errors as `ask_each()`.
     """
@@ -98,7 +98,7 @@ async def ask_all(transport: Transport, operators: int, frame: Frame) -> list[ob
 
 
 async def ask_each(transport: Transport, asked: Sequence[Frame]) -> list[object]:
-    """Send each operator its own frame, and return the answers.
+    """Send each operator its own request, and return the answers.
 
     Raises `Unavailable` with the name and the error of the lowest-numbered operator that failed.
     """
@@ -194,11 +194,11 @@ async def _group_key(
 async def configure(
     faucet: Faucet, app: CompiledApp, operators: int, quorum: int, attesting: Attesting | None
 ) -> Configuration:
-    """Return the configuration of a new network, which pins the header of the current tip.
+    """Return the configuration of a new network, whose enclaves start from the current tip.
 
-    With such a recent header, the hosts have few headers to send. Enclaves can check only
-    transactions in blocks after this header, and they have to check the coin that the deploy
-    spends. So this function creates that coin in a later block.
+    So they need few headers. But they can check only transactions in blocks after this tip, and
+    they have to check the coin that the deploy spends. This function therefore creates that coin in
+    a later block.
     """
     node = faucet.node
     height = await node.getblockcount()

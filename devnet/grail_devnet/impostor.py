@@ -1,8 +1,8 @@
 """An enclave with changed code that tries to join a network, and the refusal that it gets.
 
-The impostor's image is the network's image with one changed file. All else is as for a real
+The impostor runs the network's enclave image with one changed file. All else is as for a real
 operator: the enclave runs from this image, and the network's own certificate authority certifies
-its security module. So only the measurement of the image can reveal the impostor.
+its security module. So only the image's hash (PCR0) can reveal the impostor.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Carries the messages with which enclaves generate their group key.
+"""Carries the messages with which enclaves generate their common key, the group key.
 
 The messages do not reveal the key to this process.
 """
@@ -23,14 +23,14 @@ from grail.requests.key_frames import (
 )
 
 AskEach = Callable[[Sequence[Frame]], Awaitable[list[object]]]
-"""Sends each member its own frame, in the order of the members' keys, and returns the answers.
+"""Sends each member its own request, in the order of the members' keys, and returns the answers.
 Raises `Unavailable`."""
 
 
 async def make_group_key(ask: AskEach, terms: KeyTerms) -> tuple[GroupKey, bytes]:
-    """Have the members generate a group key. Returns the key and its digest.
+    """Have the members generate a group key. Returns the key and its hash.
 
-    The members sign the digest together with the roster. All members have to answer. Raises
+    They later sign this hash together with the list of members. All have to answer. Raises
     `Unavailable`.
     """
     count = len(terms.keys)

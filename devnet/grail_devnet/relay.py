@@ -2,8 +2,9 @@
 
     python -m grail_devnet.relay --port 8101 [--peers FILE] [--log FILE] [--while-open] -- COMMAND
 
-Hosts, the node and the key service listen only on 127.0.0.1 (threat D4), and call each other at
-127.0.0.1:PORT. But each container has its own 127.0.0.1, so the relay forwards these connections:
+Operators' hosts, the Bitcoin node and the key service listen only on 127.0.0.1 (threat D4), and
+call each other at 127.0.0.1:PORT. But each container has its own 127.0.0.1, so the relay forwards
+these connections:
 
 - Connections from other containers arrive at port 8000. The relay forwards them to the command at
   127.0.0.1:8101.

@@ -1,8 +1,8 @@
 """Restarts dead processes of a devnet, and devnets whose manager (the owning process) has ended.
 
-A restarted enclave has the same key as before, because its host has stored the sealed key. Only the
-network's manager starts processes, so that all of them end with the manager. Other processes ask
-the manager (`manager_requests`).
+A restarted enclave has the same key as before, because its host, the process beside it, has stored
+the key encrypted. Only the network's manager starts processes, so that all of them end with the
+manager. Other processes ask the manager (`manager_requests`).
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
         else:
             backend.start_again(each)
             hosts.append(each)
-    for each in hosts:  # with several zones, a host listens only once its enclave is active
+    for each in hosts:  # a host with standbys listens only once its enclave is the active one
         owner = file.operator(operator_of(each.partition("/")[0]))
         await _listening(backend, each, owner.url)
 
@@ -149,7 +149,7 @@ def _since(log: Path, position: int) -> str:
 
 
 async def _listening(backend: ProcessBackend, name: str, url: str) -> None:
-    """Return when a host answers at its address. Raises `Unavailable`.
+    """Return when a host answers at its URL. Raises `Unavailable`.
 
     A connection alone does not suffice: a container engine accepts connections before the host
     listens.
@@ -172,7 +172,7 @@ async def _listening(backend: ProcessBackend, name: str, url: str) -> None:
 async def _start_old_node(
     file: NetworkFile, backend: ProcessBackend, binary: Path | None, progress: Progress
 ) -> None:
-    """Start the Bitcoin node of a network that ended, with the same address and chain as before."""
+    """Start the Bitcoin node of a network that ended, with the same URL and chain as before."""
     progress(bitcoind_process.NAME)
     if binary is None:
         binary = await anyio.to_thread.run_sync(backend.node_binary, progress)

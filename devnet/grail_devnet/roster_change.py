@@ -1,10 +1,10 @@
-"""Changes the roster of a running network: operators join, and others may leave.
+"""Changes the roster (list of operators) of a running network: some join, and some may leave.
 
 1. New operators start in the same way as the first ones, and read all rosters from the chain.
 2. The new operators sign the next roster, and the old operators agree to it.
-3. The old quorum signs the spell that names the next roster.
+3. A quorum of old operators signs the spell: the transaction that names the next roster.
 4. When the spell is final (k blocks deep), the next roster gets new shares of the group key. All
-   addresses stay valid.
+   Bitcoin addresses stay valid.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ from grail_devnet.state import StateFolder
 from grail_devnet.zones import operator_of
 
 FOLLOW_SECONDS = 90.0
-"""Timeout in seconds for operators to find a spend of the Grail NFT, or to find each other. This
+"""Timeout in seconds for operators to find a new roster on the chain, or to find each other. This
 usually takes a few seconds."""
 
 LATE_SECONDS = 20.0
@@ -88,7 +88,7 @@ class RosterChanged(Shown):
     """The result of a roster change: its spell, and the guarded amounts before and after it.
 
     `left` has the operators that are no longer in the roster. They run until `retire()` ends them.
-    `moves` is always empty, because addresses stay valid.
+    `moves` is always empty: no coins have to move, because their addresses stay valid.
     """
 
     epoch: int
@@ -151,10 +151,10 @@ class RosterChanged(Shown):
 def _newest(
     views: Mapping[XOnlyKey, RosterShown], ground: Ground
 ) -> tuple[RosterState, frozenset[XOnlyKey]]:
-    """Return the roster that most enclaves report, and the members proven to have equivocated.
+    """Return the roster that most enclaves report, and the members proven to have lied.
 
-    No enclave links with such a member, so callers do not wait for these members. Raises
-    `Unavailable`.
+    Such a member signed two contradictory messages. No enclave links with it, so callers do not
+    wait for it. Raises `Unavailable`.
     """
     states = Counter(each.state for each in views.values() if each.state)
     if not states:
@@ -236,7 +236,7 @@ class RosterChange:
             first += 1
         urls = {number: o.url for number, o in zip(numbers, taken, strict=True)}
         urls |= {first + 1 + at: f"http://127.0.0.1:{port}" for at, port in enumerate(ports)}
-        # Removed operators leave gaps in the numbers. Each gap gets an address without a host.
+        # Removed operators leave gaps in the numbers. Each gap gets a URL where nobody listens.
         hosts = [
             Host(urls.get(number, NOBODY.url), self.file.token)
             for number in range(1, first + count + 1)
@@ -265,7 +265,7 @@ class RosterChange:
         return found
 
     async def _say(self, state: RosterState, operators: Sequence[Operator]) -> None:
-        """Send these enclaves the text of a roster. The chain has only the text's digest."""
+        """Send these enclaves a roster's text (members, builds). The chain has only its hash."""
         await self._asked(operators, Frame(ROSTER_SAY, state.serialize()), bool)
 
     async def runs(self, build: str) -> tuple[Image, tuple[str, ...]]:
@@ -291,7 +291,7 @@ class RosterChange:
         """Have an operator ask to leave the roster, or withdraw that request.
 
         This returns when most other operators know of it. Raises `InvalidInput` for an operator
-        without a seat, and `Unavailable`.
+        that is not in the roster, and `Unavailable`.
         """
         if operator.key not in (await self.newest()).keys:
             raise InvalidInput(f"{operator.name} is no longer in the newest roster")
@@ -387,7 +387,6 @@ class RosterChange:
         return (await self._known())[0]
 
     async def _views(self) -> dict[XOnlyKey, RosterShown]:
-        """Return each running enclave's view of the roster."""
         alive = [operator for operator in self.file.operators if self._alive(operator)]
         return await self._asked(alive, Frame(ROSTER_VIEW), RosterShown.from_fields)
 
@@ -414,7 +413,6 @@ class RosterChange:
         quorum: int,
         images: Collection[Image],
     ) -> RosterState:
-        """Return the text of the next roster, with its members' seats."""
         seats = {seat.key: seat for seat in last.seats}
         for operator in joined:
             seats[operator.key] = genesis.seat(operator.name, operator.key, operator.zones)
@@ -477,7 +475,7 @@ class RosterChange:
         return roster
 
     def _payer(self, session: Session) -> Account:
-        """Return the account that pays for the change.
+        """Return the account that pays the fee of the roster change.
 
         The faucet cannot pay. Its coins are in blocks before the first header that enclaves know,
         so no enclave can check them.
@@ -516,7 +514,6 @@ class RosterChange:
             await self._until(members, [terms], frame, done, "given their share of the key")
 
     def _up(self, keys: Collection[XOnlyKey]) -> list[Operator]:
-        """Return the operators with these keys whose enclaves run."""
         return [o for o in self.file.operators if o.key in keys and self._alive(o)]
 
     def _alive(self, operator: Operator) -> bool:

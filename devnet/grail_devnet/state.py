@@ -12,15 +12,15 @@
     containers.json      the containers' image, if operators are containers
     image/               the files that enclaves run, read-only
     image-2/ ..          other builds that the operators accepted, and their PCRs in image-2.json
-    rogue/               the files of an operator's faulty build, if the network accepts one
+    rogue/               the files of a deliberately faulty build (`grail devnet up --rogue`)
     kms/                 the operators' keys in the devnet's key service, which seal their records
     node/ run/ hosts/ modules/ logs/ wallets/ unfinished/ requests/
 
 When the manager dies, the kernel kills the manager's children and frees its locks. Each file is
 written completely before it gets its name, so no file is half written. `grail devnet start`
 continues the whole network. `grail devnet salvage` starts only the Bitcoin node, so that wallets
-can move coins and charms, and take back deposits. If the folder has wallets, the next `up` of the
-same name keeps the folder as a saved state.
+can move coins and tokens, and take back deposits. If the folder has wallets, the next `up` of the
+same name saves the folder before it starts afresh.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ from grail_devnet.processes import CONTAINERS_FILE
 MANAGER = "manager.json"
 
 CALLS = "h"
-"""Name of the socket at which a host listens for its enclave's calls. The enclave's own socket is
-in the same folder."""
+"""Name of the socket at which a host (the untrusted process beside an enclave) listens for its
+enclave's calls. The enclave's own socket is in the same folder."""
 
 UNNAMED = re.compile(r"py-\d+-[0-9a-f]{6}")
 """Pattern of the names that are generated for networks without a name."""
@@ -86,7 +86,7 @@ class StateFolder:
 
     @property
     def bundle(self) -> Path:
-        """The bundle of zkBTC. Hosts send it to their enclaves, together with the roster record."""
+        """The bundle of zkBTC: its actions and verifying keys. Hosts send it to their enclaves."""
         return self.path / "zkbtc.bundle"
 
     @property
@@ -178,11 +178,11 @@ class StateFolder:
         return self.path / "sandbox.json"
 
     def host(self, operator: str) -> Path:
-        """Return the file with the settings of an operator's host. It contains secret tokens."""
+        """Return the file with the settings of an operator's host. It has secret access tokens."""
         return self.path / "hosts" / f"{operator}.json"
 
     def hosts_token(self) -> str:
-        """Return the token with which hosts call each other. It is generated at the first call.
+        """Return the access token for calls between hosts. It is generated when first needed.
 
         Raises `Unavailable`.
         """

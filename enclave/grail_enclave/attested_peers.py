@@ -1,11 +1,11 @@
-"""One enclave's links to other enclaves, its view of the roster, and its heartbeats.
+"""One enclave's links to other enclaves, its view of the roster of operators, and its heartbeats.
 
-Hosts carry all messages, and could change or delay them. So the `Switchboard`, which manages the
-links, identifies each sender by the link on which its message arrives. The chain says which keys
-have a seat. The `Pulse` measures the age of each member's last heartbeat, by this enclave's clock.
+Hosts, the untrusted processes beside the enclaves, carry all messages, and could change or delay
+them. So the `Switchboard`, which manages the links, identifies each sender by the link on which its
+message arrives. The chain says which keys have a seat in the roster. The `Pulse` measures the age
+of each member's last heartbeat, by this enclave's clock.
 
-Before the enclave votes for a spell that names a new roster, this module checks whether the new
-roster may replace the newest one.
+Before the enclave votes for a new roster, this module checks that this change is allowed.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ from grail_enclave.dates import Dates
 from grail_enclave.records import Records
 
 TEXT: Final = b"text"
-"""Name of the stored record with the newest roster text."""
+"""Name of the stored record with the newest roster's text, which lists members and builds."""
 
 MAX_TALKS: Final = 16
 """Maximum number of peers with which one `tick` begins to exchange heartbeats."""
@@ -273,7 +273,7 @@ class AttestedPeers:
     def settle(self, rosters: Sequence[Roster]) -> None:
         """Update the known members from the rosters on the chain.
 
-        Until the network's deploy is in a block, `rosters` is the first roster, or empty.
+        Until the deploy of zkBTC is in a block, `rosters` is the first roster, or empty.
         """
         self._texts.follow(rosters)
         self._remember_text()
@@ -320,10 +320,10 @@ class AttestedPeers:
         self._check_machines(roster.keys)
 
     def check_next(self, roster: Roster) -> None:
-        """Raise `Refused` unless this roster may replace the newest one.
+        """Raise `Refused` unless this roster may follow the newest one on the chain.
 
-        This is checked before the enclave votes for the roster's spell, because nobody can undo a
-        spell on the chain (threats R2, R15). If this enclave knows which build a member runs, the
+        This is checked before the enclave votes for the roster's transaction, because nobody can
+        undo it on the chain (threats R2, R15). If this enclave knows which build a member runs, the
         new roster must accept it (threat A16). A quorum of the new roster must be reachable.
         """
         state, newest = self._texts.of(roster), self._texts.newest

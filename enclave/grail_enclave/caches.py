@@ -1,7 +1,7 @@
 """Caches of an enclave: parsed bundles, and results of checked transactions.
 
-Every entry comes from a check in this process (threat G13). The caches have a limited size. An
-evicted entry is computed again when it is needed.
+A bundle has an app's actions and verifying keys; its hash is the app's vk. Every entry comes from a
+check in this process (threat G13). An evicted entry is computed again when it is needed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 Charms = tuple[Mapping[App, Data], ...]
-"""The charms of each output of a transaction, in order."""
+"""The charms (tokens and app states) of each output of a transaction, in order."""
 
 MAX_BUNDLE = 65_536
 """Maximum number of bytes of a bundle (docs/protocol.md, section 5)."""

@@ -1,8 +1,9 @@
-"""The enclave without its socket. It takes the bytes of a frame, and returns the bytes of a reply.
+"""The enclave without its socket. It takes the bytes of a request (a frame), and returns a reply.
 
-An enclave has the operator's key, the headers, the rosters, the caches and the voting state. It
-changes them only after all checks of a request have passed (threat S34). Every error becomes a
-signed refusal that names a rule. docs/glossary.md explains the terms.
+An enclave has the operator's key, the block headers, the rosters (the list of operators in each
+epoch), the caches and the voting state. It changes them only after all checks of a request have
+passed (threat S34). Every error becomes a signed refusal that names a rule. docs/glossary.md
+explains the terms.
 """
 
 from __future__ import annotations
@@ -109,10 +110,7 @@ class _Blocked(Exception):
 
 @dataclass(frozen=True, slots=True)
 class _AdmittedRequest:
-    """A request that passed the rules.
-
-    `shown` has the confirmed spends in the request's evidence.
-    """
+    """A request that passed the rules. `shown` has the confirmed spends that came with it."""
 
     case: RequestCase
     stage: Stage
@@ -141,7 +139,7 @@ class Enclave:
         - `module`: the security module. It is required if the configuration asks for attestation.
         - `records`: the records of an earlier process. New records are stored there, too. With
           None, nothing is stored.
-        - `restored`: whether the key comes from an earlier process that had a seat.
+        - `restored`: whether the key comes from an earlier process that was in the roster.
         - `clock`: returns monotonic seconds.
 
         Raises `InvalidInput` if the configuration was made for other rules than this code has
@@ -182,10 +180,7 @@ class Enclave:
         self._show_rosters()  # an earlier process may have stored the first roster
 
     def _all_handlers(self) -> dict[str, Callable[..., Any]]:
-        """Return the handler of each kind of frame.
-
-        The types of a handler's parameters define the body of the frame.
-        """
+        """Return the handler of each kind of frame. Its parameter types define the frame's body."""
         return {
             frames.STATUS: self._status,
             frames.HEADERS: self._take_headers,
@@ -249,7 +244,7 @@ class Enclave:
 
         The copy and the original share the caches, the attested peers, and the objects in `shared`.
         The peers are shared because the encryption keys of a link must not be copied. The copy has
-        no nonces, because a nonce must never exist twice (threat F2).
+        no signing nonces, because a nonce must never exist twice (threat F2).
         """
         records = self._records.copy()
         dates = None if self._peers is None else self._peers.dates
@@ -421,7 +416,6 @@ class Enclave:
         return [deployed.record.epochs[-1].number, deployed.nft]
 
     def _note_record(self) -> None:
-        """Update the peers and the epochs if the known rosters have changed."""
         deployed = self._members.deployed
         if deployed is self._last_deployed:
             return
@@ -430,14 +424,13 @@ class Enclave:
         self._epochs.resume()
 
     def _show_rosters(self) -> None:
-        """Give `AttestedPeers` the rosters on the chain, or the first roster before the deploy."""
         if self._peers is not None:
             accepted = self._members.accepted
             first = () if accepted is None else (accepted,)
             self._peers.settle(self._members.record.rosters or first)
 
     def _require_record(self) -> None:
-        """Raise `Refused` ViewStale before the deploy: no history can be checked until then."""
+        """Raise `Refused` ViewStale before zkBTC's deploy, which all checks of history need."""
         self._members.scope(0)
 
     def trusted_state(self) -> TrustedState:
@@ -455,7 +448,7 @@ class Enclave:
 
     @property
     def _seated(self) -> bool:
-        """Whether this enclave is in the roster that decides, or no roster decides yet."""
+        """Whether this enclave is in the roster that is in charge. True if there is none yet."""
         epoch = self._members.record.deciding(self._headers.tip.height + 1)
         return epoch is None or self._key.public in epoch.roster.keys
 
@@ -494,7 +487,7 @@ class Enclave:
         return self._reply_unless_blocked(admitted, answer)
 
     def _commit(self, votes: Votes, raw: Request) -> list[Offer]:
-        """Lock a decision, and offer nonces for its signature (FROST, round 1)."""
+        """Lock the transaction that a quorum voted for, and offer nonces (FROST, round 1)."""
         admitted = self._admitted_to_sign(raw, {vote.family for vote in votes})
         proposal, acceptor = admitted.proposal, admitted.acceptor
         self._conclude_signing(admitted, votes)
@@ -534,7 +527,7 @@ class Enclave:
         return self._group_signer.sign(share, proposal.family, package, digests, roots)
 
     def _shares_for(self, admitted: _AdmittedRequest) -> tuple[Share, ...]:
-        """Return this enclave's shares of the group key in the roster that decides.
+        """Return this enclave's shares of the group key, for the roster that is in charge.
 
         Raises `Refused` if there is none.
         """
@@ -652,9 +645,10 @@ class Enclave:
     def _check_first_vote(self, roster: Roster) -> None:
         """Raise `Refused` RosterDoubted unless this enclave may vote for this next roster.
 
-        These conditions apply only to first votes. If a spell already has votes, the operators
-        finish it even if a new member is unreachable. An unfinished spell would block the Grail
-        NFT, the charm that holds the roster, so no other roster could follow (threat R14).
+        These conditions apply only to first votes. If a roster change already has votes, the
+        operators finish it even if a new member is unreachable. An unfinished change would block
+        the Grail NFT, which holds the roster on the chain, so no other roster could follow (threat
+        R14).
         """
         if roster in self._members.agreed[:-1]:
             raise Refused(
@@ -670,7 +664,7 @@ class Enclave:
             ) from exc
 
     def _admitted_or_begun(self, raw: bytes, shown: Evidence = NOTHING_SHOWN) -> _AdmittedRequest:
-        """Like `_admitted()`, but a request that has votes may fail the rules that depend on time.
+        """Like `_admitted()`, but a request with votes need not pass rules that depend on time.
 
         Such a request must still be finished, because its votes may block other requests.
         """
@@ -685,7 +679,7 @@ class Enclave:
             return admitted
 
     def _case(self, raw: bytes) -> RequestCase:
-        """Return the request with its results so far.
+        """Return the request, with the results of the checks that it has passed so far.
 
         These results hold while the chain's tip and the rosters are the same.
         """

@@ -1,9 +1,9 @@
 """Measures the configuration into PCR16, so that attestation documents prove which file is used.
 
-An image has no configuration, so one measurement of the image is valid for all networks. The
-configuration is measured separately (threat A13). In a devnet, the launcher measures the file
-before it starts the enclave. On Nitro, the enclave itself extends the PCR and then locks it,
-because documents contain only locked PCRs.
+A PCR is a hash register of the security module. The enclave's image has no configuration, so its
+hash is the same for all networks. The configuration is measured separately (threat A13). In a
+devnet, the launcher measures the file before it starts the enclave. On Nitro, the enclave itself
+extends the PCR and then locks it, because documents contain only locked PCRs.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from grail_enclave.nsm import Module
 
 
 def bind(module: Module, configuration: bytes) -> None:
-    """Extend PCR16 with this configuration, and lock the PCR. A locked PCR is only checked.
+    """Extend PCR16 with this configuration and lock the PCR. If it was locked, only check it.
 
     Raises `InvalidInput` if PCR16 has the hash of another configuration, and `Unavailable` if the
     module does not answer.

@@ -1,4 +1,4 @@
-"""Encrypts records, so that a host can store them, but can neither read nor change them.
+"""Encrypts an enclave's records: its untrusted host stores them, but cannot read or change them.
 
     name stored    HMAC-SHA256(key for names, name)
     value stored   nonce (12) || AES-256-GCM-SIV(key, nonce, [name, value],
@@ -91,7 +91,7 @@ class Sealing:
         return HKDFExpand(SHA256(), 32, b"grail/store/1/" + purpose).derive(self.data_key)
 
     def sealed(self, changes: Mapping[bytes, bytes | None]) -> dict[bytes, bytes | None]:
-        """Encrypt changes. Returns the rows to store in one transaction. None deletes a row."""
+        """Encrypt changes. Returns the rows to store atomically. None deletes a row."""
         found: dict[bytes, bytes | None] = {}
         for name, value in changes.items():
             stored = hmac.digest(self._names, name, "sha256")

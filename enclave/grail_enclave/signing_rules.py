@@ -3,7 +3,8 @@
 docs/protocol.md, section 9, lists the rules. The first rule that fails determines the refusal. Each
 rule takes a `RequestCase`, and returns the result of its check or raises `Refused`. A later rule
 asks for this result by its type. So a check that was left out, or that raised an error, cannot
-count as passed (threat S35). The rules do no I/O.
+count as passed (threat S35). The rules do no I/O. Charms are tokens and app states on outputs; the
+transaction's spell lists them.
 
      1 PsbtInvalid      size caps, canonical PSBT           8-12 SpellIncorrect   grail.charms.rules
      2 TxShape          version, sequences                     4 DepositDepth     escrows are k deep
@@ -62,8 +63,8 @@ from grail_enclave.rule import ALWAYS, RequestRule, Stage, refused
 from grail_enclave.rule_results import Charmed, Spent, Witnessed
 
 MARK = (1 << 64) - 1
-"""Bit mask for the lowest 64 bits. An order is an escrow with numbers for the app, its terms. The
-first term is the owner's *mark*: the lowest 64 bits of a hash of the owner's script."""
+"""Bit mask for an owner's *mark*: the lowest 64 bits of a hash of the owner's script. An order is a
+coin that waits for an app. Its terms are numbers, and the first term is the mark."""
 
 
 @rule(UNKNOWN_GUARD, "S9", "G1", "G2")
@@ -98,7 +99,6 @@ def spell_correct(rules: Sequence[SpellRule] = SPELL_RULES) -> RequestRule:
 
 
 def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
-    """Return the checked transaction, which also names the inputs that the quorum signs."""
     _check_bundles(case)
     checked = spell_rules.correct(
         case.got(Witnessed).tx,
@@ -123,8 +123,8 @@ def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
 def _check_roster(case: RequestCase, named: Roster | None) -> None:
     """Raise `Refused` unless the Grail NFT names a next roster that this enclave's operator chose.
 
-    The Grail NFT is the charm that holds the roster. The proof shows only that the next roster is
-    well formed, not whose keys are in it. So each operator tells its own enclave which roster to
+    The Grail NFT holds the roster, the list of operators. The proof shows only that the next roster
+    is well formed, not whose keys are in it. So each operator tells its own enclave which roster to
     accept, and a quorum of operators must choose the same roster.
     """
     agreed = case.trusted.agreed
@@ -152,7 +152,7 @@ def _check_setups(case: RequestCase, checked: CheckedTx) -> None:
 
 
 def _check_bundles(case: RequestCase) -> None:
-    """Raise `Refused` BundleMismatch for a bundle that no transaction of the request names.
+    """Raise `Refused` BundleMismatch for an app's bundle of keys that no transaction names.
 
     Such a bundle does not harm this enclave, but other programs that read the request may fail on
     it. The request would then have locked its inputs, and nobody could finish it (threat S34).
@@ -176,10 +176,10 @@ def _check_bundles(case: RequestCase) -> None:
 def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
     """Check that an order names its owner, and has no tokens that the app overlooks.
 
-    This applies to apps that have a description. Such an app identifies an order's owner by the
-    order's first term (see `MARK`). An order may hold the app's own token only if the action's
-    `rows` fact counts that token. Uncounted tokens would go to the user who settles the order.
-    Raises `Refused` RowPayee or RowCharm.
+    This applies to apps with a description for wallets. Such an app identifies an order's owner by
+    the order's first term (see `MARK`). An order may hold the app's own token only if the action's
+    circuit is told how much (the fact `rows`). Uncounted tokens would go to the user who settles
+    the order. Raises `Refused` RowPayee or RowCharm.
     """
     for entry in checked.contracts:
         bundle = case.got(Spent).bundles.get(entry.contract.vk)

@@ -1,8 +1,8 @@
-"""Reads confirmed spends from signing requests and from `spent` frames.
+"""Reads confirmed spends from signing requests, and from the frames (messages) that report one.
 
-A confirmed spend releases the locks of the transactions that conflict with it (docs/protocol.md,
-section 10, rule 6). Anybody may report a spend. The report counts if its Merkle proof matches this
-enclave's headers.
+A confirmed spend frees the outputs that this enclave had locked for a conflicting transaction
+(docs/protocol.md, section 10, rule 6). Anybody may report a spend. The report counts if its Merkle
+proof matches this enclave's headers.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from grail_enclave.rule_results import Spent
 def evident_spends(
     network: bytes, case: RequestCase, concerned: Collection[OutPoint]
 ) -> tuple[Spend, ...]:
-    """Return the confirmed transactions in the evidence that spend one of these outpoints."""
+    """Return the confirmed transactions in the request that spend one of these outpoints."""
     history, found = case.got(Spent).history, []
     for item in case.request.evidence:
         if item.inclusion is None:

@@ -1,4 +1,4 @@
-"""Asynchronous connections between an enclave and its host."""
+"""Asynchronous connections between an enclave and its host, the untrusted process beside it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The connection from a host to its enclave: it sends a frame and returns the reply.
+"""The connection from a host to its enclave: it sends a request (a frame) and returns the reply.
 
 An enclave answers one frame at a time. If a reply is lost, the host may send the frame again, since
 an enclave gives the same answer to the same request (threat S18).

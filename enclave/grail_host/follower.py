@@ -1,9 +1,9 @@
 """Sends the block headers of the operator's own node to the enclave.
 
-After a reorganisation the host sends the new branch from the fork on; the enclave compares the work
-itself and follows the heavier branch. A host that hides or invents headers harms only liveness.
-After a downtime this module sends the headers that the enclave missed. The modules `roster_spells`
-and `conflicts` send the missed transactions.
+This runs in the host, the untrusted process beside the enclave. After a reorganisation the host
+sends the new branch from the fork on; the enclave compares the work itself and follows the heavier
+branch. A host that hides or invents headers harms only liveness. After a downtime this module sends
+the missed headers; `roster_spells` and `conflicts` send the missed transactions.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ DEEPEST = 100
 
 
 def frame_end(first: int, last: int) -> int:
-    """The last height in the frame that begins with the header at height `first`.
+    """The last height in the frame (message to the enclave) whose headers begin at `first`.
 
     Frames end at fixed heights, so that all enclaves get equal frames. In `grail.local()`, where
     the enclaves share one process, each frame is then checked only once.

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import ParamSpec, TypeVar
 
 SHORT = 1 << 15
-"""Up to this many bytes are parsed in the event loop. A switch to a thread would take as long."""
+"""Maximum number of bytes to parse in the event loop. Switching threads would take as long."""
 
 P = ParamSpec("P")
 T = TypeVar("T")

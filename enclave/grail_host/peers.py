@@ -1,4 +1,4 @@
-"""The connections to the other operators' hosts."""
+"""The connections to the other operators' hosts, the untrusted processes beside their enclaves."""
 
 from __future__ import annotations
 

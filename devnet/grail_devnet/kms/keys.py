@@ -1,6 +1,6 @@
 """The keys of the devnet's key service, and its answers to calls of AWS KMS.
 
-Each operator has a key, which protects its enclave's stored records, in its own AWS account. As on
+Each operator has a key in its own AWS account. The key protects the enclave's stored records. As on
 AWS, the key's policy lets only accepted builds of the enclave use the key, and an attestation
 document proves the build. Unlike on AWS, the key is a file, which the user who runs the devnet can
 read.
@@ -47,7 +47,7 @@ class Complaint(Exception):
 
 
 def policy(account: str, images: list[str]) -> str:
-    """Return a policy that lets only enclaves with one of these PCR0s use a key.
+    """Return a policy that lets only enclaves with one of these image hashes (PCR0) use a key.
 
     The policy gives nobody the right to change it.
     """

@@ -18,8 +18,8 @@ from grail_enclave.enclave import Enclave
 from grail_enclave.rule import RequestRule
 
 KEPT = 128
-"""Maximum number of frames whose headers are kept. This is more than the longest `travel()` needs.
-"""
+"""Maximum number of frames (messages to an enclave) whose headers are kept. That is enough for the
+most blocks that one `travel()` can mine."""
 
 _NO_HEADERS = Frame(HEADERS, []).raw
 _SHOWING = _NO_HEADERS[:-1]
@@ -43,7 +43,7 @@ class SharingEnclave(Enclave):
         return super().copy(self.shown, *shared)
 
     def share(self, rules: tuple[RequestRule, ...], *, lies: bool = False) -> None:
-        """Check requests by these rules, whose cache of results other enclaves may use, too."""
+        """Check requests by these rules. Enclaves with the same rules share cached results."""
         self._rules, self.lies = rules, lies
 
     def _vote(self, raw: Request) -> Message:

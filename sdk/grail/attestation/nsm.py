@@ -1,4 +1,4 @@
-"""Writes requests to a security module, and reads its answers.
+"""Encodes requests to a Nitro enclave's security module, and decodes its answers.
 
 The bytes are the same as those of AWS's own library (aws-nitro-enclaves-nsm-api, src/api/mod.rs). A
 request without fields is a CBOR text with the request's name. Any other request is a map from this

@@ -1,4 +1,4 @@
-"""Computes the value of a PCR that was zero and has been extended once.
+"""Computes the value of a PCR (a hash register) that was zero and has been extended once.
 
 To extend a PCR is to replace its value by SHA384(old value || input). AWS's tools compute PCR0 to
 PCR2 of an image file in this way. An enclave also extends a PCR with the hash of its configuration,

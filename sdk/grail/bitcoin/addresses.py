@@ -1,9 +1,10 @@
 """The outputs that Grail's operators guard: their script leaves, ids and addresses.
 
-A guarded output can be spent with the operators' group key. If their roster has no group key, the
+A guarded output can be spent with the operators' common key, the group key. If they have none, the
 output has a quorum leaf instead, which needs the signatures of a quorum of operators. The
-commitment leaf binds the address to a contract, and cannot be spent. An escrow output also has a
-recovery leaf, with which its owner can take it back. See docs/protocol.md, section 1.
+commitment leaf binds the address to a contract (a deployed app), and cannot be spent. An escrow,
+such as a deposit or an order, also has a recovery leaf, with which its owner can take it back. See
+docs/protocol.md, section 1.
 """
 
 from __future__ import annotations
@@ -32,10 +33,10 @@ MAX_MEMBERS = 999
 """Maximum number of keys in a roster, since a script's stack has up to 1,000 elements."""
 
 MAX_TERMS = 8
-"""Maximum number of terms of an escrow, which are integers that its owner commits to."""
+"""Maximum number of an escrow's terms. Terms are integers that the owner commits to."""
 
 NO_TEXT = bytes(32)
-"""`Roster.text` of a roster without a roster text: its operators check no attestations."""
+"""The value of `Roster.text` if the operators do not check each other's attestations."""
 
 QUORUM = "quorum"
 COMMITMENT = "commitment"
@@ -47,9 +48,9 @@ class Roster:
     """The operators of an epoch: their keys, the quorum, and the internal key of their outputs.
 
     The keys are sorted and distinct. `text` is the digest of the roster text, which names the
-    owners of the keys and the accepted builds (`grail.roster.state`). `text` is all zeros if the
-    operators do not check each other's attestations. The constructor raises `InvalidInput` for keys
-    in the wrong order and for values out of range (threat R3).
+    owners of the keys and the accepted builds (`grail.roster.state`). Without such a text it is
+    `NO_TEXT`. The constructor raises `InvalidInput` for keys in the wrong order and for values out
+    of range (threat R3).
     """
 
     epoch: int
@@ -92,7 +93,7 @@ class Roster:
 
     @property
     def has_group_key(self) -> bool:
-        """Whether the members sign with one group key, or each with its own key."""
+        """True if the members sign with one group key, False if each signs with its own key."""
         return self.internal_key != NUMS
 
 

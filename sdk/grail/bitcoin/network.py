@@ -45,9 +45,9 @@ REGTEST = Chain(
 
 @dataclass(frozen=True)
 class Network:
-    """A Grail network: its chain, and the outpoint that input 0 of the deploy transaction spends.
+    """A Grail network: its chain, and the outpoint spent by input 0 of zkBTC's deploy.
 
-    - `k`: the number of blocks after which a deposit counts, or a new roster takes over
+    - `k`: the number of blocks after which a deposit counts, or a new set of operators takes over
     - `staleness`: how many blocks an operator's view of the chain may be behind when it signs
     """
 

@@ -1,8 +1,8 @@
 """Checks whether a quorum of operators signed a transaction.
 
 Such a transaction is called an anchor. The operators' enclaves checked it in full before they
-signed it. So its charms count as correct, and its ancestors need no check. See docs/protocol.md,
-section 11.
+signed it. So its charms (tokens and app states) count as correct, and its ancestors need no check.
+See docs/protocol.md, section 11.
 """
 
 from __future__ import annotations
@@ -24,7 +24,8 @@ a transaction with more inputs is too heavy for nodes to relay. The limit is not
 because a user can publish the transaction with a heavier witness than the quorum saw."""
 
 SIGNATURE = 64
-"""Length in bytes of a signature. It is the whole witness of an input that the group key spends."""
+"""Length in bytes of a signature. It is the whole witness of an input that the operators spend with
+their common key, the group key."""
 
 
 def check_anchor(tx: Tx, prevouts: Sequence[TxOut], record: Record, network: Network) -> None:

@@ -1,4 +1,4 @@
-"""Apps, contracts, and the data that an app stores in an output.
+"""Apps, contracts, and charms: the data that an app stores in an output.
 
 An app is written `tag/identity/vk` (docs/protocol.md, section 1):
 
@@ -113,7 +113,7 @@ class Contract:
 
     @property
     def fe(self) -> int:
-        """The contract as a field element. Circuits get this number as the fact `self`."""
+        """The contract as a field element. Circuits know this number as `self`."""
         return _contract_fe(bytes(self))
 
     @property
@@ -216,8 +216,8 @@ def units(charms: Mapping[App, Data], app: App) -> int:
 def check_data(app: App, data: Data) -> None:
     """Raise `InvalidInput` for data that no spell may contain (docs/protocol.md, section 2).
 
-    Spells contain no floats and no CBOR tags. A token's amount is an integer from 1 to `MAX_UNITS`,
-    and `True` does not count as 1.
+    A spell is a transaction's list of charms. It has no floats and no CBOR tags. A token's amount
+    is an integer from 1 to `MAX_UNITS`, and `True` does not count as 1.
     """
     if app.tag == TOKEN and (type(data) is not int or not 0 < data <= MAX_UNITS):
         raise InvalidInput(f"token amount: got {str(data)[:40]}, expected 1 to 2^64 - 1")

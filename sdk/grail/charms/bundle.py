@@ -1,9 +1,10 @@
-"""Reads and writes bundles. A bundle describes an app to everybody who checks its spells.
+"""Reads and writes bundles. A bundle describes an app to everybody who checks its transactions.
 
-A bundle lists an app's kinds of state, its actions with their facts and verifying keys, and the
-trusted setup that made these keys (docs/protocol.md, section 5). The SHA-256 of its canonical bytes
-is the app's vk, so an app's id determines its bundle. A port is a guarded output with one state
-(`grail.charms.guarded_coins`). All errors are `SpellIncorrect` with rule DescriptorInvalid.
+A bundle lists an app's kinds of state, its actions, and the trusted setup (docs/protocol.md,
+section 5). Each action has a verifying key and facts: the numbers that its circuit gets from the
+transaction. The SHA-256 of the bundle's canonical bytes is the vk in the app's id. A port is a
+guarded output with one state (`grail.charms.guarded_coins`). All errors are `SpellIncorrect` with
+rule DescriptorInvalid.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
 """Finds the output that contains a spell, and recognises spells of other formats.
 
-See docs/protocol.md, section 2. The output's script is called the envelope. It can be written in
-only one way, so that no spell has two forms. The first bytes of the proof show whether a spell has
-another format, such as that of Charms, the project whose layout Grail Pro adopts.
+A spell says where a transaction's tokens and app states go (docs/protocol.md, section 2). The
+output's script is called the envelope. It can be written in only one way, so that no spell has two
+forms. The first bytes of the proof show whether a spell has another format, such as that of Charms,
+the project whose layout Grail Pro adopts.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ MAGIC = b"GRL1"
 """The first bytes of this project's proofs. They name the format and the version of the rules."""
 
 MAX_PAYLOAD = 65_536
-"""Maximum size in bytes of the payload. Nodes would relay a larger one. A spell with 16 escrows
-has approximately 4,000 bytes."""
+"""Maximum size in bytes of the payload. This is Grail Pro's own limit: nodes would relay more. A
+spell that settles 16 orders has approximately 4,000 bytes."""
 
 
 def spell_outputs(tx: Tx) -> list[int]:

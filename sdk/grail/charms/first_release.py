@@ -1,9 +1,9 @@
 """Support for networks of the first release, in which each operator signed with a separate key.
 
 The operators of these networks sign nothing any more. Users can still open such a network, transfer
-charms, and take deposits back. In such a network, a script with all keys of a roster guards the
-coins, so the guarded addresses change with each roster. If a quorum signed a transaction by that
-script, its spell counts as correct.
+tokens, and take deposits back. There, a script with the keys of all operators (the roster) guards
+the coins, so the guarded addresses change with each roster. A transaction that a quorum signed by
+that script counts as correct.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from grail.types import TxOut
 
 
 def is_first_format(record: Record) -> bool:
-    """Whether the record belongs to a network of the first release."""
+    """Whether this record of rosters belongs to a network of the first release."""
     return bool(record.rosters) and not record.rosters[0].has_group_key
 
 

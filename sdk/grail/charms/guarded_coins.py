@@ -1,10 +1,10 @@
 """Finds the inputs and outputs that a contract guards (docs/protocol.md, section 4).
 
-The quorum signs for them only if the contract's rules hold. There are three roles:
+The operators sign for them only if the rules of the contract (a deployed app) hold. The roles:
 
 - A port is an output at the contract's guarded address that holds one state of the contract.
-- A plain output is an output at the same address that holds sats, but no charms.
-- A row is an escrow that the transaction spends. The spell contains the escrow's terms.
+- A plain output is an output at the same address with sats, but no charms (tokens or states).
+- A row is a spent escrow, such as an order. Its terms are in the spell, the transaction's app data.
 
 Any other output at a guarded address has the role `UNDECLARED`, and makes the spell incorrect.
 """
@@ -101,7 +101,7 @@ class Classes:
         return tuple(place for place in self.places(side) if place.role == PLAIN)
 
     def plain_sats(self, side: int) -> int:
-        """The total sats of the plain inputs or outputs. For zkBTC, this is the vault."""
+        """The total sats of the plain inputs or outputs. For zkBTC, they back the token."""
         return sum(place.holds.sats for place in self.plain(side))
 
     @cached_property
@@ -127,7 +127,7 @@ def classify(  # noqa: PLR0917 - a pure function gets all its data as arguments
 ) -> Classes:
     """Find the inputs and outputs that the contract guards.
 
-    `outputs` are the outputs that the spell covers. `bundle` can be None if the contract guards
+    `outputs` are the outputs that the spell lists. `bundle` can be None if the contract guards
     nothing here.
     """
     scripts = record.guarded(contract, network)

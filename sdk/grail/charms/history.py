@@ -1,6 +1,7 @@
 """Decides what a transaction does to charms, given the charms on its inputs.
 
-See docs/protocol.md, section 11. There are three results:
+Charms are tokens and app states; a transaction's spell lists them (docs/protocol.md, section 11).
+There are three results:
 
 - The spell is correct, and each output gets its charms.
 - There is no correct spell. The outputs get no charms, and the charms on the inputs are burned.
@@ -73,7 +74,7 @@ class Judged:
     """The verdict on one transaction.
 
     - `charms`: charms of each output
-    - `record`: roster record after the transaction
+    - `record`: all rosters (lists of operators) on the chain after the transaction
     - `checked`: result of the check, if the spell is correct
     - `refusal`: error of the check, if the spell is incorrect or data is missing (rules in
       `MISSING`)
@@ -97,7 +98,7 @@ class Judged:
 class Judge:
     """Judges the transactions of one network.
 
-    The index, wallets and enclaves all use this class, so they agree on the charms of each
+    Wallets and enclaves both use this class, so they agree on the charms of each
     transaction. If `history` is "anchored", a transaction counts as correct if a quorum signed it
     (`grail.charms.anchor`). If `history` is "full", each transaction is checked.
     """
@@ -179,7 +180,6 @@ class Judge:
         return True
 
     def _named(self, spell: Spell, record: Record, height: int) -> Record:
-        """The roster record after a transaction that is not checked because a quorum signed it."""
         states = [held[record.zkbtc.nft] for held in spell.outs if record.zkbtc.nft in held]
         return record.extended(read_state(states[0]), height, self.network) if states else record
 

@@ -1,7 +1,8 @@
 """`SpellRule`, the type of the checks that a spell must pass, and helpers to write such a rule.
 
-Rules are objects in an ordered tuple, `grail.charms.rules.RULES`. So a test can leave one out, and
-an operator's configuration or a log of its checks can list them by name.
+A spell says where a transaction's tokens and app states go. Rules are objects in an ordered tuple,
+`grail.charms.rules.RULES`. So a test can leave one out, and an operator's configuration or a log of
+its checks can list them by name.
 """
 
 from __future__ import annotations

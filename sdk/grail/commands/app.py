@@ -50,7 +50,7 @@ def deploy(
     name: Annotated[
         str | None,
         typer.Option(
-            metavar="NAME", help="A name for the app, and for its shares, on this machine."
+            metavar="NAME", help="A name for the app, and for its token, on this machine."
         ),
     ] = None,
     fee_limit: FeeLimit = None,

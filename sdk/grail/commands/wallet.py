@@ -332,8 +332,8 @@ def issue(
 def retry(*, wallet: WalletName, network: Network = None, as_json: Json = False) -> None:
     """Finish interrupted calls.
 
-    Calls that too few operators signed are finished too. Each call completes its original
-    transaction, so nothing is paid twice. To cancel the calls, use give-up.
+    This includes calls that failed because too few operators signed. Each call completes its
+    original transaction, so nothing is paid twice. To cancel the calls, use give-up.
     """
     with opened(network) as net:
         found = net.existing(wallet).retry()
@@ -376,9 +376,9 @@ def raise_fee(
     """Raise the fee of a transaction that waits for a block.
 
     This sends a child transaction, which spends this wallet's output and pays the fee for both
-    (CPFP). If the transaction has no output to this wallet, a replacement with less change is sent.
-    With APP, this raises the fee of this wallet's newest use of the app, and of the app's
-    unconfirmed uses before it.
+    (CPFP). If the transaction has no output to this wallet, a replacement is sent, whose change
+    output is smaller. With APP, this raises the fee of this wallet's newest use of the app, and of
+    the app's unconfirmed uses before it.
     """
     by: Literal["replacement"] | None = "replacement" if replace else None
     with opened(network) as net:

@@ -35,8 +35,8 @@ def backup(*, wallet: WalletName, network: Network = None, as_json: Json = False
 def words(*, wallet: WalletName, network: Network = None, as_json: Json = False) -> None:
     """Show the twelve words of a wallet, to write them down.
 
-    With these words, other wallet programs also find the wallet's coins without charms (BIP 39 and
-    BIP 86).
+    With these words, other wallet programs also find the wallet's bitcoin (BIP 39 and BIP 86). They
+    do not see tokens, and destroy them if they spend a coin that holds some.
     """
     with opened(network) as net:
         found = net.existing(wallet)

@@ -47,7 +47,7 @@ class Arguments:
 
     - `coins`: the guarded coins, in the order of the method's parameters.
     - `private`: the proof's private inputs: all other arguments as numbers, by parameter name.
-    - `escrows`: the outpoints of the escrows that the action settles.
+    - `escrows`: the outpoints of the escrows, such as orders, that the action spends.
     """
 
     coins: tuple[CoinHandle, ...]
@@ -180,7 +180,7 @@ class Reader:
                 _wrong(method, name, value, "True or False", "")
             return int(value)
         if type_ == "Text":
-            # The command line replaces the name of a wallet by the wallet. Undo that.
+            # The command line turns a text into a wallet if a wallet has that name. Undo that.
             value = getattr(value, "name", value)
             if not isinstance(value, str):
                 _wrong(method, name, value, "a short text", "")

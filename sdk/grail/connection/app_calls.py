@@ -75,7 +75,7 @@ async def use(
 def _keyed(
     method: Method, once: str | None, named: dict[str, object]
 ) -> tuple[str | None, dict[str, object]]:
-    """Pass `once` on to the app's method if the method has a parameter of that name."""
+    """If the app's method has a parameter `once`, pass the value there, not to the wallet."""
     if once is not None and "once" in method.parameters:
         return None, {**named, "once": once}
     return once, named

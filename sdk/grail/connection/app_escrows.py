@@ -1,6 +1,6 @@
 """Places escrows for an app, such as orders, and takes them back.
 
-An escrow is a coin that a user leaves for an app, until an action of the app settles it.
+An escrow is a coin that a user leaves for an app, until an action of the app settles (spends) it.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ NOWHERE = OutPoint(Txid(bytes(32)), 0)
 """Placeholder for the outpoint of an order that is not placed yet."""
 
 MUCH = 50_000
-"""An order with more sats than this causes a warning: whoever fills the order keeps the sats."""
+"""Sats in an order above which the user is warned, since whoever fills the order keeps them."""
 
 LIMIT = "least"
 """Name of the field with the minimum that the owner of an order accepts."""

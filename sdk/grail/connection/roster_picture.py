@@ -1,4 +1,4 @@
-"""Draws the operators in a circle, grouped by zone, with a line for each link.
+"""Draws the operators in a circle, grouped by zone (data centre), with a line for each link.
 
 A line joins two operators if the enclaves of both report that their link is open and works. The
 colour of an operator shows its standing: for example, whether it agrees with the others, or was

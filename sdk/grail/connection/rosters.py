@@ -1,4 +1,4 @@
-"""Publishes the next roster, and shows what the operators guard.
+"""Publishes the next roster (list of operators), and shows what the operators guard.
 
 Anybody may publish a roster. The quorum signs the transaction only if the operators agreed on that
 roster. A new roster does not move the guarded coins.
@@ -25,8 +25,8 @@ async def publish_roster(session: Session, account: Account, roster: Roster) -> 
     """Publish the next roster on the chain, signed by the quorum. `account` pays the fee.
 
     The operators must have agreed on exactly this roster. It takes effect k blocks after its
-    transaction is confirmed. Raises `QuorumNotReached`. Raises `InvalidInput` if another
-    transaction that spends the Grail NFT is unconfirmed.
+    transaction is confirmed. Raises `QuorumNotReached`. Raises `InvalidInput` if an earlier
+    roster's transaction is still unconfirmed.
     """
     await session.refresh()
     held = [coin for coin in session.ledger.holders(session.zkbtc.nft) if coin.height is not None]

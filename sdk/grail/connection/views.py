@@ -153,7 +153,7 @@ async def pool_view(session: Session, contract: Contract) -> PoolView:
 
 @dataclass(frozen=True, repr=False)
 class SpellView(Shown):
-    """The spell of a transaction, and whether the spell follows the rules."""
+    """A transaction's spell, which says where tokens and app states go, and its verdict."""
 
     txid: Txid
     spell: Spell | None
@@ -161,7 +161,7 @@ class SpellView(Shown):
     labels: Mapping[App, str]
     proof: str = UNCHECKED
     """`valid` if all rules hold, `invalid` if not, `absent` without a spell. It is `unchecked` if
-    the transaction is from a file, or if the ledger accepted it without a check because a quorum
+    the transaction is from a file, or if it was accepted without a check because the operators
     signed it."""
     flow: Flow | None = None
     """The transaction's coins and signers; None without a network."""
@@ -234,8 +234,8 @@ def read_spell(tx: Tx, verdict: Judged | None = None, labels: Labels | None = No
 async def spell_view(session: Session, txid: Txid) -> SpellView | CharmsView:
     """The spell of a transaction that the node knows.
 
-    The spell may belong to this project, or to the original Charms protocol. Raises `InvalidInput`,
-    `NodeError`.
+    The spell may be in Grail Pro's format, or in that of the separate project Charms. Raises
+    `InvalidInput`, `NodeError`.
     """
     await session.refresh()
     try:

@@ -38,7 +38,7 @@ ELSEWHERE = "a price that was signed for another app, or for another token"
 
 
 class Price:
-    """A parameter of an action: what 10^8 units of a token cost in another token, signed."""
+    """An action's parameter: the signed price of 10^8 units of one token in another token."""
 
     PARTS: ClassVar[tuple[str, ...]] = ("value", "at", "x", "y", "rx", "ry", "s")
     """The names of a price's private inputs, in the order in which a `SignedPrice` has them."""
@@ -259,7 +259,8 @@ class Oracle(Signer):
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
         """Do the same as `Signer.signed()`.
 
-        An oracle with two keys signs with both. An `OracleGroup` uses the last signature.
+        An oracle with two keys (see `__init__`) signs with both. An `OracleGroup` uses the last
+        signature.
         """
         numbers: list[int] = []
         for signer in dict.fromkeys((self._alone, self._in_group)):
@@ -309,7 +310,7 @@ class OracleGroup(Signer):
         which = int(first == known[0]), int(last == known[2])
         signatures = (*one.signed[-3:], *other.signed[-3:])
         signed = (*self._points, self._salt, *which, *signatures, one.value, other.value)
-        # `AgreedPrice` reads "value". Another name keeps it from taking a mean of unequal prices.
+        # A mean of unequal prices is not called "value", so that `AgreedPrice` cannot read it.
         said = "value" if one.value == other.value else "middle"
         names = (said, *AgreedPrice.PARTS[1:], "one", "other")
         return SignedPrice((one.value + other.value) // 2, one.at, signed, names)

@@ -138,7 +138,7 @@ def _refuse(function: FunctionType, line: int, what: str, instead: str) -> NoRet
 
 
 def _check_code(function: FunctionType) -> None:
-    """Check the bytecode of a function without available source. Bytecode shows only some forms."""
+    """Check a function whose source is missing. Its bytecode shows only some forbidden forms."""
     for code in source.codes(function.__code__):
         for step in dis.get_instructions(code):
             called = step.argval if step.opname in {"LOAD_GLOBAL", "LOAD_NAME"} else None

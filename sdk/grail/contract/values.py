@@ -33,8 +33,8 @@ answering: ContextVar[Callable[[Condition], bool]] = ContextVar("who answers an 
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
 
 skipping: ContextVar[bool] = ContextVar("skipping", default=False)
-"""A list of escrows has a fixed length, and is padded with zeros. `grail.contract.branches` tests
-whether the padding changes what a method does. Then `x - 0` and `0 // x` add no constraints."""
+"""True while `grail.contract.branches` tests whether padding a list of orders with zeros changes
+what a method does. During that test, `x - 0` and `0 // x` add no constraints."""
 
 
 def misused(what: str, instead: str) -> NoReturn:
@@ -319,7 +319,7 @@ class Id:
     TYPE: ClassVar[FieldType] = "id"
 
     def __init__(self, field: Field, ref: FieldRef | None = None) -> None:
-        """For a token, `ref` says which field of the app's pool holds its id."""
+        """For a token, `ref` says which field of the app's state holds its id."""
         self.field = field
         self.ref = ref
 
@@ -371,7 +371,7 @@ class Owner(Id):
 
 
 class Token(Id):
-    """A token, such as zkBTC or the shares of an app."""
+    """A token, such as zkBTC or an app's own token."""
 
 
 class OracleKey(Id):

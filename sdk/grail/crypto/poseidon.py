@@ -1,8 +1,8 @@
 """The hash function Poseidon over BN254's scalar field, with circomlib's parameters.
 
 The state has t = inputs + 1 elements, with t from 2 to 17. It starts as (0, inputs), and the hash
-is its first element after the last round. The hashes of a transaction's facts (docs/protocol.md,
-section 6) use t = 17. Circuits compute Poseidon with the same `constants`.
+is its first element after the last round. The numbers that a circuit gets from a transaction are
+hashed with t = 17 (docs/protocol.md, section 6). Circuits use the same `constants`.
 """
 
 from __future__ import annotations

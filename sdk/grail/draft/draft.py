@@ -1,9 +1,9 @@
 """Builds a transaction with charms: add inputs, outputs and actions, then call `assemble`.
 
-A draft makes sure that:
+Charms are tokens and app states on outputs. The spell, in an OP_RETURN, lists them. In a draft:
 
 - every charm on an input is on an output again, unless an action changes it (threats C8, C9),
-- the OP_RETURN and the change come after the spell's outputs,
+- the OP_RETURN and the change output come after the outputs that the spell lists,
 - the fee is right for the size of the transaction with all its witnesses.
 """
 
@@ -119,7 +119,7 @@ class Draft:
             self.spends.append(Spend(coin, sizes.KEY_PATH, guarded=output))
 
     def spend_escrow(self, contract: Contract, coin: Coin, row: Row) -> None:
-        """Spend an escrow with the quorum's signature. `row` names the output that pays the owner.
+        """Spend an escrow, such as an order. `row` has its terms and the output for its owner.
 
         Raises `InvalidInput` if the coin's address does not fit the owner and the terms in `row`.
         """
@@ -167,7 +167,7 @@ class Draft:
         return self.pay(to, sats, rest) if rest else None
 
     def _states_to_keep(self) -> dict[App, Data]:
-        """Return the inputs' states that are on no output yet, except those of guarded coins."""
+        """Return the inputs' app states that are on no output yet, unless the coin is guarded."""
         placed = {app for payment in self.payments for app in payment.charms}
         found: dict[App, Data] = {}
         for spent in self.spends:

@@ -67,12 +67,12 @@ class Terms:
         return cls(account.script, (mark(account.script), *numbers), delay, account.internal_key)
 
     def output(self, context: Context, contract: Contract, roster: Roster) -> TaprootOutput:
-        """Return the escrow's taproot output under this roster."""
+        """Return the escrow's taproot output, guarded by the operators in `roster`."""
         eid = addresses.escrow_id(context.network, bytes(contract), self.owner_script, self.numbers)
         return addresses.escrow(roster, eid, self.delay, self.user_key)
 
     def row(self, input_index: int, output_index: int) -> Row:
-        """Return the spell's row that settles an escrow with these terms."""
+        """Return the entry by which a transaction declares that it settles such an escrow."""
         return Row(
             input_index,
             output_index,

@@ -36,7 +36,7 @@ class Created:
 
 @dataclass(frozen=True, slots=True)
 class Answered:
-    """A passkey's answer, the public key of its keystore entry, and `prf` as in `Created`."""
+    """A passkey's answer, the key that names its stored secret, and `prf` as in `Created`."""
 
     answer: Answer
     owner: XOnlyKey
@@ -47,7 +47,7 @@ class Authenticator(Protocol):
     """Creates passkeys and asks for their answers. Both may wait minutes for the user."""
 
     def create(self, owner: XOnlyKey, name: str) -> Created:
-        """Create a passkey for the owner's entry. The user sees `name`. Raises `Unavailable`."""
+        """Create a passkey for `owner`'s secret. The user sees `name`. Raises `Unavailable`."""
 
     def answer(self, challenge: bytes, name: str) -> Answered:
         """Ask a passkey to sign the challenge. The user sees `name`. Raises `Unavailable`."""

@@ -7,7 +7,7 @@
 H is BIP 340's tagged hash. `role` is 1 for the initiator and 0 for the responder. The link's
 handshake uses the Noise protocol. `transcript` is Noise's handshake hash, which covers the Noise
 keys of both ends, the network and the configuration. The Schnorr key is the enclave's key in the
-roster.
+list of operators.
 
 `document` is an attestation document. It has the nonce above, and the sender's static Noise key as
 its `public_key`. Its `user_data` is a hash of the Schnorr key, the configuration and the network

@@ -1,4 +1,4 @@
-"""Serves the page of one network on this machine, in a separate thread.
+"""Serves the web page of one network on this machine, in a separate thread.
 
 The server outlives a network that stops. Until the network runs again, the page says what to do.
 """
@@ -49,8 +49,8 @@ TABS = 200
 """Maximum number of views that get updates at the same time."""
 
 SHARE = 10
-"""The pause between two updates of a view is at least this many times as long as an update took.
-This leaves processor time for the network's own work."""
+"""Minimum pause between two updates of a view, as a multiple of the time that an update took. This
+leaves processor time for the network's own work."""
 
 STOP_SECONDS = 5.0
 
@@ -122,7 +122,7 @@ class Page(Shown):
 
     @property
     def url(self) -> str:
-        """The page's address, with the token that gives access."""
+        """The page's URL, with the secret that gives access."""
         return f"http://localhost:{self.port}/{self._gate.token}/"
 
     def browse(self) -> bool:
@@ -213,7 +213,7 @@ class Page(Shown):
             )
 
     async def _act(self, action: Action, request: Request) -> Response:
-        """Run an action. Errors are returned as a sheet, or as JSON to a script."""
+        """Handle a POST request. Errors are returned as a page, or as JSON to a script."""
         script = request.headers.get("content-type", "").startswith("application/json")
         try:
             asked = await _sent(request, script=script)
@@ -262,8 +262,8 @@ def _hash(style: str) -> str:
 def _sockets(port: int) -> list[socket.socket]:
     """Open a socket on 127.0.0.1, and reserve the same port on ::1.
 
-    Browsers try ::1 first for localhost. Another program that listened there would get the token.
-    Raises `Unavailable` if the port is taken.
+    Browsers try ::1 first for localhost. Another program that listened there would get the URL's
+    secret. Raises `Unavailable` if the port is taken.
     """
     for _ in range(TRIES):
         listening = socket.socket(socket.AF_INET, socket.SOCK_STREAM)

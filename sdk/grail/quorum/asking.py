@@ -1,7 +1,7 @@
 """Asks several operators in parallel, and verifies the signatures of their refusals.
 
 The caller verifies all other answers. A `Report` records what each operator answered, or that an
-operator did not answer. An operator is given by its index in the roster.
+operator did not answer. An operator is given by its index in the roster, the list of operators.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ SLOW_SECONDS = 600.0
 class Slow:
     """Remembers the members and hosts that recently did not answer in time.
 
-    Callers avoid them. So a dishonest or broken host delays one transaction, but not all.
+    Callers avoid them. So a dishonest or broken operator delays one transaction, not every one.
     """
 
     def __init__(self) -> None:
@@ -93,8 +93,9 @@ class Operators:
     def members(self) -> list[int]:
         """The operators whose messages count: all except the expelled ones.
 
-        An operator counts as expelled if more than `scope.spare` (n - q) others report its
-        expulsion. Among so many reporters, at least one is honest.
+        An operator counts as expelled if more than `scope.spare` others report that it lied. At
+        most `spare` operators (all minus the quorum) may be dishonest, so one of the reports is
+        true.
         """
         spare = self.scope.spare
         return [at for at in range(self.scope.n) if len(self._accused.get(at, ())) <= spare]

@@ -1,8 +1,8 @@
 """Divides a long history into parts, which an enclave checks one after the other.
 
-A history is the ancestors through which a transaction's charms came. Each part has transactions
-with a spell, parents first. The enclave stores its results. So a later part repeats a transaction
-only to show the outputs that are spent in this later part.
+A history is the ancestors through which a transaction's charms (tokens and app states) came. Each
+part has transactions with a spell (a list of charms), parents first. The enclave remembers what it
+has checked. So a part repeats an earlier transaction only if the part spends its outputs.
 
 Full checks of a history use this module, and so do requests with too many ancestors.
 """
@@ -34,14 +34,14 @@ from grail.types import Txid
 PART = 64
 """Maximum number of transactions to check in one part (see `Configuration.max_ancestors`)."""
 _ROOM = MAX_REQUEST // 2
-"""A part is full when its transactions and bundles have this many bytes. The frame also needs room
+"""Bytes of transactions and apps' bundles at which a part is full. The request also needs room
 for Merkle proofs and for one large transaction."""
 
 
 def fitted(
     request: SigningRequest, known: KnownChain, most: int = PART
 ) -> tuple[SigningRequest, list[HistoryPart]]:
-    """Return the request, shrunk to the size limits, and the removed history, to be sent first.
+    """Shrink a request to the limits. Returns it, and the removed history to send before it.
 
     If the request is within all limits, it is returned unchanged, without any parts. One of these
     limits is `most`, the maximum number of transactions with a spell. Raises `InvalidInput` if a

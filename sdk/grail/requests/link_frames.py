@@ -1,4 +1,4 @@
-"""The frames with which hosts carry the messages of links between enclaves.
+"""The frames (a host's requests to its enclave) that carry the messages of links.
 
 A link is an encrypted connection between two enclaves that attested to each other.
 """
@@ -51,7 +51,7 @@ class Tick(Wired):
 
 
 def carry_frame(number: int, message: bytes) -> Frame:
-    """Pass on a message that arrived on a link."""
+    """Return the frame that gives an enclave a message that arrived on a link."""
     return Frame(frames.LINK_CARRY, [number, message])
 
 

@@ -4,10 +4,11 @@
     B -> A   the data that A lacks, and B's question
     A -> B   the data that B lacks
 
-A proof of equivocation is two contradictory heartbeats of one member. The receiver verifies
-everything: heartbeats and proofs by their signatures, and a roster text by its digest on the chain.
-A message has at most one heartbeat and one proof for each member, so no member can use up the space
-of the other members (threat R10). Items that do not fit into a message follow in the next exchange.
+A roster's text lists the operators (members) and the accepted builds. A proof of equivocation is
+two contradictory heartbeats of one member. The receiver verifies everything: heartbeats and proofs
+by their signatures, and a roster text by its digest on the chain. A message has at most one
+heartbeat and one proof for each member, so no member can use up the space of the other members
+(threat R10). Items that do not fit into a message follow in the next exchange.
 """
 
 from __future__ import annotations

@@ -1,21 +1,21 @@
 """One operator's voting state in one epoch, and the rules that change it.
 
-This is the acceptor of a protocol like Paxos, and each enclave runs it. The roster has n operators,
-and its quorum is q. A later ballot can replace a vote, but nothing can take back a signature. So
-operators vote first, and sign later. An operator signs a transaction only after a quorum has voted
-for it in one ballot. Such votes are called a decision. Before the operator signs, it locks the
-decision: it stores the decision, and signs nothing else for the same outputs unless there is a
-higher decision.
+This is the acceptor of a protocol like Paxos, and each enclave runs it. In each epoch, a fixed
+roster of n operators decides, with a quorum of q. A later ballot (attempt to agree) can replace a
+vote, but nothing can take back a signature. So operators vote first, and sign later. An operator
+signs a transaction only after a quorum has voted for it in one ballot. Such votes are called a
+decision. Before the operator signs, it locks the decision: it stores the decision, and signs
+nothing else for the same outputs unless a higher ballot decides otherwise.
 
 Operators vote for a family: all versions of a transaction that differ only in the amount of the
-change. Guarded outpoints are those that only the quorum can spend. A vote, promise or lock covers
-all guarded outpoints of its transaction, or none is made. A refusal changes nothing (threat S34).
-The same request gets the same answer again.
+change output. Guarded outpoints are those that only the quorum can spend. A vote, promise or lock
+always covers all guarded outpoints of its transaction. A refusal changes nothing (threat S34). The
+same request gets the same answer again.
 
-Voting begins in round 0. Before a later round, operators promise to vote in no lower ballot. The
-answer to a request is a signed message or a `Blocker`. A `Blocker` names the ballot or the rival (a
-conflicting transaction) that blocks the request, and has what the caller needs to get the rival
-signed.
+A ballot is a round's number and a family. Voting begins in round 0. Before a later round, operators
+promise to vote in no lower ballot. The answer to a request is a signed message or a `Blocker`. A
+`Blocker` names the ballot or the rival (a conflicting transaction) that blocks the request, and has
+what the caller needs to get the rival signed.
 
 `take_changes` returns what a call has changed. The enclave stores these changes before it sends the
 answer, and `restore` loads them after a restart. So a restart forgets no vote, promise or lock, and
@@ -239,12 +239,12 @@ class Acceptor:
     def commit(
         self, decision: Decision, dealing: bytes, nonces: Commitments, best: BestHeader
     ) -> Commit:
-        """Return the `Commit` for a locked decision, with new nonces for its signature."""
+        """Return the signed message that offers these nonces for signing a locked decision."""
         ballot = decision.round, decision.family, decision.outpoints
         return Commit(self._head(best), *ballot, dealing, nonces).signed(self.key)
 
     def check_package(self, commits: Sequence[Commit], proposal: Proposal) -> Decision:
-        """Rule 5: check the signers' commits (a package), and return the decision that they sign.
+        """Rule 5: check the signers' nonces (`commits`), and return the decision that they sign.
 
         An operator signs only after this check. Raises `Refused` NotCommitted.
         """
@@ -381,7 +381,8 @@ class Acceptor:
     def disinherit(self, decided: Iterable[Decision]) -> None:
         """Delete the locks of earlier epochs, except those in `decided`.
 
-        Call this method when further closing messages show that some inherited locks are false.
+        Call this method when further operators' lists of locks (see `close`) show that some
+        inherited locks are false.
         """
         kept = {each.family for each in decided}
         locks = self.memory.locks.values()
@@ -502,12 +503,10 @@ class Acceptor:
         return sorted(rounds.values(), reverse=True)[spare] if len(rounds) > spare else 0
 
     def _promised_more(self, proposal: Proposal) -> Blocker:
-        """Return the blocker for a transaction whose outpoints are promised to another ballot."""
         highest = max(place.promised for place in self.memory.places(proposal))
         return self._blocked_by("BallotPromised", [highest[1]], proposal)
 
     def _blocked_by(self, rule: str, names: Sequence[Family | None], proposal: Proposal) -> Blocker:
-        """Return a blocker with the first of these families that is a rival and known here."""
         promised = self._highest_round(self.memory.places(proposal))
         for name in names:
             if name is not None and name != proposal.family and name in self.memory.known:

@@ -56,7 +56,7 @@ class Fund(grail.PooledApp):
         tx.require(tx.height > last, "it is not over yet")
         tx.require(tx.sender == gift.owner, "only who gave it takes it back")
         tx.close(gift)
-        self.given -= gift.sats  # needed even now: tx.height may lag, so a `give` can follow
+        self.given -= gift.sats  # still needed: tx.height may lag, so a late `give` can follow
 
     @action
     def collect(self, tx: Call) -> None:

@@ -29,9 +29,9 @@ async def built(
     """Build a transaction that also pays the fees that its unconfirmed ancestors lack.
 
     This at most doubles the fee, unless the user set a higher limit. Operators allow at most `last`
-    unconfirmed ancestors. A transaction with exactly `last` ancestors must pay as high a fee as all
-    of them together. To have fewer ancestors, the transaction leaves out the user's unconfirmed
-    coins if the confirmed ones are enough.
+    unconfirmed ancestors. They keep the last place for a transaction that raises the others' fee:
+    it must pay as much as all its ancestors together. To have fewer ancestors, the transaction
+    leaves out the user's unconfirmed coins if the confirmed ones are enough.
     """
     made = build(purse)
     if own_ancestors(ledger, made):

@@ -1,4 +1,4 @@
-"""The built-in apps: zkBTC, tokens and pools. A session needs them to check spells."""
+"""The built-in apps: zkBTC, tokens and pools. A wallet needs them to check transactions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from grail.dataclasses import dataclass
 class Apps:
     """The project's own apps, which every session knows.
 
-    - `pool`: the bundle of the pool app.
+    - `pool`: the bundle (actions and verifying keys) of the pool app.
     - `pool_about`: the encoded description of the pool app, which tells wallets how to use it.
     - `first_pool`: the bundle of the first release's pool app. Its pools can be read, but not used.
     """

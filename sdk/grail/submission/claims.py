@@ -45,7 +45,7 @@ class Claims:
         """Return the coins of each claim, the newest first. Raises the same errors as `claimed`."""
         open_payments.settle()
         held, known = self._read(), self._by_call
-        # A claim never changes, so its coins are parsed only once: a merge claims thousands.
+        # A claim never changes, so its coins are parsed only once. There can be thousands.
         found = self._by_call = {
             call: known.get(call) or _coins_of(call, held) for call in dict.fromkeys(held.values())
         }

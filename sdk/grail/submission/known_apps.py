@@ -1,8 +1,8 @@
 """Stores the bundles and descriptions of apps. Wallets need them to use an app.
 
 A bundle has an app's verifying keys, and a description tells how to call the app's actions. Missing
-ones are fetched from the operators' hosts. The hosts need not be trusted: the bundle's hash is the
-vk in the app's contract, and the description's hash is in the bundle.
+ones are fetched from the operators' hosts (servers). These need not be trusted: the bundle's hash
+is the vk in the app's id, and the description's hash is in the bundle.
 """
 
 from __future__ import annotations
@@ -66,14 +66,14 @@ class KnownApps:
         return self._shipped.get(vk) or self._store.read(f"{APPS}/{vk.hex()}.about")
 
     async def meet(self, ledger: Ledger, hosts: HostTransport) -> None:
-        """Fetch the bundles that the ledger needs to check spells, each at most once per block."""
+        """Fetch the bundles that the ledger needs for its checks, each at most once per block."""
         while wanted := {
             vk for vk in ledger.missing_bundles() if self._asked.get(vk) != ledger.height
         }:
             self._asked |= dict.fromkeys(wanted, ledger.height)
             for bundle in await self.fetch_bundles(wanted, hosts):
                 ledger.learn(bundle)
-            # with these bundles, the ledger can check more spells, which may need further bundles
+            # now the ledger can check more transactions, which may need further bundles
             await ledger.follow()
 
     async def fetch_bundles(self, wanted: Iterable[bytes], hosts: HostTransport) -> list[Bundle]:

@@ -24,11 +24,10 @@ from grail.wallet.ledger import Ledger, parents_first
 from grail.wire import read
 
 MAX_FILE = 4_500_000
-"""Maximum number of bytes of a stored transaction: the largest signing request, and the
-transaction."""
+"""Maximum number of bytes of a file, which has a transaction and its signing request."""
 
 GIVEN_UP = 1_008
-"""A lost or dropped transaction is deleted this many blocks (a week) after it was published."""
+"""Age in blocks (a week) at which a dropped or double-spent transaction is deleted."""
 
 
 @dataclass(frozen=True)

@@ -18,8 +18,8 @@ from grail.submission.transaction_picture import flow_of
 from grail.submission.unfinished import Unfinished, UnfinishedFolder
 
 REPEAT_BLOCKS = 144
-"""Once an interrupted call's transaction has this many confirmations (a day), an equal call is a
-new payment. Without this limit, the call for next month's rent would count as a repetition of this
+"""Confirmations (a day) of an interrupted call's transaction, after which an equal call is a new
+payment. Without this limit, the call for next month's rent would count as a repetition of this
 month's call, and would pay nothing. Payments with a key (`once=`) have no such limit."""
 
 RECOVERY = "recovery"

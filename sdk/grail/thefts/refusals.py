@@ -28,7 +28,7 @@ quorum took, plus this many seconds."""
 
 @dataclass(frozen=True)
 class Answers:
-    """The answers of the operators, by their positions in the roster.
+    """The answers of the operators, by their positions in the list of operators.
 
     - `refusals`: signed refusals
     - `agreed`: operators that agreed
@@ -43,7 +43,7 @@ class Answers:
 async def ask_all(
     session: Session, frame: Frame, transport: Transport, operators: int, what: str
 ) -> Answers:
-    """Send a frame to operators 0 to `operators` - 1, and verify the signatures of their refusals.
+    """Send a request to the first `operators` operators, and verify their signed refusals.
 
     The answers are stored in the session's request log, under the title `what`.
     """

@@ -70,7 +70,7 @@ def learn_owners(labels: Labels, chain: Chain) -> None:
 def scripts(store: Store, chain: Chain, files: Sequence[str] | None = None) -> dict[bytes, str]:
     """The names of this machine's wallets by their scripts, or only of those in `files`.
 
-    A wallet with two names has the first one. The key in each file is derived only once.
+    A key that is stored under two names gets the first name. Each file is parsed only once.
     """
     found: dict[bytes, str] = {}
     for file in store.names(WALLETS) if files is None else files:
@@ -135,7 +135,6 @@ def script_of(payee: Payee, store: Store, chain: Chain) -> bytes:
 
 
 def _of_another_network(address: str, chain: Chain) -> str:
-    """A hint if the text is an address of another network, else an empty text."""
     for hrp, name in (("bc", "the main network"), ("tb", "a test network"), ("bcrt", "regtest")):
         if hrp != chain.hrp:
             try:

@@ -98,7 +98,7 @@ def proof_json(proof: bytes) -> str:
 
 
 def proof_from_json(text: str | bytes) -> bytes:
-    """Return the proof in a `proof.json`, which has 128 bytes.
+    """Return the proof in a `proof.json`, as 128 bytes.
 
     Raises: DecodeError; ProofInvalid when a point is not on its curve or is the identity.
     """
@@ -299,7 +299,7 @@ def inspect_r1cs(raw: bytes) -> Inspection:
 def read_r1cs(raw: bytes) -> R1cs:
     """Read a constraint system. Raises: DecodeError.
 
-    Public outputs become public inputs. If a combination contains a wire several times, the
+    Public outputs become public inputs. If a linear combination contains a wire several times, the
     coefficients are added, as provers do.
     """
     info = native.r1cs_info(raw)  # checks the whole file, so the code below need not

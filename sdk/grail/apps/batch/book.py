@@ -50,8 +50,8 @@ class Reserves:
     def fitting(self, offers: Sequence[Offer], most: int = MAX_ROWS) -> list[int]:
         """The indexes of the offers that one clearing can fill without going below any limit.
 
-        Offers that pay more sats come first. Each removed offer changes the price for all others.
-        So offers that miss their limit are removed one at a time, beginning with the offer that is
+        Offers that pay more sats come first. Offers that miss their limit are removed. Each removal
+        changes the price for all others, so they go one at a time, beginning with the offer that is
         furthest below its limit. At the end, each removed offer is added again if it fits.
         """
         waiting = sorted(range(len(offers)), key=lambda i: (-offers[i].sats, i))

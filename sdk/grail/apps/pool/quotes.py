@@ -25,7 +25,7 @@ MAX_AMOUNT = (1 << 64) - 1
 
 @cache
 def first_pool() -> Bundle:
-    """The published bundle of the pools of the first release."""
+    """The bundle (actions and verifying keys) of the first release's pools."""
     return Bundle.parse((Path(__file__).parent / "first_pool.bundle").read_bytes())
 
 
@@ -93,10 +93,10 @@ def quote_swap(state: PoolState, amount_in: int, side: Side) -> SwapQuote:
 
 
 def without_surplus(state: PoolState, quote: SwapQuote) -> SwapQuote:
-    """The quote for the smallest payment that buys as much, if it saves more than a tenth.
+    """The quote for the smallest payment that buys the same, if that saves more than 10 %.
 
-    Otherwise returns `quote`. Amounts are rounded to whole units, so a smaller payment can buy as
-    much if the other token has few units.
+    Otherwise returns `quote`. Amounts are rounded to whole units, so several payments can buy the
+    same amount of a token that has few units.
     """
     reserve_in, reserve_out = state.reserves(quote.side)
     # Invert the formula of `quote_swap`: compute `after_fee` from `taken`, rounded up.

@@ -1,7 +1,8 @@
 """Peg-out: units of zkBTC are burned, and the vault pays out as many sats.
 
-The owner of the units pays the fee: payout = burned amount - fee. The vault shrinks by the burned
-amount. The owner keeps the sats that were in the same outputs as the units.
+The vault is the guarded bitcoin that backs zkBTC. The owner of the units pays the fee: payout =
+burned amount - fee. The vault shrinks by the burned amount. The owner keeps the sats that were in
+the same outputs as the units.
 """
 
 from __future__ import annotations
@@ -57,8 +58,8 @@ def draft_peg_out(
 ) -> Assembled:
     """Draft the transaction that burns `burn` units, and pays the sats to `pay_to`.
 
-    The other charms and sats on the spent coins go back to the purse. If these sats are too few for
-    an output of their own, they are added to the payout. Raises `InsufficientFunds`, and
+    The other tokens and sats on the user's spent coins go back to the user. If these sats are too
+    few for an output of their own, they are added to the payout. Raises `InsufficientFunds`, and
     `InvalidInput` if the payout would be dust.
     """
     if burn <= 0:

@@ -1,7 +1,8 @@
 """The versions of the upstream project, Charms. To support a new version, add a row to `TABLE`.
 
-Each version has its own program that checks spells. Charms proves a run of this program with SP1, a
-zero-knowledge virtual machine. The proof names the program's digest, and so the version's rules.
+Each version has its own program that checks spells (a transaction's token and app data). Charms
+proves a run of this program with SP1, a zero-knowledge virtual machine. The proof names the
+program's digest, which fixes the rules.
 """
 
 from __future__ import annotations

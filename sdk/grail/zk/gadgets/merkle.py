@@ -50,7 +50,7 @@ def assert_member(
     rights: Sequence[Bool | bool],
     root: Field | int,
 ) -> None:
-    """Assert that `value` is a leaf of the tree with this `root`. `rights` are its index's bits.
+    """Assert that `value` is a leaf of the tree with this `root`. See `merkle_root` for the rest.
 
     Raises: InvalidInput as `merkle_root` does; Unsatisfied when all values are constants and the
     root is wrong.
