@@ -92,7 +92,6 @@ def main() -> int:
 
 
 def _upgrade(devnet: Devnet) -> None:
-    """Move the network to the installed version. If that fails, stop the network."""
     try:
         devnet.upgrade(_tell_progress)
     except BaseException:

@@ -40,8 +40,8 @@ START_SECONDS = 30.0
 busy machine."""
 
 PROBE_BYTES = 1_000
-"""Size of the output that tests whether a node is suitable. A spell with two proofs has
-approximately 900 bytes."""
+"""Size of the output that tests whether a node is suitable. An app's OP_RETURN (its spell) with two
+proofs has approximately 900 bytes."""
 
 
 def command(binary: Path, folder: Path, port: int, *, again: bool = False) -> list[str]:
@@ -165,7 +165,6 @@ async def _indexed(node: Node) -> bool:
 
 
 def _reason(log: str) -> str:
-    """Return the line of a log that names the cause: the last error, or else the last line."""
     lines = [line for line in log.splitlines() if line.strip()]
     errors = [line for line in lines if "rror" in line]
     return (errors or lines or ["its log is empty"])[-1]

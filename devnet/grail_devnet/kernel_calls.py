@@ -33,16 +33,13 @@ def pidfd_open(pid: int) -> int:
 
 
 def pidfd_send_signal(handle: int, number: int) -> None:
-    """Send a signal to the process of a descriptor from `pidfd_open()`.
-
-    Raises `ProcessLookupError`.
-    """
+    """Send a signal to a process that `pidfd_open()` opened. Raises `ProcessLookupError`."""
     _checked(_LIBC.syscall(_PIDFD_SEND_SIGNAL, handle, number, None, 0))
 
 
 def memory_file(name: str) -> int:
-    """Return the descriptor of a new file in memory.
+    """Return the file descriptor of a new file in memory.
 
-    A child process has the descriptor only if it is passed to the child explicitly.
+    A child process has the file descriptor only if it is passed to the child explicitly.
     """
     return _checked(_LIBC.memfd_create(name.encode(), _MFD_CLOEXEC))

@@ -1,7 +1,7 @@
 """Starts a devnet: the Bitcoin node, the enclaves and their hosts, the first roster, and zkBTC.
 
-Independent steps run at the same time. For example, the circuits compile while the node starts, and
-all operators start together.
+An operator's node is not a Bitcoin node, but one host with its enclave. The roster is the list of
+operators. Independent steps run at the same time: the circuits compile while bitcoind starts.
 """
 
 from __future__ import annotations
@@ -38,8 +38,7 @@ from grail_devnet.state import StateFolder
 from grail_devnet.zones import ZONES, check, nodes_of, zones_of
 
 READY_SECONDS = 240.0
-"""Timeout in seconds until all operators answer. On two processors this usually takes 10 to 30 s.
-"""
+"""Timeout in seconds until all operators answer. On two processors, 10 to 30 s are usual."""
 
 Progress = Callable[[str], None]
 
@@ -49,8 +48,8 @@ class Plan:
     """The size and the options of a network that will be started.
 
     - `deploy`: whether to deploy zkBTC. Without the deploy, the network has only a roster.
-    - `rogue`: name of an operator that runs a faulty build, which the network accepts.
-    - `replicas`, `zones`: each operator has `replicas` enclaves, in different zones.
+    - `rogue`: name of an operator that runs a faulty build. The network accepts this build too.
+    - `replicas`, `zones`: each operator has `replicas` enclaves, in different data centres.
 
     Raises `InvalidInput`.
     """
@@ -84,7 +83,7 @@ class Plan:
 
     @property
     def nodes(self) -> list[str]:
-        """The names of all nodes: each operator's first node, then each operator's second node."""
+        """The names of the operators' nodes: all first nodes, then all second nodes, and so on."""
         found = [
             list(nodes_of(name, self.zones_of(index)).values())
             for index, name in enumerate(self.names)
@@ -101,10 +100,10 @@ class Started:
     backend: ProcessBackend
     progress: Progress
     token: str = field(default_factory=lambda: secrets.token_urlsafe(32), repr=False)
-    """The token that wallets send to hosts. Hosts call each other with another token, so that
-    wallets cannot use up the quota for those calls."""
+    """The access token that wallets send to hosts. Hosts call each other with another token, so
+    that wallets cannot use up the quota for those calls."""
     key_port: int = 0
-    """The port of the key service."""
+    """The port of the emulated AWS KMS."""
 
     async def run(self, name: str, manager: tuple[int, int]) -> NetworkFile:
         """Start the network. When this returns, clients can connect."""
@@ -153,7 +152,7 @@ class Started:
     async def _node_app_and_image(
         self, node: Node, binary: Path, port: int
     ) -> tuple[CompiledApp, Faucet, Launcher]:
-        """Start the node, compile zkBTC and make the enclaves' image at the same time."""
+        """Start bitcoind, compile zkBTC and make the enclaves' image at the same time."""
         self.backend.start(
             bitcoind_process.NAME,
             {"bitcoind": bitcoind_process.command(binary, self.folder.node, port)},
@@ -302,5 +301,5 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
 
 
 def zkbtc() -> CompiledApp:
-    """Return zkBTC, compiled with the devnet's setup. Its Groth16 keys are cached."""
+    """Return zkBTC, compiled. Its Groth16 keys are for devnets only, and are cached."""
     return compile_app(ZkBtc)

@@ -1,8 +1,9 @@
 """Requests that a thief could send. The demo and the tests show that operators refuse them.
 
-Each attack is a frame for the operators, and the name of the rule by which they must refuse it. The
-SDK's own checks are left out, because a thief would not use them. A *row* is the part of a spell
-that names a deposit and the output that pays the depositor.
+Each attack is a request (frame) for the operators, and the name of the rule by which they must
+refuse it. The SDK's own checks are left out, because a thief would not use them. A *spell* is the
+OP_RETURN that says which tokens and states (charms) each output holds. Its *row* names a deposit
+and the output that pays the depositor.
 """
 
 from __future__ import annotations
@@ -54,7 +55,6 @@ def _purse(session: Session, account: Account) -> Purse:
 async def _swap(
     session: Session, account: Account, pool: Contract, give: App, amount: int
 ) -> Assembled:
-    """Return an honest swap with its proof."""
     app, port = await find_app(session, pool), pool_port(session, pool)
     private = {"amount": amount, "a_to_b": int(port.side(give) is Side.A)}
     method = app.description.method("swap")
@@ -102,7 +102,7 @@ async def _peg_in(session: Session, pending: PendingDeposit) -> tuple[Assembled,
 
 
 async def inflated_mint(session: Session, pending: PendingDeposit) -> Attack:
-    """Return a peg-in that mints more than the vault gains, with the proof of an honest peg-in."""
+    """Return a peg-in that mints more than was deposited, with the proof of an honest peg-in."""
     honest, _ = await _peg_in(session, pending)
     token = session.zkbtc.token
     if honest.spell is None:
@@ -153,7 +153,7 @@ def _paying(honest: Assembled, thief: Account) -> Assembled:
 async def unproven_move(session: Session, thief: Account, pool: Contract) -> Attack:
     """Return a transaction that gives a thief the pool's coin, with its charms unchanged.
 
-    The rules of Charms alone would allow this as a simple transfer.
+    Charms in a wallet may move like this without a proof, but those of an app may not.
     """
     await session.refresh()
     port = pool_port(session, pool)

@@ -1,7 +1,8 @@
 """The transactions of a request: their heights, their charms, and whether a quorum signed them.
 
-See docs/protocol.md, sections 9 (steps 4 and 7), 11 and 12. A transaction without a spell has no
-charms. For a transaction with a spell, the charms come from one of these sources:
+See docs/protocol.md, sections 9 (steps 4 and 7), 11 and 12. A spell is an OP_RETURN that puts
+tokens and states (charms) on a transaction's outputs. A transaction without a spell has no charms.
+For a transaction with a spell, the charms come from one of these sources:
 
 - The cache, if the transaction has been checked before.
 - The spell itself, if a quorum signed the transaction. Such a transaction is called an anchor.
@@ -232,7 +233,7 @@ class History:
         return Verdict(_as_spelled(tx, found), whole=False)
 
     def _fully(self, txid: Txid, above: Mapping[Txid, Verdict], batch: ProofBatch) -> Verdict:
-        """Return the result of a full check, with the rosters as of the transaction's height."""
+        """Return the result of a full check, with the operators as of the transaction's height."""
         tx, height = self.tx(txid), self.height(txid)
         if height is None:
             raise _invalid(txid, "it is neither confirmed nor signed by the quorum")
@@ -277,7 +278,6 @@ class History:
         return True
 
     def _spelled(self, txid: Txid) -> Spell | None:
-        """Return the spell of the transaction, or None if it has no valid spell."""
         try:
             return self._spells.get(txid) or spell.parse(self.tx(txid))
         except SpellIncorrect:

@@ -1,4 +1,4 @@
-"""Decides whether a key of the key service may encrypt an operator's records.
+"""Decides whether a key in AWS KMS is safe enough to encrypt the data that an enclave stores.
 
 The key's policy must let only accepted builds of the enclave use the key. It must let nobody change
 the policy, not even the key's owner, because the owner's credentials can be stolen. So it may allow
@@ -23,8 +23,8 @@ HARMLESS: Final = frozenset(
         *("kms:enablekey", "kms:disablekey", "kms:schedulekeydeletion", "kms:cancelkeydeletion"),
     }
 )
-"""Actions that read the key's settings, or that disable the key. Disabling the key can cost an
-operator its seat, but it reveals no secret."""
+"""Actions that read the key's settings, or that disable or delete the key, or undo that. Without
+the key an operator may have to leave the network, but no secret is revealed."""
 
 IMAGE: Final = frozenset({"kms:recipientattestation:imagesha384", "kms:recipientattestation:pcr0"})
 """The condition keys that name a build. They match only calls with an attestation document of an
@@ -94,10 +94,7 @@ def _check_allowed(statement: Mapping[str, Any], images: Collection[str]) -> Non
 
 
 def _images(condition: Any) -> set[str]:
-    """Return the builds that a condition names.
-
-    The result is empty if the condition does not limit the callers to certain builds.
-    """
+    """Return the builds to which a condition limits the callers. Empty if it sets no such limit."""
     found = set()
     for operator, pairs in condition.items() if isinstance(condition, dict) else ():
         if operator in EQUAL and isinstance(pairs, dict):

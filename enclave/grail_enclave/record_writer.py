@@ -1,6 +1,6 @@
 """Encrypts an enclave's changed records, and waits for the host to store them before each reply.
 
-So the operator's next process knows everything that this process promised. If several replies are
+So after a restart, the enclave knows everything that it promised in a reply. If several replies are
 waiting, their changes are stored together.
 """
 
@@ -24,7 +24,7 @@ seconds."""
 class Keeper:
     """Sends the changes of `records` to the host for storage.
 
-    - `opening`: the number that the host gave to this process when it opened the store.
+    - `opening`: the number that each write must show. This process got it by opening the store.
     - `unsealed`: rows to write without encryption, in the first write. None deletes a row.
     - `lost`: a future that raises `StoreTaken` if another enclave of the operator has opened the
       store. This enclave can then promise nothing more, and must end.

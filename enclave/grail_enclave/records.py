@@ -1,6 +1,6 @@
 """The data that an enclave needs again after a restart.
 
-The data are in memory, unencrypted. Writing them does not wait for the disk. After each frame,
+The data are in memory, unencrypted. Writing them does not wait for the disk. After each request,
 `record_writer` encrypts the changes, and has the host store them before the answer is sent.
 """
 
@@ -51,7 +51,7 @@ class Records:
     def items(self, prefix: bytes = b"") -> list[tuple[bytes, bytes]]:
         """Return all names with this prefix and their values, sorted by name.
 
-        This searches all names. So call it when a process starts, not for each frame.
+        This searches all names. So call it when a process starts, not for each request.
         """
         return sorted(pair for pair in self._values.items() if pair[0].startswith(prefix))
 

@@ -46,7 +46,7 @@ class ParentHeights:
 
 @dataclass(frozen=True, slots=True)
 class Charmed:
-    """Step 7: every input with its charms."""
+    """Step 7: every input with its tokens and states (its charms)."""
 
     prevouts: tuple[Prevout, ...]
 

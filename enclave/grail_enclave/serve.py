@@ -1,12 +1,12 @@
 """The enclave's socket, which takes frames and sends replies, one at a time.
 
-A frame is a u32 little-endian length, followed by that number of bytes. No peer can stop the server
-(threat A14). The length is checked before memory is allocated. The whole frame must arrive within a
-deadline, however slowly it is sent. An error closes only its own connection. Deadlines use the
-event loop's monotonic clock.
+A frame is one request: a u32 little-endian length, followed by that number of bytes. No peer can
+stop the server (threat A14). The length is checked before memory is allocated. The whole frame must
+arrive within a deadline, however slowly it is sent. An error closes only its own connection.
+Deadlines use the event loop's monotonic clock.
 
-On a unix socket, only the user of this process may connect (threat D9). On vsock, only the
-enclave's parent may connect.
+On a unix socket, only the user of this process may connect (threat D9). On vsock, only the machine
+that started the enclave may connect.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class Server:
         frame_deadline: float = FRAME_DEADLINE,
         idle_deadline: float = IDLE_DEADLINE,
     ) -> None:
-        """`keep` is awaited before each reply. It returns once all changed records are stored."""
+        """`keep` is awaited before each reply. It returns once the enclave's changes are stored."""
         self._path = path
         self._answer = answer
         self._keep = keep

@@ -1,8 +1,8 @@
 """Lets an enclave wait on standby, with almost none of its code in memory.
 
-An operator may have enclaves in several zones, and only one of them works at a time
-(docs/clusters.md). Each enclave first asks its host for permission to work (its *turn*). The host
-answers once no other enclave of the operator works.
+An operator may have enclaves in several data centres, and only one enclave works at a time
+(docs/clusters.md). Each enclave first asks its host, the process beside it, for permission to work
+(its *turn*). The host answers once no other enclave of the operator works.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from grail_enclave.sockets import Address, connected
 
 TURN: Final = b"\x82\x64turn\xf6"
 GIVEN: Final = b"\x82\x62ok\xf6"
-"""The call `turn` and its answer (see `host_calls`) in CBOR, whose encoder is not loaded yet."""
+"""The call `turn` and its answer (see `host_calls`), as bytes: standby loads no CBOR encoder."""
 
 START_SECONDS: Final = 60.0
 """Maximum number of seconds that an enclave waits for its host, at the start and after the host has

@@ -79,7 +79,6 @@ class Guard:
         return None
 
     def _known(self, authorization: list[bytes]) -> str:
-        """The name of the request's token, or an empty string if there is no valid token."""
         if len(authorization) != 1:
             return ""
         scheme, _, given = authorization[0].partition(b" ")

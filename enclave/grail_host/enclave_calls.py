@@ -1,9 +1,9 @@
 """Answers the calls of an enclave to its host.
 
-The host stores the enclave's records, and connects the enclave to the key service. On AWS Nitro,
-the host also gives the enclave its configuration, and logs why the enclave ends.
-`grail_enclave.host_calls` defines the calls. Calls to the store run in one separate thread, so that
-a slow disk does not block the host.
+The host is the untrusted process beside the enclave. It stores the enclave's encrypted records, and
+connects the enclave to the key service (AWS KMS). On AWS Nitro, the host also gives the enclave its
+configuration, and logs why the enclave ends. `grail_enclave.host_calls` defines the calls. Calls to
+the store run in one separate thread, so that a slow disk does not block the host.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class EnclaveCalls:
     - `place`: the store, which is a file or the address of a database
     - `keys`: returns the operator's keys at the key service. The first key protects new records.
       Older records may need the other keys.
-    - `lease`: decides which machine works, if the operator has machines in several zones
+    - `lease`: decides which machine works, if the operator has machines in several data centres
     - `configuration`: the path of the enclave's configuration, for an enclave that cannot read
       files
     """
@@ -184,7 +184,6 @@ class EnclaveCalls:
         return KeyAccess(key.arn, identity, secret, token, date, root)
 
     def _key(self, arn: str | None) -> KeySettings:
-        """The settings of the key with this ARN, or of the first key if `arn` is None."""
         for key in self._keys():
             if arn in (None, key.arn):
                 return key

@@ -1,4 +1,4 @@
-"""An operator's host without its sockets: creates its components, and runs their loops."""
+"""Creates the parts of a host, the untrusted process beside an enclave, and runs their loops."""
 
 from __future__ import annotations
 
@@ -95,8 +95,8 @@ class OperatorHost:
     async def _resumed(self) -> None:
         """After a restart, watch the transactions in the journal again.
 
-        The enclave refuses the report of a spend if it lacks the header of the spend's block. So
-        this method first waits until `Conflicts` has sent the headers.
+        The host reports to the enclave when a block spends their coins. The enclave needs that
+        block's header, so this method first waits until `Conflicts` has sent the headers.
         """
         requests = self._finisher.resume()
         await self._conflicts.looked.wait()

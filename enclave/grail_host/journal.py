@@ -1,12 +1,13 @@
 """Stores the transactions that an enclave has locked, so that a restarted host can finish them.
 
-Each file has a `commit` frame, which is the request by which the enclave locked a transaction. The
-file is deleted when the transaction, or a conflicting one, is k blocks deep. Until then the host
-must search new blocks for either transaction, and report it to the enclave. Without that report,
-the enclave would keep its lock, and refuse new requests once it has too many locks (threat S33).
+An enclave locks a transaction that a quorum voted for, and then refuses conflicting ones. Each file
+has the request (a `commit` frame) that caused one lock. The file is deleted when the transaction,
+or a conflicting one, is so deep in the chain that it is final. Until then the host must search new
+blocks for either transaction, and report it to the enclave. Without that report, the enclave would
+keep its lock, and refuse new requests once it has too many locks (threat S33).
 
 A lost or changed file does not affect safety, since the enclave checks the votes in each file.
-Each file is named after the transaction's family, which stays the same if only the change differs.
+Each file is named after the transaction's family: a hash that ignores the change output's amount.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The settings of an operator's host. They do not affect what the enclave decides."""
+"""The settings of an operator's host, the untrusted process beside its enclave.
+
+They do not affect what the enclave decides.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ LOOPBACK = "127.0.0.1"
 """The only address at which a host listens (threat D4)."""
 
 MIN_TOKEN = 32
-"""Minimum number of characters of a token: 128 bits in hex."""
+"""Minimum number of characters of an access token: 128 bits in hex."""
 
 
 class NodeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -38,7 +41,7 @@ class KeySettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     - `credentials`: the path of a file that `aws configure export-credentials --format process`
       wrote
-    - `server`: host and port of the key service
+    - `server`: address and port of AWS KMS, the key service
     - `root`: the path of the key service's root certificate. Only a devnet needs it
     """
 
@@ -54,7 +57,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     socket          address at which the enclave listens: a path, or `vsock:CID:PORT` on Nitro
     calls           address at which the enclave calls its host, to reach `store` and key service
     port            port of the API on 127.0.0.1
-    token, tokens   tokens for the API, each with its own quota. Give the other operators' hosts a
+    token, tokens   access tokens, each with its own quota. Give the other operators' hosts a
                     token that no wallet uses
     configuration   path of the enclave's configuration
     node            the operator's own Bitcoin node
@@ -71,9 +74,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     store           the enclave's encrypted records: an SQLite file, or a `postgresql://` address
     key             KMS key that encrypts these records. A change applies when the enclave restarts
     earlier_keys    other keys with which records may still be encrypted
-    zone            zone of this machine, if the operator has machines in several zones. One machine
-                    works, and another one takes over after `takeover_after` seconds of silence
-                    (docs/clusters.md)
+    zone            this machine's data centre, if the operator uses several. One machine works, and
+                    another takes over after `takeover_after` seconds of silence (docs/clusters.md)
     """
 
     socket: str

@@ -148,7 +148,6 @@ def _comparison(own: tuple[Field[Any], ...]) -> dict[str, Callable[..., Any]]:
 
 
 def _reader(names: list[str]) -> Callable[[object], object]:
-    """A function that reads these attributes. Several attributes are returned as a tuple."""
     return attrgetter(*names) if names else lambda _: ()
 
 

@@ -58,7 +58,7 @@ class Store(Protocol):
     def read(self, name: str, *, secret: bool = False) -> bytes | None:
         """The bytes of a file, or None if the file does not exist.
 
-        Set `secret` for keys. Files that other users could have read are then refused.
+        Set `secret` for keys. The file is then refused if this machine's other users can read it.
         """
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:
@@ -208,7 +208,6 @@ class MemoryStore:
             return sorted(self._folders.get(folder, ()))
 
     def _place(self, name: str) -> tuple[dict[str, bytes], str]:
-        """The files of the folder that has this file, and the file's name in that folder."""
         folder, _, file = name.rpartition("/")
         return self._folders.setdefault(folder, {}), file
 

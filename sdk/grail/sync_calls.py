@@ -38,17 +38,16 @@ T = TypeVar("T")
 P = ParamSpec("P")
 
 STOPPING_SECONDS = 5.0
-"""After Ctrl-C, the caller waits at most this many seconds for the call (such as a proof) to
-end."""
+"""Maximum number of seconds to wait after Ctrl-C for the end of a call, such as a proof."""
 
 
 ENDING_SECONDS = 60.0
 """Maximum number of seconds that a new call waits for the end of an interrupted call."""
 
 SETTLING_SECONDS = (0.002, 0.5)
-"""The event loop closes a call's payment records (`grail.open_payments`) this many seconds after
-the call. There are two attempts, because a record stays open until the caller has the result. The
-records should not stay open, because other programs read them too."""
+"""Seconds after a call at which the event loop tries to take its payments off the list of
+unfinished ones (`grail.open_payments`). It tries twice, because a payment stays there until the
+caller has the result. It should not stay longer, because other programs read the list too."""
 
 
 class Portal:

@@ -1,11 +1,12 @@
 """Copies the files of a stopped network for other machines, and describes its containers.
 
-    images/1        the enclaves' measured files, one folder for each build
+    images/1        the files that enclaves run, one folder for each build
     seed/NAME       the files with which a container starts; the container works on its own copy
     Dockerfile      two images: `enclave` contains images/, `network` contains seed/
 
 Commands, keys and ports are the same as on this machine. An operator has three containers: the
-host, the enclave, and the enclave's security module. They connect by sockets in a shared folder.
+enclave, its untrusted host, and the security module that attests it. They share a folder of
+sockets.
 """
 
 from __future__ import annotations
@@ -118,8 +119,8 @@ class Operator:
 class Plan:
     """All containers of a network.
 
-    The operators share `node`, the Bitcoin node, and `keys`, the key service. `lab` runs JupyterLab
-    for users.
+    The operators share `node`, the Bitcoin node, and `keys`, the emulated AWS KMS. `lab` runs
+    JupyterLab for users.
     """
 
     name: str
@@ -269,7 +270,6 @@ def _node_files(folder: StateFolder, seed: Path) -> str:
 
 
 def _node_command(folder: StateFolder, file: NetworkFile, password: str) -> tuple[str, ...]:
-    """Return the node's command line, with the RPC password's hash."""
     salt = secrets.token_hex(16)
     digest = hmac.new(salt.encode(), password.encode(), hashlib.sha256).hexdigest()
     line = bitcoind_process.command(

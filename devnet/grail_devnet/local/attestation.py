@@ -1,6 +1,6 @@
-"""Emulated security modules for enclaves in this process.
+"""Emulated security modules, which sign attestation documents, for enclaves in this process.
 
-No files are measured here. All enclaves attest to the same invented image. The modules are for
+No files are hashed here: all enclaves attest to the same invented build. The modules are for
 testing how enclaves use attestation documents, links and heartbeats.
 """
 

@@ -1,7 +1,7 @@
 """Emulates Nitro's security modules: `python -m grail_devnet.nsm --socket PATH --module FILE`.
 
-Repeat both options for more security modules. `--kms FOLDER` serves the devnet's key service, with
-or without security modules.
+Repeat both options for more security modules. `--kms FOLDER` serves the devnet's emulated AWS KMS,
+with or without security modules.
 
 Each socket serves one enclave, in a thread of its own. Requests and answers have the same format as
 on the real device. On the socket, each begins with its length, a little-endian u32. The process

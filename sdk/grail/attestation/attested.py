@@ -17,8 +17,8 @@ from grail.dataclasses import dataclass, fields
 from grail.errors import AttestationInvalid
 
 MEASURED: Final = (0, 1, 2)
-"""Indexes of the PCRs that every document must have. They measure the image, the kernel with its
-boot ramdisk, and the application."""
+"""Indexes of the PCRs that every document must have. These are hashes of the image, the kernel with
+its boot ramdisk, and the application."""
 
 ISOLATED = "AWS Nitro Enclaves"
 EMULATED = "emulated, no isolation"

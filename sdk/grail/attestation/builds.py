@@ -1,6 +1,6 @@
 """Reads the PCRs of an enclave build (its measurement) from a file, to accept or verify the build.
 
-Three kinds of files have a measurement:
+PCRs are hashes of the build's files. Three kinds of files have a measurement:
 
 - `grail-enclave.eif`: an image file for AWS Nitro. Its PCRs are computed from its contents.
 - `grail-enclave.json`: the PCRs of an image file, as `make eif` and `nitro-cli describe-eif` write

@@ -10,11 +10,11 @@ sources determine this span:
 - The chain: the median time past of the best header is at most two hours ahead of the present.
 - The monotonic clock: it measures the time that has passed since each reading.
 
-Up to f of the n members may send false readings. Each reading gives an earliest and a latest
-possible time. The enclave discards the f highest of the earliest times, and its span begins at the
-highest one that remains. Likewise it discards the f lowest of the latest times, and its span ends
-at the lowest one that remains. If the present were outside this span, more than f readings would be
-false.
+Up to f of the operators (the members) may send false readings. Each reading gives an earliest and a
+latest possible time. The enclave discards the f highest of the earliest times, and its span begins
+at the highest one that remains. Likewise it discards the f lowest of the latest times, and its span
+ends at the lowest one that remains. If the present were outside this span, more than f readings
+would be false.
 
 With fewer than 2f+1 readings, the enclave uses only the reading of its own module. If that reading
 is missing too, only the chain limits the date. docs/time.md derives how far a host can shift the
@@ -33,8 +33,8 @@ from grail.errors import AttestationInvalid
 from grail.types import XOnlyKey
 
 MODULE_SECONDS: Final = 2.0
-"""Maximum error of an honest module's clock, in seconds. One second is for a leap second that is
-smeared over a day. The other second is for rounding, and for corrections of the clock."""
+"""Maximum error of an honest module's clock, in seconds. One second is for clocks that spread a
+leap second over a day. The other second is for rounding, and for corrections of the clock."""
 DRIFT: Final = 0.001
 """Maximum relative error of the monotonic clock's speed. Linux adjusts the speed by at most 500 ppm
 (MAXFREQ in include/linux/timex.h), and the crystal is off by at most 100 ppm."""
@@ -47,10 +47,7 @@ MAX_READINGS: Final = 1_024
 
 @dataclass(frozen=True, slots=True)
 class Span:
-    """A span of time that contains the present, in seconds since 1970.
-
-    By default it has no bounds.
-    """
+    """A span of time that contains the present, in seconds since 1970. By default, all time."""
 
     low: float = -math.inf
     high: float = math.inf
@@ -133,10 +130,7 @@ class Clock:
         return Span(max(told.low, below), told.high) if below <= told.high else told
 
     def _told(self, now: float) -> Span:
-        """Return the span from the members' readings.
-
-        If there are too few readings, only the reading of this enclave's own module is used.
-        """
+        """Return the span from the members' readings, or else from this enclave's own reading."""
         counted = [each.span(now) for key, each in self._readings.items() if key in self._members]
         if len(counted) > 2 * self._liars:
             return Span(

@@ -1,4 +1,4 @@
-"""Parses the image files that AWS Nitro boots (EIF), and computes their PCRs.
+"""Parses the image files that AWS Nitro boots (EIF), and computes their hashes (PCRs).
 
 A file has a header of 548 bytes, followed by sections. Each section has a header of 12 bytes. All
 numbers are big-endian. AWS defines the PCRs in the README of aws-nitro-enclaves-image-format:

@@ -26,7 +26,7 @@ from grail.types import XOnlyKey
 
 OPERATOR: Final = "grail/attestation/operator/1"
 RESTORED: Final = "grail/attestation/restored/1"
-"""The tag for a restored key. An operator can keep its seat with such a key, but not get a seat."""
+"""The tag for a restored key. With such a key, an operator can stay a member, but not join."""
 
 
 @dataclass(frozen=True, slots=True)

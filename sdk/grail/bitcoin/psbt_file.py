@@ -31,7 +31,7 @@ _UNSAID_IN = {0x06, 0x09, 0x0A, 0x0B, 0x0C, 0x0D, 0x1A, 0xFC}
 participants, and proprietary fields."""
 
 _UNSAID_OUT = {0x00, 0x01, 0x02, 0x06, 0x08, 0xFC}
-"""Fields of outputs that are dropped: scripts and paths of the change, taproot trees, MuSig2
+"""Fields of outputs that are dropped: scripts and paths of change outputs, taproot trees, MuSig2
 participants, and proprietary fields."""
 
 _SIGHASH, _USUAL = 0x03, (b"\x00\x00\x00\x00", b"\x01\x00\x00\x00")
@@ -92,7 +92,6 @@ def _bytes(data: str | bytes) -> bytes:
 
 
 def _map(reader: Reader, what: str, unsaid: set[int]) -> list[Pair]:
-    """Read the fields of a map, and drop those of the types in `unsaid`. Raises `DecodeError`."""
     found: list[Pair] = []
     seen: set[bytes] = set()
     while size := reader.compact_size():

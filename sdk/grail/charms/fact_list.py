@@ -4,9 +4,10 @@ A fact is a number that a verifier computes from the transaction. An action's ci
 that the action lists. See docs/protocol.md, sections 5 and 6.
 
 Each fact is written as `[number, arguments..]`, and the list is sorted by canonical bytes. An
-argument that refers to a token is called an appref. A port is a guarded output that holds a state.
-The list always contains the sats, the state and the tokens of each port, so that no action can
-ignore them. These facts are called automatic.
+argument that refers to a token is called an appref. A port is an output that the operators guard,
+and that holds a state of the app. The list always contains the sats, the state and the tokens of
+each port, so that no action can ignore them. These facts are called automatic. The kind of a port
+is the type of its state.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ ZKBTC = "zkbtc"
 
 
 class Name(IntEnum):
-    """The thirteen kinds of facts (docs/protocol.md, section 6)."""
+    """The names of the thirteen facts (docs/protocol.md, section 6)."""
 
     STATE = 1
     SATS = 2
@@ -91,11 +92,11 @@ class Action:
     """An action of an app, as the app's bundle describes it.
 
     - `ports_in`, `ports_out`: ports that the action spends and makes, as (kind, count) pairs
-    - `plain`: whether the action can spend and make plain outputs
+    - `plain`: whether the action can spend and make guarded outputs that hold only sats
     - `rows`: maximum number of escrows that the action spends
     - `terms`: number of integers in the terms of each of these escrows
     - `pays`, `signers`, `args`: number of public inputs of each type (`grail.charms.public_inputs`)
-    - `changes`: tags of the charms that the action can change
+    - `changes`: what the action can change: "t" for the token's supply, "n" for states
     - `facts`, `vk`: facts that the circuit gets, and the verifying key of its proofs
     """
 

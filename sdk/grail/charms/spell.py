@@ -1,8 +1,9 @@
 """Reads and writes spells, and computes the digest that a proof is made for.
 
-A spell assigns charms to the outputs of a transaction. It is written as canonical CBOR, in the
-layout that version 15 of the Charms project uses. One output contains the spell:
-`OP_RETURN "spell" <[spell, proof]>`. See docs/protocol.md, sections 2 and 3.
+A spell assigns charms (units of a token, or the state of an app) to the outputs of a transaction. A
+contract is one deployed program. Its token and its state count as separate apps. A spell is written
+as canonical CBOR, in the layout that version 15 of the Charms project uses. One output contains the
+spell: `OP_RETURN "spell" <[spell, proof]>`. See docs/protocol.md, sections 2 and 3.
 """
 
 from __future__ import annotations
@@ -266,7 +267,7 @@ def _parse(tx: Tx) -> Spell | None:
 
 
 def vks(txs: Iterable[Tx]) -> set[bytes]:
-    """The vks of all apps that the spells of these transactions list."""
+    """The vk (the hash of the rules) of each app that the spells of these transactions list."""
     found: set[bytes] = set()
     for tx in txs:
         with contextlib.suppress(SpellIncorrect):

@@ -3,9 +3,9 @@
 `grail.connection.deployed_app` has the blocking version of this class.
 
 An app keeps its state and its tokens in guarded coins. The operators sign a transaction that spends
-a guarded coin only if a proof shows that the app's rules hold. One guarded coin is the app's pool.
-The other guarded coins, such as loans, belong to users. An escrow, such as an order, is a coin that
-a user left for the app, until an action of the app settles it.
+a guarded coin only if a proof shows that the app's rules hold. The app's main coin is called its
+pool. The other guarded coins, such as loans, belong to users. An escrow, such as an order, is a
+coin that a user left for the app, until an action of the app settles it.
 
 An action is a method that changes the app. A query is a method that only computes an answer.
 """
@@ -62,7 +62,7 @@ from grail.wallet.ledger import Tokens
 from grail.wallet.payee import Payee, owner_here
 
 JUST_MOVED = 1_000
-"""Refuse a result that others' unconfirmed actions made this much worse (hundredths of a percent).
+"""Maximum loss from other users' unconfirmed actions, in hundredths of a percent of the result.
 
 A larger `slippage` raises this limit. Without a limit, an attacker could move a price just before
 the action, and profit from the user who accepts the new price (front-running).
@@ -218,14 +218,14 @@ class AsyncDeployedApp:
         self._latest: tuple[object, Planned] | None = None
 
     def for_wallet(self, wallet: Sender) -> AsyncDeployedApp:
-        """This app on the wallet's connection. The connections differ if a notebook reconnected."""
+        """This app on the wallet's connection. A notebook that reconnected has two connections."""
         if wallet.session is self.session:
             return self
         return AsyncDeployedApp(wallet.session, self.description, self.contract)
 
     @property
     def name(self) -> str:
-        """The name of the app's shares on this machine, or else the name of the app's class.
+        """The name of the app's own token on this machine, or else the name of the app's class.
 
         The author of the app chose the class's name, and may have copied the name of an app that
         you trust. So if the class's name resembles the name of a token or app on this machine, the
@@ -484,7 +484,7 @@ class AsyncDeployedApp:
         return known[1]
 
     def first_shares(self, arguments: Arguments) -> int:
-        """Number of shares that the app's deployment mints. Raises `Unsatisfied`."""
+        """The units of the app's own token that its deployment mints. Raises `Unsatisfied`."""
         start = self.description.method(DEPLOY)
         return self._on_chain(None).ask(self._asked(start, arguments)).minted
 

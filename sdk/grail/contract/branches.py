@@ -1,8 +1,8 @@
 """Finds the execution paths of an app's method: one for each combination of branches.
 
 This module runs the method once for each path, on the wires (variables) of a temporary circuit
-instead of numbers. Each run shows which facts of the transaction the path reads, which coins it
-takes, and what it does. `grail.contract.pooled_compiler` then compiles each path.
+instead of numbers. Each run shows which values (facts) of the transaction the path reads, which
+coins it takes, and what it does. `grail.contract.pooled_compiler` then compiles each path.
 
 A method may take a list of escrows, here called orders. Its circuit then has a fixed number of
 places (slots) for orders, and a transaction may leave some places empty.

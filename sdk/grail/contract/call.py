@@ -1,7 +1,7 @@
-"""`Call`, the parameter `tx` of an app's methods. With `tx`, a method reads facts and moves tokens.
+"""`Call`, the parameter `tx` of an app's methods. With it, a method reads values and moves tokens.
 
 The app's main coin is called its pool, whatever the app does. An escrow that an action takes is
-also called an order.
+also called an order. Shares are units of the app's own token. Facts are values of the transaction.
 
 Each `Call` is one run of a method. Afterwards, `outcome` lists everything that the guarded outputs
 must hold: each field, each token and the sats. The compiler adds a constraint for each of these.
@@ -64,14 +64,13 @@ from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 
 DEPLOY = "deploy"
-"""Name of the action that creates an app's contract."""
+"""Name of the action that deploys an app."""
 
 STATE = "state"
 """Name of the query that returns an app's current state."""
 
 MAX_QUESTIONS = 24
-"""Maximum number of branches on one execution path. The limit stops loops that branch in each step.
-"""
+"""Maximum number of branches on one execution path. It stops loops that branch in each step."""
 
 
 ANSWERS = (int, Number, Condition, Owner, Token, OracleKey, Seal, type(None))
@@ -80,7 +79,7 @@ ANSWERS = (int, Number, Condition, Owner, Token, OracleKey, Seal, type(None))
 ANOTHER_WAY = "the method goes another way"
 
 NEVER = 1 << 32
-"""In `Call.questions`, marks a branch without a constraint: a later branch implies its result."""
+"""The value in `Call.questions` for a branch without a constraint: a later branch implies it."""
 
 
 @dataclass(frozen=True)
@@ -135,7 +134,7 @@ class Call:
         trial: bool = False,
         places: Places | None = None,
     ) -> None:
-        """`way` has the results of the method's first branches. Later branches are taken as True.
+        """`way` has the results of the method's first conditions. Later ones are taken as True.
 
         A `trial` only finds out what the method reads and does. So it may skip slow checks that
         need no branch, such as the verification of a signature.

@@ -26,7 +26,7 @@ def as_written(name: str, factor: int = 1) -> str:
     """
     if len(name) > LONGEST:
         return name if factor == 1 else ""
-    parts = _BETWEEN.split(name)  # `USD in the pool` becomes one word, so that Python can parse it
+    parts = _BETWEEN.split(name)  # for Python's parser, `USD in the pool` must become one word
     words = [f"_{i}" if i % 2 == 0 and part else part for i, part in enumerate(parts)]
     try:
         found = ast.parse("".join(words), mode="eval").body

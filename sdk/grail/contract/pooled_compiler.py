@@ -125,9 +125,9 @@ class _Compiling:
     def name(self) -> str:
         """Return the app's cache key, or "" if the app must not be cached.
 
-        The key comes from trial runs, which skip slow checks such as signatures. A change to the
-        SDK's own checks still changes the key, by the hash of the SDK's sources. A change to any
-        other check would go unnoticed, so an app with such a check is not cached.
+        The key comes from trial runs, which skip slow checks such as signatures. The key includes
+        the hash of the SDK's sources, so it covers the SDK's own checks. A change to any other
+        check would go unnoticed, so an app with such a check is not cached.
         """
         calls = [call for ways in self.found.values() for call in made(ways)]
         checks = [check for call in calls for check, _ in call.left_out]
@@ -209,7 +209,7 @@ class _Compiling:
         def rule(_: ZkApp, facts: Transaction) -> None:
             call = Call(self.layout, facts, tuple(seen.went), places=seen.places)
             call.run(name)
-            inputs: list[Input] = [None, None]  # the two halves of the spell's digest
+            inputs: list[Input] = [None, None]  # the halves of the transaction's digest
             for fact, width in facts.widths():
                 inputs += [fact] if width == 1 else [(fact, i) for i in range(width)]
             inputs += [private for private, _ in facts.private_inputs]
@@ -262,7 +262,7 @@ def _method(
 
 
 def _means(held: type[Held]) -> tuple[str, ...]:
-    """Return each field's type name. An item of a list field `votes` has `Number[votes]`."""
+    """Return each field's type name. For an item of the list `votes`, it is `Number[votes]`."""
     part = {name: f"[{of}]" for of, several in several_of(held).items() for name in several.names}
     return tuple(f"{t.__name__}{part.get(name, '')}" for name, t in fields_of(held).items())
 
@@ -299,7 +299,7 @@ def _asked(layout: Layout, name: str) -> list[Way | DeadEnd]:
 
 
 def _declared(layout: Layout, rule: Callable[..., None], seen: Call, number: int) -> Any:
-    """Declare one execution path (`rule`) as an action, with the ports and facts that it uses."""
+    """Declare one execution path (`rule`) as an action, with the coins and facts that it uses."""
     kinds = layout.kinds
     gives = Counter(layout.number(type(coin)) for coin in seen.live)
     return zkapp.action(

@@ -26,7 +26,7 @@ AMOUNT_BITS = 64
 
 @dataclass(frozen=True)
 class Port:
-    """A guarded input or output with its state, its sats and its tokens."""
+    """An input or output that the operators guard for the app, with its state, sats and tokens."""
 
     _of: Transaction
     side: int
@@ -80,7 +80,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Payment:
-    """An ordinary output that the spell names: its script, its sats and its units of each token."""
+    """An ordinary output that the action pays: its script, its sats and its units of each token."""
 
     script: Field
     sats: UInt
@@ -123,7 +123,7 @@ class Transaction:
 
     @property
     def elements(self) -> tuple[Field, ...]:
-        """The elements of all facts, in the order of the descriptor."""
+        """The elements of all facts, in the order in which the action lists them."""
         return tuple(element for fact in self._spec.facts for element in self._facts[fact])
 
     def amount(self, fact: Fact, bits: int = AMOUNT_BITS) -> UInt:
@@ -152,12 +152,12 @@ class Transaction:
 
     @property
     def plain_in(self) -> UInt:
-        """Sats in the guarded inputs without charms."""
+        """Sats in the guarded inputs that hold no tokens and no state."""
         return self.amount(Fact(Name.PLAIN, (IN,)))
 
     @property
     def plain_out(self) -> UInt:
-        """Sats in the guarded outputs without charms."""
+        """Sats in the guarded outputs that hold no tokens and no state."""
         return self.amount(Fact(Name.PLAIN, (OUT,)))
 
     @property
@@ -172,7 +172,7 @@ class Transaction:
 
     @property
     def fresh(self) -> Bool:
-        """Whether this transaction creates the contract."""
+        """Whether this transaction deploys the app."""
         return self.typed_bool(self.fact(Fact(Name.FRESH, ())))
 
     @property
@@ -182,16 +182,16 @@ class Transaction:
 
     @property
     def self_id(self) -> Field:
-        """The contract as a field element."""
+        """The id of the deployed app as a field element."""
         return self.fact(Fact(Name.SELF, ()))
 
     @property
     def net(self) -> Field:
-        """The network as a field element."""
+        """The id of the network as a field element."""
         return self.fact(Fact(Name.NET, ()))
 
     def arg(self, i: int) -> UInt:
-        """Return argument `i` of the spell."""
+        """Return the action's public argument `i`."""
         return self.amount(Fact(Name.ARG, (i,)))
 
     def signer(self, i: int) -> Field:
@@ -199,7 +199,7 @@ class Transaction:
         return self.fact(Fact(Name.SIGNER, (i,)))
 
     def pay(self, i: int) -> Payment:
-        """Return payment `i` of the spell."""
+        """Return the action's payment `i`."""
         if i not in self._payments:
             found = [f for f in self._spec.facts if f.number == Name.PAY and f.args[0] == i]
             if not found:

@@ -6,7 +6,7 @@
     course.fee.hint()        # the next hint
     course.fee.solution()    # one way to do it
 
-Each check runs on a separate network in this process, so your network stays as it is.
+A check that sends transactions uses a separate network, so your network stays as it is.
 `course.collect("handed-in")` shows a teacher which student solved which exercise.
 """
 

@@ -1,6 +1,6 @@
-"""Records which exercises a student solved, and collects the records of a class.
+"""Records which exercises a student solved, and collects these records for a teacher.
 
-Each check writes to a file in the folder of the notebook.
+Each check of an answer writes to a file in the folder of the notebook.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def _read(path: Path) -> dict[str, Any]:
 
 @dataclass(frozen=True, repr=False)
 class ClassResults(Table):
-    """The results of a class, with a row for each student and a column for each exercise."""
+    """The results of a course, with a row for each student and a column for each exercise."""
 
     students: dict[str, dict[str, Any]]
     unread: dict[str, str]

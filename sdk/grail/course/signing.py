@@ -1,4 +1,4 @@
-"""Exercises of lesson 12: how shares make one signature, and why no double-spend gets signed."""
+"""Exercises of lesson 12: how signature shares add up, and why no double-spend gets signed."""
 
 from __future__ import annotations
 

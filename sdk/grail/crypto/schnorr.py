@@ -15,8 +15,8 @@ from grail.errors import InvalidInput, SignatureInvalid
 from grail.types import XOnlyKey
 
 NUMS = XOnlyKey.from_hex("50929b74c1a04954b78b4b6035e97a5e078a5a0f28ec96d547bfee9ace803ac0")
-"""The point H of BIP 341, whose secret nobody knows. It is the internal key of rosters that have no
-group key."""
+"""The point H of BIP 341, whose secret nobody knows. It is the taproot internal key if the
+operators have no common key."""
 
 
 @lru_cache(maxsize=256)

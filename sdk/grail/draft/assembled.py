@@ -1,7 +1,8 @@
 """A transaction with fixed inputs, outputs and spell, which can be checked, proven and signed.
 
-The checks are those of `grail.charms.rules.correct`, which enclaves run too. So a transaction that
-enclaves would refuse fails here, and the error names the same rule.
+The spell is an OP_RETURN that says which tokens and states (charms) each output holds. This module
+checks a transaction with `grail.charms.rules.correct`, which enclaves run too. So a transaction
+that enclaves would refuse fails here, and the error names the same rule.
 """
 
 from __future__ import annotations
@@ -48,12 +49,12 @@ class Context:
 
     @property
     def zkbtc(self) -> Contract:
-        """The contract of zkBTC and the Grail NFT."""
+        """The contract of zkBTC, and of the NFT that holds the list of operators."""
         return self.record.zkbtc
 
     @property
     def roster(self) -> Roster:
-        """The present roster. Raises `InvalidInput` if there is none."""
+        """The present list of operators. Raises `InvalidInput` if there is none."""
         epoch = self.record.deciding(self.height)
         if epoch is None:
             raise InvalidInput(
@@ -136,7 +137,7 @@ class Assembled:
 
     @property
     def bundles(self) -> dict[bytes, Bundle]:
-        """The bundles of all known contracts, by vk."""
+        """The bundles of all known contracts, by their hash (vk)."""
         return {**self.context.bundles, **{a.app.bundle.vk: a.app.bundle for a in self.acts}}
 
     def _correct(self, verify: Verify | None) -> CheckedTx:

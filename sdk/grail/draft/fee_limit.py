@@ -12,10 +12,10 @@ from grail.errors import InvalidInput
 _ROUNDS = 8
 
 SMALL_FEE = 10_000
-"""A fee of up to this many sats is always allowed. This is 65 sat/vB for an ordinary payment."""
+"""The fee in sats that the default limit always allows: 65 sat/vB for an ordinary payment."""
 
 SHARE = 2
-"""A fee above `SMALL_FEE` may be at most the paid amount divided by this number."""
+"""The number by which the paid amount is divided to get the default limit."""
 
 USUAL_RATE = 100
 """The highest allowed fee rate, in sat/vB, for a transaction that pays no sats, such as a swap."""

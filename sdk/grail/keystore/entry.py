@@ -5,9 +5,10 @@ identifies the entry. The secret key signs the entry. The secret key is also in 
 encrypted contents. So only somebody who can open an entry can change its value. The list of readers
 never changes.
 
-The contents are encrypted to a key that depends on the entry's key and on the operators' group key.
-This is a Diffie-Hellman exchange: the writer computes the encryption key from the entry's secret
-key, and a quorum of operators computes the same key from their shares of the group key.
+The contents are encrypted to a key that depends on the entry's key and on the operators' common key
+(the group key). This is a Diffie-Hellman exchange: the writer computes the encryption key from the
+entry's secret key, and a quorum of operators computes the same key from their shares of the group
+key.
 """
 
 from __future__ import annotations
@@ -88,7 +89,8 @@ class Readers(Wired):
 class Entry(Wired):
     """An entry, as operators store it.
 
-    If there are several entries with the same owner, the entry with the highest `rank` is valid.
+    If there are several entries with the same `owner` key, the entry with the highest `rank` is
+    valid.
     """
 
     owner: XOnlyKey

@@ -1,4 +1,4 @@
-"""A link between two enclaves: a handshake, then messages. Hosts carry the bytes (sans-I/O).
+"""A link between two enclaves: a handshake, then messages. It does no I/O: hosts carry the bytes.
 
     initiator                              responder
     e                               ->
@@ -15,7 +15,8 @@ They have empty payloads and this prologue:
 
     H("grail/link/1", NET || configuration digest)
 
-So the handshake fails between different versions, networks or configurations (threat R11).
+H is a tagged hash, and NET is the network's id. So the handshake fails between different versions,
+networks or configurations (threat R11).
 
 Each identity needs a new attestation document, which takes time in the security module. So the
 responder makes its own identity only after it has verified the identity of the initiator (threat

@@ -1,4 +1,4 @@
-"""The view of a transaction, and the cards that show transactions in other views."""
+"""The web page of a transaction, and the cards that show transactions on other pages."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from grail.types import OutPoint, Txid
 from grail.wallet.coins import Coin
 
 CARDS = 10
-"""Number of transactions on a page."""
+"""Number of transactions on one page of a list."""
 
 LEGEND = tag(
     "p",
@@ -147,7 +147,7 @@ async def transaction(visit: Visit) -> Sheet:
 
 
 def checked(verdict: Judged | None) -> str:
-    """What this machine found when it checked a spell as an enclave would (threat D19)."""
+    """What this machine found when it checked a transaction as an enclave would (threat D19)."""
     if verdict is None or (
         verdict.checked is None and verdict.refusal is None and not verdict.signed
     ):

@@ -1,7 +1,7 @@
-"""Signs with the group key: a quorum locks a decision, then each member of the quorum signs.
+"""Signs with the operators' common key (group key): a quorum locks a decision, and then signs.
 
-To lock a decision is to store it, and to sign no other transaction for its outputs unless there is
-a higher decision.
+A decision is a quorum's votes for a transaction. To lock a decision is to store it, and to sign no
+conflicting transaction unless there is a higher decision, such as one of a later round of voting.
 
 The signature scheme is FROST. Each member first sends an offer with nonce commitments, and the
 chosen signers then send signature shares. An attempt fails if one of them is silent or lies. The
@@ -127,8 +127,8 @@ async def _offers(
 ) -> dict[int, Offer] | Overtaken:
     """Return one offer of each operator, all for the same dealing of the key.
 
-    The result may have fewer offers than a quorum. `last` are slow operators. If the offers reach a
-    quorum only with theirs, this function waits a little longer for offers of the others.
+    The result may have fewer offers than a quorum. `last` are slow operators. If a quorum needs
+    their offers, this function waits a little longer for offers of the other operators.
     """
     scope = operators.scope
     asked = [operator for operator in operators.members if operator not in without]

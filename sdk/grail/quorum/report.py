@@ -32,7 +32,7 @@ class Answer:
 
 
 def name(operator: int) -> str:
-    """Return an operator's name in reports, by its index in the roster."""
+    """Return an operator's name in reports, by its index in the list of operators."""
     return f"operator {operator}"
 
 

@@ -1,8 +1,9 @@
 """Signed rosters: the first roster, and each next roster.
 
-All members sign the first roster (docs/protocol.md, section 11). The signatures cover the network,
-the configuration, the sorted keys, the quorum and the group key. An enclave accepts a first roster
-only once, and only if its own key is in the roster.
+A roster is the list of operators, its members. Its epoch is its number. All members sign the first
+roster (docs/protocol.md, section 11). The signatures cover the network's id (NET), the
+configuration, the sorted keys, the quorum and the operators' common key (the group key). An enclave
+accepts a first roster only once, and only if its own key is in the roster.
 
 A later roster is signed in the same way, but only its new members have to sign. These signatures do
 not activate the roster. The chain alone decides when the next roster takes over.
@@ -140,8 +141,8 @@ class NextRoster(SignedRoster):
 def scope(network: bytes, roster: Roster, nft: OutPoint, configuration: bytes) -> Scope:
     """Return the scope of this roster: the context in which its messages are valid.
 
-    `nft` is the outpoint of the Grail NFT at the time when the roster's epoch began. Raises
-    `InvalidInput` unless the quorum is more than two thirds of the members.
+    `nft` is the outpoint of the Grail NFT, which holds the roster, when the roster's epoch began.
+    Raises `InvalidInput` unless the quorum is more than two thirds of the members.
     """
     members = roster.keys, roster.quorum, roster.internal_key
     return Scope(network, nft, configuration, *members, roster.epoch)

@@ -1,4 +1,4 @@
-"""Heartbeats: signed messages that show that a member's enclave is alive.
+"""Heartbeats: signed messages that show that the enclave of an operator (a member) is alive.
 
 A member signs:
 
@@ -54,7 +54,7 @@ class Heartbeat(Wired):
 
     - `instance`: how many times the member's enclave has started.
     - `count`: how many heartbeats the enclave has sent since its last start.
-    - `roster`: digest of the text of the newest roster that the sender knows.
+    - `roster`: the digest of the newest list of members (roster) that the sender knows.
     - `best`: the tip of the heaviest chain that the sender knows.
     - `echoes`: the echoes in the order of the roster. An echo is all zeros if the sender has no
       heartbeat of that member.

@@ -1,10 +1,11 @@
 """Stores the members' newest heartbeats, and when each member was last known to be alive.
 
-Each heartbeat echoes (repeats a part of) the newest heartbeat of every other member. If a member
-echoes a heartbeat of this enclave, the member was alive after that heartbeat was made. This enclave
-knows from its own monotonic clock when it made that heartbeat. So a host that delays, repeats or
-reorders messages cannot make a member look alive for longer than it was (threats R8 and R16). An
-enclave signs only while a quorum of members is alive.
+Members are the operators in the present list (the roster). A heartbeat is a signed message. It
+echoes (repeats a part of) the newest heartbeat of every other member. If a member echoes a
+heartbeat of this enclave, the member was alive after that heartbeat was made. This enclave knows
+from its own monotonic clock when it made that heartbeat. So a host that delays, repeats or reorders
+messages cannot make a member look alive for longer than it was (threats R8 and R16). An enclave
+signs only while a quorum of members is alive.
 
 If two heartbeats prove that a member lies, the proof is stored and sent to all other members.
 """
@@ -41,7 +42,7 @@ class Pulse:
     - `own`: this enclave's key.
     - `clock`: a monotonic clock in seconds.
     - `members`: the members' keys in the order of the roster. A member's index is its rank.
-    - `roster`: the digest of the roster's text.
+    - `roster`: the digest of the document that lists the members.
     - `leaving`: whether this enclave's heartbeats say that its operator wants to leave.
     """
 
@@ -75,9 +76,9 @@ class Pulse:
     def take(self, heartbeat: Heartbeat) -> bool:
         """Store another member's heartbeat. Returns whether it is newer, or proves a lie.
 
-        Heartbeats of keys without a seat are ignored: they may belong to an earlier roster, or to
-        one that this enclave does not know yet. Raises `SignatureInvalid` unless the member signed
-        the heartbeat.
+        Heartbeats of keys outside the roster are ignored: they may belong to an earlier roster, or
+        to one that this enclave does not know yet. Raises `SignatureInvalid` unless the member
+        signed the heartbeat.
         """
         key, known = heartbeat.key, self._newest.get(heartbeat.key)
         if key not in self.members or key == self.own or key in self._proofs:
@@ -99,7 +100,7 @@ class Pulse:
         return True
 
     def follow(self, roster: bytes, members: Sequence[XOnlyKey]) -> None:
-        """Set the newest roster, and delete the data of keys that have no seat in it."""
+        """Set the newest roster, and delete the data of keys that are not in it."""
         self.roster, self.members = roster, tuple(members)
         for known in (self._newest, self._alive, self._seated, self._proofs):
             for key in [key for key in known if key not in self.members]:
@@ -142,9 +143,8 @@ class Pulse:
     def silence(self, key: XOnlyKey) -> float:
         """Return the seconds since a member was last known to be alive.
 
-        If the member was never known to be alive, the time counts from when it got its seat.
-        Only this enclave's clock is used, so false dates and late messages change nothing (threat
-        R16).
+        If the member was never known to be alive, the time counts from when it joined. Only this
+        enclave's clock is used, so false dates and late messages change nothing (threat R16).
         """
         age = self.age(key)
         return self.clock() - self._seated.get(key, self.clock()) if age is None else age
@@ -161,7 +161,7 @@ class Pulse:
         ages = {key: self.age(key) for key in self.members if key not in self._proofs}
         return frozenset(key for key, age in ages.items() if age is not None and age <= seconds)
 
-    # For the gossip
+    # For passing heartbeats on to other enclaves
 
     def ages(self) -> bytes:
         """Return the bytes that identify each member's newest heartbeat, by rank."""
@@ -201,7 +201,7 @@ class Pulse:
 
     @property
     def _rank(self) -> int:
-        """This enclave's rank. Without a seat, this is a rank that no member has."""
+        """This enclave's rank. If it is not a member, this is a rank that no member has."""
         return self.members.index(self.own) if self.own in self.members else len(self.members)
 
     def _age(self, key: XOnlyKey) -> bytes:
@@ -222,7 +222,6 @@ class Pulse:
 
 
 def _fitting(items: Iterable[Item], size: Callable[[Item], int], most: int) -> tuple[Item, ...]:
-    """Return the items that fit into `most` bytes, in their order."""
     found: list[Item] = []
     for item in items:
         if size(item) <= most:

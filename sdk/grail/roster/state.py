@@ -1,9 +1,9 @@
-"""The roster text: a document that lists the seats, the quorum and the accepted builds.
+"""The roster text: a document that lists the operators, the quorum and the accepted builds.
 
-The Grail NFT on the chain contains the keys of the roster, and the digest of this text
+An NFT on the chain (the Grail NFT) contains the operators' keys, and the digest of this text
 (docs/protocol.md, section 8). So everybody who has the chain can verify a text, no matter who sent
 it. The members of a roster decide on the next roster. An attestation document is not enough for a
-seat, because it proves which code runs, but not who runs it (threat R1).
+place (a seat) in it, because it proves which code runs, but not who runs it (threat R1).
 
     digest = H("grail/roster/text/1", canonical CBOR of `fields`)
 """
@@ -34,12 +34,12 @@ Name = Annotated[str, Most(MAX_NAME)]
 
 @dataclass(frozen=True, slots=True, order=True)
 class Seat(Wired):
-    """One operator's seat: its key, and the names of its owner, its cloud account and its zone.
+    """One operator's seat: its key, and the names of its owner, cloud account and data centre.
 
     The owner is the person or company that runs the operator. An operator with enclaves in several
-    zones lists all these zones (`zone_text`). The names are for people, and for the limits on seats
-    in `grail.roster.allowed_changes`. Nothing proves that the names are true, except that a quorum
-    of the previous roster voted for them.
+    data centres (zones) lists all of them (`zone_text`). The names are for people, and for the
+    limits on seats in `grail.roster.allowed_changes`. Nothing proves that the names are true,
+    except that a quorum of the previous roster voted for them.
     """
 
     key: XOnlyKey
@@ -68,7 +68,7 @@ def zone_text(zones: Iterable[str]) -> str:
 
 @dataclass(frozen=True)
 class RosterState(Wired):
-    """The text of an epoch's roster.
+    """The text of a roster. `epoch` is the roster's number.
 
     `images` are the accepted builds, sorted, each with PCR0, PCR1 and PCR2. Raises `InvalidInput`
     for an impossible roster: keys that are not sorted, a quorum of at most two thirds, or an image

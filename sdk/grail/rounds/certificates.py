@@ -4,10 +4,11 @@ A certificate consists of messages of one type and one ballot, from a quorum of 
 (docs/protocol.md, section 10). Each enclave verifies certificates itself. The checks raise
 `Refused` for an invalid certificate.
 
-A family is all versions of a transaction that differ only in the amount of the change. The protocol
-writes D(F) for a decision for family F, and P(r, F) for the permission to vote for F in round r. A
-lock is a decision that an operator has stored. In a promise, an operator names its locks, and
-promises to vote in no lower ballot. In a commit, it offers nonces for the signature.
+A family is all versions of a transaction that differ only in the amount of the change output. A
+ballot is one attempt to agree on a family, and a decision is a quorum's votes in one ballot. The
+protocol writes D(F) for a decision for family F, and P(r, F) for the permission to vote for F in
+round r. A lock is a decision that an operator has stored. In a promise, an operator names its
+locks, and promises to vote in no lower ballot. In a commit, it offers nonces for the signature.
 """
 
 from __future__ import annotations
@@ -39,9 +40,8 @@ def family(network: bytes, tx: Tx, n_outs: int) -> Family:
     """Return F(T), the name of a transaction's family.
 
     F(T) is the tagged hash H("grail/family/1", network id || T), where T has no witnesses and its
-    change is set to 0 sats. The change is the only output after the spell's `n_outs` outputs that
-    is not an OP_RETURN. A transaction may have no change. Raises `InvalidInput` if two outputs
-    could be the change.
+    change output, if any, has 0 sats. The proofs cover the first `n_outs` outputs. The change
+    output is the only later one that is not an OP_RETURN. Raises `InvalidInput` if there are two.
     """
     known: dict[tuple[bytes, int], Family] = tx.__dict__.setdefault("_families", {})
     if (network, n_outs) not in known:
@@ -101,7 +101,7 @@ class Proposal:
     def spends(self) -> frozenset[OutPoint]:
         """All outpoints that the transaction spends.
 
-        If another transaction has spent one of them, this one can no longer confirm (rule 6).
+        If another transaction has spent one of them, this one can no longer confirm.
         """
         return frozenset(self.outpoints) | frozenset(self.inputs)
 
@@ -116,7 +116,8 @@ def voted_for(vote: Vote) -> Proposal:
 
 
 Ballot = tuple[int, int, Family]
-"""The epoch, the round and the family. Decisions are ordered by these values."""
+"""The epoch (the number of the list of operators), the round and the family. Decisions are ordered
+by these values."""
 
 
 @dataclass(frozen=True, slots=True)

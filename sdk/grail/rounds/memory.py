@@ -1,17 +1,18 @@
 """An enclave's memory of votes, promises and locks, and its limits (docs/protocol.md, section 10).
 
-A transaction is known here by its `Family`, the name of all versions that differ only in the amount
-of the change. A transaction is locked if the operator has stored the decision for it. The memory
-keeps a locked transaction, its votes and its signing request until the spend of its outpoints is
-final.
+A transaction is known here by its `Family`: all its versions that differ only in the amount of the
+change output. A ballot is one attempt to agree on a family. A promise is a pledge to vote in no
+lower ballot. A transaction is locked if the operator has stored a quorum's votes for it (the
+decision). The memory keeps a locked transaction, its votes and its signing request until the spend
+of its outpoints is final.
 
 If the memory is full, the oldest signing requests of transactions without a lock are deleted first.
 Their votes and promises stay, because these refer to a family, not to a request. If there are too
 many outpoints, the oldest outpoints without a lock are deleted, with their votes and promises. The
 memory then keeps one ballot, `forgotten`: the highest ballot among the deleted promises. For every
 outpoint that is not in memory, the operator acts as if it had promised this ballot. So the operator
-never contradicts a vote or promise that it has deleted. The price is that requests for new
-outpoints then fail in round 0, and need a later round.
+never contradicts a vote or promise that it has deleted. The drawback is that requests for new
+outpoints then fail in the first ballot (round 0), and need a later one.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ MAX_FAMILIES = 4_096
 transactions."""
 
 MAX_PLACES = 200_000
-"""Maximum number of guarded outpoints in memory. That many take some 60 MB. Locked outpoints are
-never deleted to make room, so new locks are refused at this number."""
+"""Maximum number of outpoints in memory. That many take some 60 MB. Locked outpoints are never
+deleted to make room, so new locks are refused at this number."""
 
 MAX_BODIES = 128_000_000
 """Maximum number of bytes of signing requests in memory. The limit applies separately to locked and
@@ -51,7 +52,7 @@ AFTER_ROUND_0 = (0, Family(b"\xff" * 32))
 
 @dataclass(slots=True)
 class OutpointState:
-    """The state of one guarded outpoint. Ballots are pairs of round and family.
+    """The state of one outpoint that the operators guard. Ballots are pairs of round and family.
 
     - `promised`: the highest promised ballot.
     - `voted`: the family that got the vote of round 0.
@@ -68,7 +69,7 @@ class OutpointState:
 
 @dataclass
 class Memory:
-    """The state of one enclave in one epoch.
+    """The state of one enclave in one epoch: the time until the list of operators changes.
 
     - `forgotten`: a ballot that is at least as high as every deleted promise.
     - `changed`, `relocked`: the outpoints and families that must be written to the store before the
@@ -133,7 +134,7 @@ class Memory:
     def complete(self, proposal: Proposal) -> None:
         """Store the signing request of a locked transaction if the request is missing.
 
-        It can be missing after a change of roster, because closing messages contain only the votes.
+        It can be missing in a new epoch, which gets only the votes of the earlier epoch's locks.
         Raises `Refused` Busy.
         """
         known = self.known.get(proposal.family)

@@ -6,9 +6,10 @@
     Commit    an operator has locked a decision, and offers nonces for the signature
     Refusal   an operator refuses a request, and says why
 
-The roster has n operators, and its quorum is q. A family is all versions of a transaction that
-differ only in the amount of the change. Guarded outpoints are those that only the quorum can spend.
-docs/glossary.md explains the other terms.
+The roster lists n operators, and its quorum is q. A family is all versions of a transaction that
+differ only in the amount of the change output. Guarded outpoints are those that the quorum signs
+for. A ballot is one attempt to agree on a family. A decision is a quorum's votes in one ballot, and
+a lock is a decision that an operator has stored.
 
 All messages are canonical CBOR arrays. A signature covers the type of message, the network, the
 roster's id, the configuration's digest, the sender, the sender's chain tip and the fields. So a
@@ -39,21 +40,21 @@ class Family(Fixed):
 
 PASSED_BEFORE = frozenset({"HeightStale", "RecoveryNear", "RosterDoubted"})
 """Rules whose result changes with time. They may refuse a request that was accepted earlier,
-because the chain has grown, or because a new member of the proposed roster has left. An operator
-skips these rules if the promises of other operators, or a decision, prove that the request was
-accepted earlier."""
+because the chain has grown, or because the request proposes a roster that is no longer acceptable.
+An operator skips these rules if the promises of other operators, or a decision, prove that the
+request was accepted earlier."""
 
 MAX_OPERATORS = 64
 """Maximum number of operators in a roster, which limits the length of messages. 16 are usual."""
 
 MAX_OUTPOINTS = 128
-"""Maximum number of guarded inputs of a transaction: 20 of the vault, 32 escrows, and 8 ports for
-each contract (docs/glossary.md)."""
+"""Maximum number of guarded inputs of a transaction. There is room for 20 coins that back zkBTC, 32
+escrows, and 8 coins with the state of each contract."""
 
 Round = Annotated[int, Bits(31)]
 """A round that an operator reports to others. It has 31 bits, but the round of a new vote or
 promise has 32. So there is always a higher round than any that a liar can report. Honest operators
-never reach the limit, because rounds rise by at most n at once."""
+never reach the limit, because a round is at most n above the last one."""
 
 MAX_MESSAGE = 64 * 1024
 """Maximum number of bytes of a signed message. A commit for `MAX_OUTPOINTS` takes 14 KB, and the
@@ -90,9 +91,9 @@ class BestHeader(Wired):
 class Scope:
     """The context in which messages are valid: network, configuration and one epoch's roster.
 
-    - `roster`: the outpoint of the Grail NFT, which serves as the roster's id.
+    - `roster`: the roster's id: the outpoint of the NFT that holds the roster on the chain.
     - `keys`: the operators' keys, sorted. The index of a key is called the operator's rank.
-    - `internal_key`: the operators' group key, or NUMS if there is none.
+    - `internal_key`: the operators' common key (the group key), or NUMS if there is none.
     - `epoch`: the number of the roster.
 
     Raises `InvalidInput` unless the quorum is more than two thirds (3q > 2n). This ensures that any
@@ -323,7 +324,7 @@ class Evidence(Wired):
 class Refusal:
     """An operator's signed refusal of a request. It names no roster, because there may be none yet.
 
-    - `subject`: the SHA-256 of the refused frame.
+    - `subject`: the SHA-256 of the refused request (its frame).
     - `rule`: the name of the refusal in docs/protocol.md.
     - `got`, `expected`: short texts for people. They contain no secrets.
     """

@@ -253,7 +253,7 @@ class NetworkAccess:
     def spender_outlook(self, at: OutPoint) -> Outlook:
         """Return the state of the transaction that spends an output, or the state "unspent".
 
-        The state's `why` is "served" if that transaction has a spell, and so operators signed it.
+        The state's `why` is "served" if an app spent the output, in a transaction with a spell.
         """
 
         def look() -> Fate:
@@ -351,7 +351,7 @@ class NetworkAccess:
         return Purse([*first, *coins], script, rate, waiting, first)
 
     def vault(self) -> list[Coin]:
-        """Return the vault's coins: outputs without charms at zkBTC's guarded address."""
+        """Return the coins that back zkBTC: those with only sats at zkBTC's guarded address."""
         scripts = self.ledger.record.guarded(self.zkbtc, self.network)
         return [coin for script in scripts for coin in self.usable(script) if not coin.charms]
 
@@ -362,7 +362,8 @@ class NetworkAccess:
     def scopes(self) -> list[Scope]:
         """Return the `Scope` of each epoch, the oldest first. Raises `Incorrect`.
 
-        In the signing rounds, a roster's id is the first outpoint of the Grail NFT in that epoch.
+        An epoch is the time of one roster (list of operators). The roster's id is the first
+        outpoint of the Grail NFT, which holds the roster on the chain, in that epoch.
         """
         ports = self.nft_ports()
         began: dict[int, OutPoint] = {}

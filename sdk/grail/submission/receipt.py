@@ -94,9 +94,9 @@ class Receipt(Shown):
             rows.append(("proved in", _span(self.proving_seconds)))
         if self.signers:
             rows.append(("signed in", _span(self.signing_seconds)))
-        # Operators' names would widen the first column, so that a txid no longer fits into 80
-        # characters. So they are in the second. Each error is shown only up to the first colon,
-        # because the rest may reveal details of this machine, and people share their notebooks.
+        # Operators' names go into the second column, to keep the txid's line within 80 characters.
+        # Each error is shown only up to the first colon, because the rest may reveal details of
+        # this machine, and people share their notebooks.
         absent = ((name, said.partition(":")[0]) for name, said in self.absent.items())
         rows += [("no help", f"{name}: {said}") for name, said in absent]
         return rows
@@ -109,7 +109,7 @@ def _id(made: App | Contract) -> str:
 
 @dataclass(frozen=True, repr=False)
 class Issued(Receipt):
-    """The receipt for a new token. `token` is its app."""
+    """The receipt for a new token. `token` is its id."""
 
     token: App = field(kw_only=True)
 
@@ -123,7 +123,7 @@ class Issued(Receipt):
 
 @dataclass(frozen=True, repr=False)
 class Opened(Receipt):
-    """The receipt for a new pool. `pool` is its contract."""
+    """The receipt for a new pool. `pool` is its id."""
 
     pool: Contract = field(kw_only=True)
 

@@ -4,7 +4,7 @@ An unfinished transaction is one whose call failed or was interrupted after othe
 the transaction. It may still complete, until a conflicting transaction confirms. So its coins are
 not used for other payments. If the user makes the same payment again, the new transaction spends
 one of these coins on purpose, so that only one of the two transactions can confirm. A repeated call
-is recognised by its intent (docs/glossary.md).
+is recognised by its intent: bytes that say what the call wants.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ class Reserved:
         return any(coin is not None and coin.output.script == script for coin in claimed)
 
     def replaced(self, job: Unfinished) -> bool:
-        """Whether a transaction's wallets have spent one of its coins in another transaction."""
+        """Whether the user has spent a coin of this transaction in another transaction."""
         txid = job.psbt.tx.txid
         spenders = {self.ledger.spender(coin) for coin in job.coins}
         return bool(spenders - {None, txid}) or self.outbox.replacement(txid) is not None
@@ -165,9 +165,9 @@ class Reserved:
     def _kept_for(self, begun: Iterable[Unfinished], intent: bytes) -> set[OutPoint]:
         """Return the coins of transactions that may still complete, except those of this intent.
 
-        Such a transaction may need a coin of a pool or of the vault that somebody else has spent.
-        The user's coins in it are then free again. A new transaction that spends them also prevents
-        the earlier one from confirming later.
+        If somebody else has spent an app's coin that such a transaction needs, the user's coins in
+        the transaction are free again. A new transaction that spends them also prevents the earlier
+        one from confirming later.
         """
         others = (job for job in begun if not intent or job.intent != intent)
         return set[OutPoint]().union(*(o.coins for o in others if not self.overtaken(o.psbt.tx)))

@@ -69,7 +69,7 @@ class Sender:
         `what` and `details` identify the call. If an equal call was interrupted, its transaction is
         finished, and nothing new is built. With the idempotency key `once`, the payment is never
         repeated, no matter how much later the call is made again. The transaction is built again if
-        another call of the same wallet, or another user of a pool or the vault, was faster.
+        another call of the same wallet, or another user of the same app, was faster.
 
         - `build`: returns the transaction, given the coins that may pay for it.
         - `allowed`: raises `Refused` if the user's limits no longer allow the call.
@@ -77,7 +77,7 @@ class Sender:
           the other coins are not enough, it also spends the coins of unfinished transactions, which
           are thereby cancelled.
         - `foreign`: the transaction may spend unconfirmed coins from other people.
-        - `funded`: `build` has its coins already, so the purse does not list the wallet's coins.
+        - `funded`: `build` has its coins already, so it is not given the wallet's other coins.
         - `app`: the app whose coin the transaction spends. All users of the app queue for this
           coin. If too many uses of the app are unconfirmed, the call waits up to `patience` seconds
           for a block, and then raises `ChainFull`.

@@ -26,7 +26,7 @@ PROOF = "ProofInvalid"
 """The rule that checks proofs."""
 
 LEFT = 100_000
-"""Number of sats that a thief leaves in the vault."""
+"""Number of sats that a thief leaves in the vault, which holds the bitcoin behind zkBTC."""
 
 
 def emptied_app(
@@ -62,7 +62,6 @@ def _disguised(built: Assembled, contract: Contract, action: Action) -> Assemble
 
 
 def _looks_right(built: Assembled) -> bool:
-    """Whether the transaction passes all checks except the check of its proof."""
     try:
         built.check_unproven()
     except SpellIncorrect:

@@ -1,1 +1,1 @@
-"""A user's keys, coins and charms, and the choice of coins for a payment."""
+"""A user's keys, coins and tokens, and the choice of coins for a payment."""

@@ -122,7 +122,7 @@ class Field(Provable):
 
     @property
     def value(self) -> int:
-        """The number of a constant. Raises: InvalidInput when the combination is not a constant."""
+        """A constant's value. Raises: InvalidInput when the combination is not a constant."""
         if not self.is_constant:
             raise self._misused("reading .value", "read .value only if .is_constant is true")
         return self.terms.get(ONE, 0)

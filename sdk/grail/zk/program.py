@@ -74,8 +74,6 @@ class Program:
 
     Until `serialize` numbers all registers anew, the result of operation i has register i. Inputs,
     constants and plain numbers have negative registers. BIT, SHR and LOWBITS take plain numbers.
-
-    `_listed` uses registers as list indexes, so the items of negative registers are at the end.
     """
 
     __slots__ = ("_codes", "_constants", "_inputs", "_numbers", "_operands")
@@ -124,7 +122,7 @@ class Program:
         return places
 
     def _listed(self, results: Iterable[int], others: Iterable[int]) -> list[int]:
-        """Return a list with one item for each register: results, inputs, constants and numbers."""
+        """Return a list that registers can index. The items of negative ones are at its end."""
         below = (*self._inputs, *self._constants.values(), *self._numbers.values())
         listed = [*results, *below]
         for register, item in zip(below, others, strict=True):

@@ -62,7 +62,7 @@ def whole_block(chain: Chain, block: Block, *, decoded: bool) -> dict[str, Any]:
     return header(chain, block) | {"tx": txs}
 
 
-@lru_cache(maxsize=256)  # after an undo every host reads the newest blocks again
+@lru_cache(maxsize=256)  # when a test undoes its steps, all hosts read these blocks again
 def _decoded(block: Block) -> list[dict[str, Any]]:
     return list(map(transaction, block.txs))
 

@@ -69,7 +69,7 @@ class Calls:
         return str(self._chain.tip.hash)
 
     def waitfornewblock(self, _timeout: int = 0, _current_tip: str = "") -> object:
-        """Return the current tip at once. `MemoryLine` has already done the waiting."""
+        """Return the current tip at once. The caller, `MemoryLine`, has already waited."""
         return {"hash": str(self._chain.tip.hash), "height": self._chain.tip.height}
 
     def getblockhash(self, height: int) -> object:

@@ -16,10 +16,7 @@ FINAL = 0xFFFFFFFF
 
 
 class Rejected(Exception):
-    """The node rejects a transaction.
-
-    `reason` is Bitcoin Core's reject reason, and `detail` explains it.
-    """
+    """The node rejects a transaction. `reason` is Bitcoin Core's, and `detail` explains it."""
 
     def __init__(self, reason: str, detail: str = "") -> None:
         super().__init__(f"{reason}, {detail}" if detail else reason)

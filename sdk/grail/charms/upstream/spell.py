@@ -1,7 +1,8 @@
 """Reads a spell of Charms with its proof, and writes the spell in the form that the proof covers.
 
-Charms is the upstream project whose layout of spells Grail Pro adopts. Like Charms, this module
-accepts several encodings of the same data. It refuses data that could be read in two ways.
+A spell says which tokens and states each output holds. Grail Pro adopts the layout of spells from
+the project Charms. Like Charms, this module accepts several encodings of the same data. It refuses
+data that could be read in two ways.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ MAX_NAME = 1_024
 """Maximum number of characters in a field's name. Unknown fields are ignored, as in Charms."""
 
 CONTRACT = 32
-"""Length in bytes of an identity, of a vk, and of a hash."""
+"""Length in bytes of a hash, such as an app's identity or the hash of its rules (vk)."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,10 +29,11 @@ from grail.dataclasses import dataclass, replace
 from grail.errors import InvalidInput
 
 SEEDS, GAMES, TURNS = 6, 25, 16
-"""Number of seeds, number of games with each seed, and number of steps in a game."""
+"""Number of random seeds, number of games with each seed, and number of steps in a game."""
 
 AGAIN = 0.7
-"""Fraction of games that continue from a stored `Moment`, instead of from a new deployment."""
+"""Fraction of games that continue from a state of an earlier game, instead of from a new
+deployment."""
 
 TWICE = 0.2
 """Fraction of steps in which somebody tries to repeat the last deed."""
@@ -72,7 +73,7 @@ class Moment:
     before: Moment | None
     mark: tuple[object, ...] = ()
     """A summary of the moment: which actions were called, which deadlines have passed, and the
-    pool's boolean fields. The search stores one moment for each summary."""
+    app's boolean fields. The search stores one moment for each summary."""
     steps: int = 0
 
     def story(self) -> list[Deed]:
@@ -122,7 +123,6 @@ class Search:
         return [(name, len(self.accepted[name]), refused[name]) for name in self.players.actions]
 
     def _why_not(self, name: str) -> str:
-        """Say why an action never succeeded: its last refusal, or the coin that never existed."""
         if refusal := self.last_refusal.get(name):
             return f"{name} refused everybody: {refusal.message}"
         classes = self.chain.layout.classes
@@ -472,7 +472,6 @@ def _number(deed: Deed, name: str) -> int:
 
 
 def _with(deed: Deed, name: str, number: int) -> Deed:
-    """Set an argument of the deed to this number, limited to 0 to 2^64 - 1."""
     number, value = min(max(number, 0), MAX_AMOUNT), deed.given[name]
     changed = replace(value, value=number) if isinstance(value, Quote) else number
     return replace(deed, given={**deed.given, name: changed})
