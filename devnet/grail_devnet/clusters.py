@@ -1,4 +1,7 @@
-"""Finds the active one among an operator's enclaves, so that the devnet can send frames to it."""
+"""Finds the active one among an operator's enclaves, so that the devnet can send requests to it.
+
+A node here is not a Bitcoin node, but an operator's machine in one zone (data centre).
+"""
 
 from __future__ import annotations
 

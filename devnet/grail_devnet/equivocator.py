@@ -1,10 +1,10 @@
-"""A faulty build of the enclave, which tells its peers two different rosters.
+"""A faulty build of the enclave, which tells its peers two different rosters (lists of members).
 
 An honest enclave tells all peers the same roster (`grail_enclave.attested_peers`).
 `Devnet(rogue="operator-04")` makes a second image, in which that module has additional lines
 (`FAULT`). The network accepts both images from the start, and one operator runs the second image.
-This operator has a seat, attested links to all others, and its own key. So the others can detect
-its fault only by its two contradictory signatures (threat R5).
+This operator is a regular member, with a valid attestation and its own key. So the others can
+detect its fault only by its two contradictory signatures (threat R5).
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Estimates the present time, with which an enclave checks headers and attestation documents.
+"""Estimates the present time, which an enclave needs to check block headers and attestations.
 
-The sources are the security modules of the enclave and of its peers (docs/time.md).
+The sources are the security modules (the devices that sign attestation documents) of the enclave
+and of its peers (docs/time.md).
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class Dates:
         return self._clock.latest
 
     def latest_for(self, time: float) -> float:
-        """Return `latest`, to check headers that have times up to `time`.
+        """Return `latest`, for a batch of headers whose highest timestamp is `time`.
 
         If `time` is later than allowed, this enclave's clock may have stopped for a while. So the
         security module is asked first. Only this enclave's own host sends headers, so strangers

@@ -2,17 +2,19 @@
 
     key = HKDF-SHA512(cs(module) || cs(kernel) || cs(processor), info "grail/enclave/key/1")
 
-`cs(x)` is x with its length in front. The security module and the kernel give random bytes, and
-the processor gives the jitter of its timing. The key is as strong as the best of the three sources.
-An attacker who controls two sources learns nothing about the key (threat A12).
+`cs(x)` is x with its length in front. The enclave's security module (a Nitro device) and the kernel
+give random bytes, and the processor gives the jitter of its timing. The key is as strong as the
+best of the three sources. An attacker who controls two sources learns nothing about the key (threat
+A12).
 
 The bytes of the module and the kernel must first pass the health tests of NIST SP 800-90B, section
 4.4. The tests cover 1,024 samples, as section 4.3 requires at a start. The jitter is only an extra
 source, and is not tested.
 
-All later random numbers come from the kernel alone. They are used for the nonces of signatures,
-links and documents. The nonce of a signature is a hash of random bytes, the key and the message
-(BIP 340). So two messages never share a nonce, even if the kernel repeats its random bytes.
+All later random numbers come from the kernel alone. They are used for the nonces of signatures, of
+connections between enclaves, and of attestation documents. The nonce of a signature is a hash of
+random bytes, the key and the message (BIP 340). So two messages never share a nonce, even if the
+kernel repeats its random bytes.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ ENTROPY: Final = 8
 """Number of bits of entropy in a byte. Both sources claim the full 8 bits, because their output
 comes from a cryptographic generator (DRBG)."""
 REPEATS: Final = 1 + -(-ALARM // ENTROPY)
-"""This many equal bytes in a row fail the test (section 4.4.1): C = 1 + ceil(-log2(alpha) / H)."""
+"""Shortest run of equal bytes that fails (section 4.4.1): C = 1 + ceil(-log2(alpha) / H)."""
 WINDOW: Final = 512
 """Number of bytes in one window of the adaptive proportion test (section 4.4.2)."""
 PROPORTION: Final = 16
@@ -70,7 +72,6 @@ def seed(module: Callable[[], bytes] | None, kernel: Callable[[int], bytes] = os
 
 
 def _asked(module: Callable[[], bytes]) -> list[bytes]:
-    """Collect at least `SAMPLES` bytes from the module, and test them."""
     blocks: list[bytes] = []
     while sum(map(len, blocks)) < SAMPLES and len(blocks) < MAX_QUESTIONS:
         blocks.append(module())

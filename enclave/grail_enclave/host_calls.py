@@ -1,4 +1,4 @@
-"""The calls from an enclave to its host, for storage and for the key service.
+"""The calls from an enclave to its host, for storage and for the key service (AWS KMS).
 
     call    = u32 little-endian length || canonical CBOR [kind, body]
     answer  = u32 length || ["ok", body], ["failed", why] or ["taken", why]
@@ -18,8 +18,8 @@ Each `open` of the store returns a new number, the `opening`. Only the enclave w
 opening may write. An ARN is the name of a key at AWS. The host considers an enclave alive as long
 as the connection of its `turn` call or of its `stay` call is open.
 
-The enclave need not trust the answers. Attestation documents name its configuration, its records
-are encrypted, and it uses TLS with the key service.
+The enclave need not trust the answers. Its attestation documents reveal a false configuration, its
+stored records are encrypted, and it uses TLS with the key service.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ TUNNEL: Final = "tunnel"
 ENDED: Final = "ended"
 
 MAX_CALL: Final = 1 << 28
-"""Maximum number of bytes of one call or answer. It is large because the records that one frame
-changes can include whole signing requests."""
+"""Maximum number of bytes of one call or answer. It is large because one `write` can contain
+several whole signing requests."""
 
 AGAIN_SECONDS: Final = 0.5
 """Number of seconds between attempts to reach a host that has ended."""

@@ -1,11 +1,13 @@
-"""The rosters that an enclave knows, and the height from which each one decides.
+"""The rosters (lists of operators) that an enclave knows, and when each is in charge.
 
 See docs/protocol.md, section 11. The enclave signs one first roster, and accepts it once every
-member has signed it. The deploy transaction puts this roster on the chain. The deploy's block
-determines from which height the roster decides. The enclave checks the deploy in full.
+member has signed it. The deploy, the transaction that starts the network, puts this roster on the
+chain. The deploy's block determines the height at which the roster takes charge. The enclave checks
+the deploy in full.
 
-The roster is held by a charm, the Grail NFT. Each later spend of the Grail NFT names a new roster.
-The enclave checks the spend in the same way, once it is k blocks deep.
+One coin, the Grail NFT, holds the roster. Each later spend of the Grail NFT names a new roster. The
+enclave checks the spend in the same way, once it is final (k blocks deep). A roster's time in
+charge is its epoch.
 
 An enclave that is not in the first roster learns all rosters from the chain. The configuration
 names the outpoint that the deploy spends, so the enclave can recognise the deploy. If a
@@ -50,7 +52,7 @@ from grail_enclave.rule import refused
 from grail_enclave.trusted_chain import TrustedState
 
 ROSTERS = b"roster/"
-"""Prefix for the names of the records with rosters."""
+"""Prefix of the names under which the enclave stores rosters."""
 
 VOUCHED, FIRST, NEXT = (ROSTERS + name for name in (b"vouched", b"first", b"next"))
 """Names of three records:
@@ -60,7 +62,7 @@ VOUCHED, FIRST, NEXT = (ROSTERS + name for name in (b"vouched", b"first", b"next
 - `NEXT`: the newest later roster that this enclave has signed."""
 
 MAX_WISHES = 16
-"""The enclave remembers at most this many of its operator's earlier choices for the next roster."""
+"""Maximum number of the operator's earlier choices for the next roster that are remembered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,16 +252,16 @@ class Membership:
         """
         before, policy = self._check_next(roster), self._configuration
         self._check_own_seat(roster)
-        # Store the roster: a restarted enclave keeps its key only if it finds a share or a roster.
+        # A restarted enclave keeps its own key only if it finds a stored key share or roster.
         self._record(NEXT, roster)
         return self._key.sign(next_roster_digest(policy.network.id, policy.digest, before, roster))
 
     def agree(self, following: NextRoster) -> None:
         """Note the next roster that the operator wants. Every new member must have signed it.
 
-        From now on, this enclave votes for a spell that names this roster, until the operator
-        chooses another one. If the spell for an earlier choice already has votes, the enclave still
-        helps to finish that spell. Raises `Refused`.
+        From now on, this enclave votes for a transaction that names this roster, until the operator
+        chooses another one. If the transaction for an earlier choice already has votes, the enclave
+        still helps to finish it. Raises `Refused`.
         """
         before, policy = self._check_next(following.roster), self._configuration
         try:
@@ -413,7 +415,6 @@ class Membership:
     def _follow(
         self, known: Deployed, tx: Tx, deploy: DeployRecord, height: int, trusted: TrustedState
     ) -> Deployed:
-        """Return the record after a spend of the Grail NFT that names a roster."""
         block = deploy.inclusion.block
         self._check_deep(tx, block)
         checked = self._checked(tx, deploy, known.record, trusted)
@@ -448,7 +449,6 @@ class Membership:
     def _checked(
         self, tx: Tx, deploy: DeployRecord, record: Record, trusted: TrustedState
     ) -> rules.CheckedTx:
-        """Find the charms of a transaction's inputs by their histories, then apply every rule."""
         items: dict[Txid, TxEvidence] = {item.tx.txid: item for item in deploy.evidence}
         bundles = RequestBundles(deploy.bundles, trusted.bundles)
         history = History(items, bundles, trusted)

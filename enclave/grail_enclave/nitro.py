@@ -1,8 +1,9 @@
 """The first and only process of an enclave on AWS Nitro.
 
-An image file has no configuration, so its measurement is valid for every network. The process asks
-its host for the configuration, and puts the configuration's hash into PCR16. `enclave/image` has
-the options of the kernel, and the program that starts this process.
+The enclave's image contains no configuration, so the image's hash is the same for every network.
+The process asks its host for the configuration, and puts the configuration's hash into PCR16, a
+register that attestation documents show. `enclave/image` has the options of the kernel, and the
+program that starts this process.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from grail_enclave.standby import wait_for_turn
 PARENT: Final = 3
 """The vsock address (CID) of the parent: the AWS machine that starts the enclave."""
 FRAMES, CALLS = 5_000, 5_001
-"""Port numbers. The enclave listens for frames at `FRAMES`, and its host listens for calls at
+"""Port numbers. The enclave listens for requests at `FRAMES`, and its host listens for calls at
 `CALLS`."""
 SIGN_OF_LIFE: Final = b"\xb7"
 """A started enclave sends this byte to port 9000 of its parent. `nitro-cli` waits there for the

@@ -1,6 +1,7 @@
 """Steps 1 to 7 of the signing rules: the transaction, the outputs that it spends, and its spell.
 
-`signing_rules` lists all steps. The *evidence* of a request is the earlier transactions in it.
+`signing_rules` lists all steps. A spell is the data in a transaction that assigns tokens and states
+(charms) to its outputs. The *evidence* is the earlier transactions that come with a request.
 """
 
 from __future__ import annotations
@@ -117,9 +118,9 @@ def witness_invalid(case: RequestCase) -> Witnessed:
     """Step 3: every witness is a valid signature by the owner of its input.
 
     The quorum votes for a family: all versions of a transaction that differ only in witnesses and
-    in the amount of change. Without this check, an attacker could get a version with less change
-    signed first, which the user never signed. The quorum could then no longer sign the user's
-    version (threat S9). Inputs without a witness are checked in step 9 (UnknownGuard and TxShape).
+    in the amount of the change output. Without this check, an attacker could lower that amount, and
+    have the quorum sign this version first. The quorum could then no longer sign the user's version
+    (threat S9). Inputs without a witness are checked in step 9 (UnknownGuard and TxShape).
     """
     tx, prevouts = case.got(Extracted).tx, case.got(Spent).prevouts
     signed = [index for index, txin in enumerate(tx.inputs) if txin.witness]
@@ -173,7 +174,7 @@ def parent_unsafe(case: RequestCase) -> Passed:
 
 @rule("ViewStale", 5, "S11", "R8", stages=FIRST)
 def view_stale(case: RequestCase) -> Passed:
-    """Step 5: a roster is in charge, a quorum is alive, and this enclave is not far behind."""
+    """Step 5: the operators in charge are known, a quorum is alive, and the headers are recent."""
     trusted = case.trusted
     epoch, policy = trusted.deciding(), trusted.configuration
     if epoch is None:
@@ -227,7 +228,7 @@ def spell_invalid(case: RequestCase) -> Spell:
 
 @rule("HistoryMissing", 7, "G13", "G14")
 def history_missing(case: RequestCase) -> Charmed:
-    """Step 7: the charms of every input are known, from this enclave's checks or from anchors."""
+    """Step 7: all inputs' charms are known, checked here or vouched for by a quorum's signature."""
     spent, tx = case.got(Spent), case.got(Extracted).tx
     spent.history.resolve(spent.parents)
     return Charmed(

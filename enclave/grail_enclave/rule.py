@@ -15,12 +15,12 @@ class Stage(Enum):
     """What a request asks for. Each stage has its own rules."""
 
     ADMIT = "admit"
-    """A first vote, the opening of a ballot, or a promise. All rules up to step 17 run."""
+    """A vote in round 0, or the start of a later round (a ballot). All rules up to step 17 run."""
     FORCED = "forced"
     """A vote in a ballot. Rules that depend on the block height do not run (docs/protocol.md,
     section 10, rule 3)."""
     SIGN = "sign"
-    """Signatures after a decision."""
+    """Signatures, after a quorum has voted for the transaction."""
 
 
 ALWAYS = frozenset(Stage)
@@ -34,10 +34,10 @@ Check = Callable[[RequestCase], object]
 class RequestRule:
     """One signing rule.
 
-    - `name`: the name of the rule's refusal. The configuration's digest covers this name.
+    - `name`: the name of the rule's refusal. The name is hashed into the configuration's digest.
     - `step`: the step in docs/protocol.md, section 9.
     - `threats`: the threats that the rule prevents.
-    - `applies`: the rules for spells (`grail.charms.rules`) that the check runs, if any.
+    - `applies`: the rules for tokens and apps (`grail.charms.rules`) that the check runs, if any.
     """
 
     name: str

@@ -1,11 +1,12 @@
 """The part of the chain that a quorum of operators has reported (threat G10).
 
-A decided transaction keeps its outpoints locked, until a conflicting transaction is in a block. But
-a host can show its enclave a block that it hides from all others. Suppose that each enclave trusted
-its own chain alone, and that 12 of 16 operators have locked a transaction. Eight such hosts could
-then make their enclaves release the locks. Together with the four operators that have no lock, the
-eight would be a quorum, and could sign a conflicting transaction. So a block frees outpoints only
-once a quorum of the deciding roster has it (docs/protocol.md, section 10, rule 6).
+Once a quorum has voted for a transaction, enclaves lock its outpoints against other spends. A
+conflicting transaction in a block releases the locks. But an operator's host can show its enclave a
+block that it hides from all others. Suppose that each enclave trusted its own chain alone, and that
+12 of 16 operators have locked a transaction. Eight such hosts could then make their enclaves
+release the locks. Together with the four operators that have no lock, the eight would be a quorum,
+and could sign a conflicting transaction. So a block frees outpoints only once a quorum of the
+operators in charge has it (docs/protocol.md, section 10, rule 6).
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ Nonces exist only in the memory of this process, and are deleted before a signat
 Two signature shares with the same nonce would reveal this enclave's share of the key (threats F1,
 F3).
 
-A family is a transaction in all its versions that differ only in their change.
+A family is a transaction in all its versions that differ only in the change output's amount.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from grail.rounds.messages import Commitments, Family
 from grail_enclave.caches import Bounded
 
 MAX_OFFERS = 32
-"""Maximum number of unused commitments for one share and one family. The oldest are deleted
+"""Maximum number of unused commitments for one key share and one family. The oldest are deleted
 first."""
 
 MAX_FAMILIES = 1_024
@@ -36,7 +36,7 @@ gets the same answer."""
 
 
 def require_decided(checked: CheckedTx, proposal: Proposal, decision: Decision) -> None:
-    """Raise `Refused` NotDecided unless a quorum decided this very transaction.
+    """Raise `Refused` NotDecided unless a quorum voted for this very transaction.
 
     The enclave never signs a sighash that it is given: it computes the sighash from `checked`
     (threat S1). The types of the arguments show that all other checks have passed: only the rules
@@ -128,7 +128,6 @@ def _of_input(package: Package, place: int) -> dict[int, bytes]:
 
 
 def _named(package: Package, digests: Mapping[int, bytes]) -> bytes:
-    """Return a hash of a request: the signers, their commitments, and the digests to sign."""
     signers: Sequence[object] = [[seat, list(package[seat])] for seat in sorted(package)]
     return hashlib.sha256(encode([signers, sorted(digests.items())])).digest()
 

@@ -121,7 +121,7 @@ def _keys(settings: Settings, path: Path | None) -> list[KeySettings]:
 
 
 def _later(path: Path) -> list[Host]:
-    """The peers in the current settings file, since a new roster brings new peers."""
+    """The peers in the current settings file, which changes when operators join or leave."""
     return _hosts(read_settings(path))
 
 

@@ -1,10 +1,10 @@
 """Finishes transactions that the operators decided on, but that their users did not publish.
 
 A user may get a transaction signed and wait for a better price before publishing it. Or the user's
-program may be killed. So the host checks later whether each transaction that its enclave locked has
-appeared on the node. If the transaction's guarded outputs are still unspent, the host collects the
-signatures from the operators and publishes the transaction (threat S17). The journal stores these
-transactions, in case the host is killed. docs/glossary.md explains the terms.
+program may be killed. So the host checks later whether each transaction that its enclave locked
+(agreed to sign) has appeared on the node. If the transaction's guarded outputs are still unspent,
+the host collects the signatures from the operators and publishes the transaction (threat S17). A
+journal stores these transactions, in case the host is killed.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class Finisher:
             task.add_done_callback(lambda _: self._forget(family))
 
     def _forget(self, family: Family) -> None:
-        """After the task has ended, let a later decision of the same family start a new task."""
+        """After the task has ended, let a later version of the transaction start a new task."""
         self._pending.pop(family, None)
         self._frames.pop(family, None)
 

@@ -37,7 +37,7 @@ AGAIN = 0.5
 TALKS = 3
 """Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 SHARE = 2.0
-"""On a busy machine, a pause grows to this multiple of the last tick's duration, up to `PAUSE`."""
+"""Minimum pause as a multiple of the last tick's duration. No pause is longer than `PAUSE`."""
 PATIENCE = 2.0
 """Seconds for which `look` waits for other hosts. Slower exchanges continue in the background."""
 CARRY_SECONDS = 10.0
@@ -46,7 +46,7 @@ LONELY = 30.0
 """Seconds without any link after which the host logs a warning."""
 MOST = 16
 """Maximum number of messages that a link carries between two ticks. As many may wait in its queue.
-Two enclaves usually exchange four messages, or a few more while one fetches earlier rosters."""
+Two enclaves usually exchange four messages, or a few more while one fetches old member lists."""
 
 log = logging.getLogger("grail_host")
 

@@ -1,4 +1,4 @@
-"""A queue for each pool, so that its users do not all spend its newest output at once.
+"""A queue for each app, so that its users do not all spend its main coin (its pool) at once.
 
 An output can be spent only once. If twenty users tried it at the same time, nineteen of them would
 compute their proofs in vain, and the operators' votes would be split. So wallets queue up first.
@@ -140,9 +140,7 @@ class Turns:
     async def take(self, asked: TurnAsked, requester: str = "") -> TurnAnswer:
         """Find the place of a ticket, or give out a new one.
 
-        Waits up to `HOLD` seconds for the turn.
-
-        Raises `InvalidInput`, or `Refused` QueueFull.
+        Waits up to `HOLD` seconds for the turn. Raises `InvalidInput`, or `Refused` QueueFull.
         """
         queue = self._queue(asked.what)
         self._tidy(queue)

@@ -1,9 +1,9 @@
 """Publishes signed transactions again if the node has lost them.
 
 A node can lose an unconfirmed transaction after a restart, a full mempool, an expiry or a
-reorganisation. The operators' decision remains valid (protocol.md section 10, rule 6). So the host
-publishes the transaction again, parents before children, until it is k blocks deep. Safety does not
-depend on this module.
+reorganisation. The operators' votes for the transaction remain valid (protocol.md section 10, rule
+6). So the host publishes the transaction again, parents before children, until it is final
+(`Network.k` blocks deep). Safety does not depend on this module.
 """
 
 from __future__ import annotations

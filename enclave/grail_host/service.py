@@ -1,6 +1,7 @@
 """The host's services for its callers: it relays frames, stores apps, and manages queues.
 
-`grail_host.api` offers these services over HTTP. A network inside one process calls them directly.
+A frame is a request to the enclave (`grail.requests.frames` lists them). `grail_host.api` offers
+these services over HTTP. A network inside one process calls them directly.
 """
 
 from __future__ import annotations
@@ -64,7 +65,6 @@ SUMMARIES = {
 
 
 def _at(place: int) -> Callable[[Any], bytes]:
-    """A function that reads the signing request at this position of a frame's body."""
 
     def read(body: Any) -> bytes:
         if isinstance(body, list) and len(body) > place and isinstance(body[place], bytes):
@@ -86,7 +86,7 @@ REQUESTS: dict[str, Callable[[Any], bytes]] = {
 """For each kind of frame with a signing request, the function that reads the request."""
 
 OWN = (frames.FIRST_ROSTER_SIGN, frames.FIRST_ROSTER_ACCEPT)
-"""Frames that choose the first roster. Only the enclave's own operator may send them."""
+"""Frames that choose a network's first operators. Only the enclave's own operator may send them."""
 
 PRECHECKED = (frames.VOTE, frames.OPEN, frames.PROMISE)
 """Frames that keep others from spending an output. The host first checks that it is unspent."""
@@ -106,7 +106,7 @@ class HostService:
     apps: AppShelf = field(default_factory=AppShelf)
 
     async def app(self, body: bytes) -> bytes:
-        """Return the bundle or the description of an app. Raises `DecodeError`."""
+        """Return an app's bundle (keys) or description (circuits). Raises `DecodeError`."""
         return apps.answer(self.apps.part(*apps.read_ask(body)))
 
     async def keep_app(self, body: bytes) -> bytes:
@@ -179,7 +179,7 @@ class HostService:
             self.auditor.learn(bundles)
 
     async def _watch_conflicts(self, frame: Frame, reply: Reply) -> None:
-        """Watch for spends that conflict with the request, or with the blocker in its refusal."""
+        """Watch for spends that conflict with the request, or with the rival that blocked it."""
         if self.auditor is not None and reply.refusal is None and frame.kind in REQUESTS:
             await self.auditor.note(REQUESTS[frame.kind](frame.body))
         if reply.blocker is not None and reply.blocker.body:

@@ -1,9 +1,9 @@
-"""Decides which machine works, if an operator has machines in several zones.
+"""Decides which machine is active, if an operator has machines in several zones (data centres).
 
-All machines share a store with a lease. The machine with the working enclave renews the lease. The
-others watch the lease, and one of them takes it if it was not renewed for some time. They measure
-this time by their own monotonic clocks. A machine renews the lease only while it reaches both the
-store and a Bitcoin node.
+The machines share one store, which holds the enclave's records and a lease. The machine whose
+enclave is active ("works") renews the lease. The others watch the lease, and one of them takes it
+if it was not renewed for some time. They measure this time by their own monotonic clocks. A machine
+renews the lease only while it reaches both the store and a Bitcoin node.
 
 For a moment, two machines may work at the same time. This is safe, because the store accepts writes
 only from the enclave that opened it last (`record_store`).
@@ -29,7 +29,7 @@ PAUSE_SECONDS: Final = 1.0
 """Seconds between two renewals of the lease, and between two checks of another machine's lease."""
 
 LOST_PATIENCE: Final = 6
-"""A working machine stops if it cannot reach the store for `LOST_PATIENCE * takeover_after` s."""
+"""Multiple of `takeover_after` for which an active machine goes on without reaching the store."""
 
 BOOT: Final = Path("/proc/sys/kernel/random/boot_id")
 """A random id that Linux creates at each boot. Copies of one machine have different ids."""

@@ -27,25 +27,24 @@ from grail.errors import (
 )
 
 MAX_DEPTH = 32
-"""Maximum depth of nested values. A spell, the deepest object of the protocol, needs 8."""
+"""Maximum depth of nested values. The protocol's deepest object needs 8."""
 
 MAX_BYTES = 4_000_000
 """Maximum number of bytes. Nothing on the chain is larger: this is a block's weight limit."""
 
 MAX_ITEMS = 131_072
-"""Maximum number of items in a frame, a reply or a signing request, at all depths together. A
-signing request for a transaction with the maximum number of inputs has 100,000 items: a few hashes
-and numbers of evidence for each input."""
+"""Maximum number of items in a message to or from an enclave, at all depths together. A request to
+sign a transaction with the maximum number of inputs has 100,000 items."""
 
 MAX_KEY = 1 << 53
-"""Integers as map keys must be below this limit (`free_keys` of `decode`). Python's hash of an
-integer is the integer modulo 2^61 - 1. With larger integers, an attacker could give all keys of a
-map the same hash, which makes a dict very slow."""
+"""Limit for integers that are map keys (see `free_keys` of `decode`). Python's hash of an integer
+is the integer modulo 2^61 - 1. With larger integers, an attacker could give all keys of a map the
+same hash, which makes a dict very slow."""
 
 MAX_KEY_ITEMS = 3
-"""Maximum number of items in an array that is a map key. An app's key has three: tag, identity and
-vk. Python gives "" and b"" the same hash. So an attacker could mix these two in longer arrays, and
-get many keys with equal hashes, which make a dict very slow."""
+"""Maximum number of items in an array that is a map key. An app's id is such a key, with three
+items. Python gives "" and b"" the same hash. So an attacker could mix these two in longer arrays,
+and get many keys with equal hashes, which make a dict very slow."""
 
 MAX_INTEGER = 1_024
 """Maximum number of bytes of an integer. Python refuses to print much larger integers."""
@@ -133,7 +132,7 @@ def decode(
 
     - `max_items`: the maximum number of values at all depths together. It is checked before any
       object is created, since an empty array takes one byte in `raw` and a hundred bytes in memory.
-    - `free_keys`: also allows small integers and short arrays as map keys, for spells and bundles.
+    - `free_keys`: also allows small integers and short arrays as map keys, for the data of apps.
       All keys are checked before any map is created. Without `free_keys`, map keys are text or
       bytes. Python hashes these types with a secret, so an attacker cannot create keys with equal
       hashes.

@@ -39,8 +39,8 @@ ELSEWHERE = (0, 0)
 class Operator:
     """An operator: the URL of its host, and the socket of its enclave on this machine.
 
-    `zones` lists the zones in which the operator has enclaves. If one enclave fails, another one
-    takes over, and the URL stays the same.
+    `zones` lists the data centres in which the operator has enclaves. If one enclave fails, another
+    one takes over, and the URL stays the same.
     """
 
     name: str
@@ -55,7 +55,7 @@ class NetworkFile:
     """A running network.
 
     - `configuration`: the path of the operators' configuration, which contains the network's id,
-      the quorum, the first header and zkBTC's vk
+      the quorum, the first block header and the hash of zkBTC's rules
     - `operators`: sorted by their keys
     - `manager`: the id and the start time of the process that runs the network
     - `token`: the access token for requests to the operators' hosts

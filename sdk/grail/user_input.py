@@ -28,11 +28,11 @@ COIN = 100_000_000
 """The number of sats in a bitcoin."""
 
 MOST_COINS = 1_000
-"""A user who gives a fractional number of sats up to this limit probably meant BTC. The hint then
+"""Largest fractional amount that a user probably meant as BTC, not as sats. The error's hint then
 converts the number to sats."""
 
 SLIPPAGE = 50
-"""By default, a trade may be this much worse than its quote, in hundredths of a percent."""
+"""Default limit on how much worse than its quote a trade may be, in hundredths of a percent."""
 
 APART = re.compile(r"\d{1,3}(?:[,'_ \u00a0\u202f]\d{3})+")
 """Digits in groups of three, as people and spreadsheets write them."""
@@ -102,8 +102,8 @@ def at_least(number: object, unit: str) -> int | None:
     """Check the minimum number of units that a user accepts in a trade.
 
     Returns None for None and for 0. The caller then derives the minimum from the quote. A minimum
-    of 0 is never used, because another user could change the price just before the trade, so that
-    this user gets nothing. A fraction, as in `0.99 * quote.taken`, is rounded up.
+    of 0 is never used, because an attacker could then move the price just before the trade, and the
+    user would get nothing. A fraction, as in `0.99 * quote.taken`, is rounded up.
     """
     if isinstance(number, float) and math.isfinite(number):
         if 0 < number <= 1:  # a minimum of one unit would allow any price

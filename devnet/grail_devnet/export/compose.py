@@ -28,7 +28,7 @@ def compose(plan: Plan, registry: str = "") -> dict[str, Any]:
 
 
 def _operator(plan: Plan, operator: Operator, registry: str) -> dict[str, dict[str, Any]]:
-    """Return an operator's three services, which share a volume for their sockets.
+    """Return an operator's host, security module and enclave. They share a volume for sockets.
 
     Only the host has a network.
     """

@@ -44,7 +44,7 @@ class Closure:
     - `standard`: modules of the standard library, by their paths in the image's library folder.
     - `application`: all other Python modules, by their paths in the image's folder `app`.
     - `libraries`: the shared libraries that are not Python modules, including the loader.
-    - `loaded`: the files of modules that were imported. The image also has modules that were not,
+    - `loaded`: the files of modules that were imported. The other modules in the image are there
       because they may be imported later.
     """
 
@@ -89,7 +89,6 @@ def closure() -> Closure:
 
 
 def _loaded() -> dict[Path, str]:
-    """Return the files of all imported modules, with the modules' names."""
     return {
         Path(file).resolve(): name
         for name, module in list(sys.modules.items())

@@ -149,7 +149,7 @@ class LocalConnection(Connection):
     def travel(self, blocks: int) -> int:
         """Mine this many blocks at once. Returns the new height.
 
-        Their timestamps are ten minutes apart. With `attested` operators, they are the real time.
+        Timestamps are ten minutes apart. With `attested` operators, blocks have the present time.
         """
         blocks = whole(blocks, "blocks")
         if not 0 <= blocks <= FURTHEST:
@@ -190,7 +190,7 @@ def local(
     large as a devnet.
 
     With `attested`, the operators attest to each other by emulated security modules, and keep a
-    roster (`net.roster`). This takes some more seconds.
+    list of members (`net.roster`). This takes some more seconds.
 
     With `proofs=False`, constraints are still checked, but proofs are simulated from the secrets of
     the Groth16 setup, which a test network knows. Such proofs are valid, and take a hundredth of

@@ -1,9 +1,9 @@
 """The signing rules of a network in this process. `net.without()` switches some of them off.
 
-To save time, the enclaves share the result of the most expensive check, that of the spell. In a
-real network, each operator makes this check on its own machine. An enclave uses another enclave's
-result only if both have the same data to check. Refusals are never shared, and an enclave with
-other rules shares no results.
+To save time, the enclaves share the result of the most expensive check, that of the spell (a
+transaction's data on tokens and apps). In a real network, each operator makes this check on its own
+machine. An enclave uses another enclave's result only if both have the same data to check. Refusals
+are never shared, and an enclave with other rules shares no results.
 """
 
 from __future__ import annotations
@@ -27,12 +27,11 @@ KEPT = 64
 def _shared(rule: RequestRule) -> RequestRule:
     """Return the rule that checks the spell, with a cache that the network's enclaves share.
 
-    The result depends on the transaction, its charms and the roster record.
+    The result depends on the transaction, its inputs' tokens and states, and the operators.
     """
     passed: OrderedDict[bytes, tuple[object, object]] = OrderedDict()
 
     def check(case: RequestCase) -> object:
-        """Check the spell, or return another enclave's result for the same data."""
         tx, bundles, trusted = case.got(Witnessed).tx, case.got(Spent).bundles, case.trusted
         if not all(each.vk in bundles for each in case.got(Spell).contracts):
             return rule.check(case)

@@ -39,7 +39,7 @@ class Document:
     """The fields of a payload. Their form has been checked, but nothing has been verified.
 
     - `timestamp`: milliseconds since 1970.
-    - `pcrs`: the 48 bytes of each PCR, by its index.
+    - `pcrs`: the hashes of the enclave's software (PCRs), 48 bytes each, by index.
     - `certificate`, `cabundle`: certificates in DER form. `cabundle` begins with the root.
     - `public_key`, `user_data`, `nonce`: None if the field is null or missing.
     """
@@ -60,7 +60,7 @@ class Document:
 
     @property
     def time(self) -> datetime:
-        """The time at which the module made the document, by the module's own clock."""
+        """The time at which the security module made the document, by its own clock."""
         return datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=self.timestamp)
 
     @classmethod

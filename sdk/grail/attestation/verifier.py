@@ -29,7 +29,7 @@ for nonces cannot fill the memory."""
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """The PCRs of one accepted build, 48 bytes each.
+    """The PCRs of one accepted build: hashes of the enclave's software, 48 bytes each.
 
     PCR0, PCR1 and PCR2 are required. A document must have the same value for every PCR in `pcrs`.
     """
@@ -90,7 +90,7 @@ def answered(raw: bytes, nonce: bytes, policy: Policy) -> Attested:
     """Verify a document, which must answer this nonce and come from an accepted build.
 
     Only a new nonce shows that the document is new. So the caller must have generated the nonce at
-    random, or have hashed it from a random value of its own. Raises `AttestationInvalid`.
+    random, or as a hash of a random value of its own. Raises `AttestationInvalid`.
     """
     found = attested(raw, policy.root)
     policy.check(found.pcrs)
@@ -111,10 +111,7 @@ class Verifier:
         self._open: dict[bytes, float] = {}
 
     def nonce(self) -> bytes:
-        """Return a new random nonce of 32 bytes.
-
-        It is valid for one document, and for one minute.
-        """
+        """Return a new random nonce of 32 bytes, valid for one document and for one minute."""
         while len(self._open) >= MAX_NONCES:
             del self._open[next(iter(self._open))]
         drawn = secrets.token_bytes(NONCE_BYTES)

@@ -22,7 +22,7 @@ KEY_PATH: Witness = (SIGNATURE,)
 
 
 def recovery_witness(leaf: Leaf) -> Witness:
-    """The witness of an input that is spent by an escrow's recovery leaf."""
+    """The witness with which an owner takes back a deposit or an order, by its timelocked leaf."""
     return leaf.witness([SIGNATURE])
 
 

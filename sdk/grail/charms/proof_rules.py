@@ -42,7 +42,7 @@ def height_stale(case: SpellCase) -> None:
 
 @rule("ProofInvalid", "Z6", "Z13", "Z5", "Z10", "C21", "S5", "C14")
 def proof_invalid(case: SpellCase) -> None:
-    """Each proof is valid for the key of its action, the digest and the facts."""
+    """Each proof verifies with its action's key. The public inputs come from this transaction."""
     for classes, action in case.actions:
         contract = classes.contract
         found, proof = case.acting[contract], case.proofs[contract].proof

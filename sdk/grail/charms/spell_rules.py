@@ -1,6 +1,8 @@
 """Rules about how a spell is written, and about the bundles of its apps.
 
-These rules are steps 6 and 8 of docs/protocol.md, section 9.
+A spell is the data in a transaction that assigns tokens and states (charms) to its outputs. A
+bundle has an app's actions and their verifying keys. A contract is an app's id, and its `vk` is the
+bundle's hash. These rules are steps 6 and 8 of docs/protocol.md, section 9.
 """
 
 from __future__ import annotations
@@ -15,7 +17,8 @@ from grail.errors import GrailError, SpellIncorrect
 from grail.zk import groth16
 
 PUBLIC_INPUTS = 3
-"""Number of public inputs of a proof: two halves of the digest, and the hash of the facts."""
+"""Number of public inputs of a proof: two for the transaction's digest, and one for a hash of the
+numbers that the circuit reads from the transaction."""
 
 DEVELOPMENT_CHAINS = ("regtest",)
 """Chains that accept keys made by a single party, because their coins have no value."""

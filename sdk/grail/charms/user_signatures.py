@@ -1,9 +1,9 @@
 """Checks the signatures of users before the quorum signs a transaction.
 
 No txid covers a witness, so anybody can replace a witness before the transaction is in a block. The
-rules for spells therefore ignore witnesses. The quorum checks the witnesses before it signs.
-Without this check, a stranger could copy a user's transaction, make a witness invalid, and have the
-quorum sign this copy, which no block can contain.
+rules for spells (a transaction's data on tokens and apps) therefore ignore witnesses. The quorum
+checks the witnesses before it signs. Without this check, a stranger could copy a user's
+transaction, make a witness invalid, and have the quorum sign this copy, which no block can contain.
 
 A spell can name inputs as signers, so that an app knows which users authorise the transaction
 (docs/protocol.md, section 6). Such a spell is correct only if the quorum signs the transaction too,

@@ -1,4 +1,4 @@
-"""Reads the files that are arguments of a verb."""
+"""Reads the files that are arguments of a `grail` subcommand."""
 
 from __future__ import annotations
 

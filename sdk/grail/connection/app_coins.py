@@ -1,6 +1,7 @@
 """Shows the coins that the operators guard for an app: their fields, and what they hold.
 
-One of these coins, called the app's pool, holds the app's own state and tokens.
+One of these coins, called the app's pool, holds the app's own state and tokens. An escrow is a coin
+that a user has left for the app to take, such as an order.
 """
 
 from __future__ import annotations
@@ -136,7 +137,7 @@ class CoinViews:
             gets = found.setdefault(self._owner(owner), {})
             held = self._app.units(outcome, output.units, pool)
             sats = outcome.value(output.sats)
-            # an output without tokens needs no carrier, so all of its sats count
+            # without tokens, no sats are set aside to carry them, so all sats count
             for token, units in (self._held(held, sats) if held else {"sats": sats}).items():
                 gets[token] = gets.get(token, 0) + units
         return found
@@ -181,12 +182,11 @@ class CoinViews:
 
     @cached_property
     def _wallets(self) -> dict[int, str]:
-        """The names of this machine's wallets, by the hash of their scripts."""
         found = scripts(self._session.store, self._session.network.chain)
         return {script_fe(script): name for script, name in found.items()}
 
     def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
-        """An output's units by token name, and its sats beyond the 1,000 that carry charms."""
+        """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
         found = {self._app.shown(app): n for app, n in units.items()}
         return found | ({"sats": sats - CARRIER} if sats > CARRIER else {})
 

@@ -1,6 +1,7 @@
 """Shows a spell of the original Charms protocol, and whether its proof is valid.
 
-Charms is a separate project with its own format of spells. `net.spell()` uses this module.
+A spell is the data in a transaction that assigns tokens and states (charms) to its outputs. Charms
+is a separate project with its own format of spells. `net.spell()` uses this module.
 """
 
 from __future__ import annotations

@@ -176,7 +176,7 @@ class Wallet(Shown, Face[AsyncWallet]):
     ) -> DeployedApp:
         """Deploy an app: create its contract on the chain.
 
-        `name` becomes the name of the app and of its shares on this machine. `parameters` are the
+        `name` becomes the name of the app and of its token on this machine. `parameters` are the
         arguments of the app's `start`, and the values of fields that have no value in the class.
         Raises `InvalidInput` if the class has a mistake; the error names the line.
 
@@ -367,7 +367,7 @@ class Connection(Shown, StaysHere):
         return self.wallet(name)
 
     def learn(self, bundle: Bundle) -> None:
-        """Register an app's bundle, so that this connection can check the app's tokens."""
+        """Register an app's bundle (its verifying keys), so that its tokens can be checked."""
         self.session.ledger.learn(bundle)
 
     def _opened(self, account: Account) -> Wallet:
@@ -445,7 +445,7 @@ class Connection(Shown, StaysHere):
         return DeployedApp(inner, self.portal)
 
     def contract(self, which: Pool) -> Contract:
-        """The contract that a name, an id or a deployed app stands for. Raises `InvalidInput`."""
+        """The contract (an app's id on the chain) for a name, id or app. Raises `InvalidInput`."""
         return self.labels.contract(which)
 
     def spell(self, txid: Txid | str) -> SpellView | CharmsView:

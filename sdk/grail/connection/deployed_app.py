@@ -48,7 +48,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
 
     @property
     def token(self) -> App:
-        """The token of the app's shares."""
+        """The app's own token, such as the shares of an exchange's pool."""
         return self.inner.contract.token
 
     @property
@@ -68,7 +68,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
 
     @property
     def positions(self) -> Positions:
-        """The users' guarded coins, such as loans, followed by the open escrows."""
+        """The users' guarded coins, such as loans, followed by open escrows, such as orders."""
         return self.portal.call(self.inner.positions)
 
     @property

@@ -1,4 +1,4 @@
-"""Opens a deployed app, from its Python class or from the description that the operators store."""
+"""Opens a deployed app, from its Python class or from the compiled form that operators store."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ async def find_app(
 ) -> AsyncDeployedApp:
     """Open an app on this network.
 
-    The class `app` can list its earlier versions in `_earlier`, by the hashes of their rules. A
-    contract of such a version is opened with the description that it was deployed with.
+    The class `app` can list its earlier versions in `_earlier`, by the hashes of their rules. An
+    app of such a version is opened from its description: the compiled form that was deployed.
 
     Raises `InvalidInput` if the contract is not an app, or if `app` is not its class. Raises
     `Unavailable` if no operator has the app's description.

@@ -1,7 +1,7 @@
 """`net.proof(receipt)`: shows what a proof states, in words.
 
 A proof has three public inputs. Two of them are the halves of the transaction's digest. The third
-is a hash of facts that anybody can read from the transaction.
+is a hash of the facts: numbers that anybody can read from the transaction.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ class ProofView(Table):
     """A proof, its public inputs, and the facts behind them, before and after the action.
 
     `left_out` counts the facts that are hidden because they tell nothing. A fact is hidden if its
-    value is 0, or if it only says that a coin has the usual 1,000 sats that carry its charms.
+    value is 0, or if it only says that a coin has the usual 1,000 sats that carry its tokens or
+    state.
     """
 
     txid: Txid

@@ -76,10 +76,10 @@ class Quoted:
     def _same(self, was: Value, now: Value, slippage: int, blocks: int) -> bool:
         """Whether a field still has the value that the user was shown, within the limit.
 
-        A field may count blocks, so it may always change by one for each new block. A field may
-        also be a deadline, given as a block height. A slippage of half a percent would move such a
-        deadline by a month. So if a value is closer to the quote's height than to zero, `slippage`
-        applies only to its distance from that height.
+        A field might count blocks, so a change of one for each new block is always allowed. A field
+        may also be a deadline, given as a block height. A slippage of half a percent would move
+        such a deadline by a month. So if a value is closer to the quote's height than to zero,
+        `slippage` applies only to its distance from that height.
         """
         if isinstance(was, bool | str) or isinstance(now, bool | str):
             return was == now

@@ -1,7 +1,8 @@
 """Declarations of an app: its kinds of state, and the ports and facts of each action.
 
-The compiler makes the app's descriptor from these declarations. The descriptor tells verifiers
-which inputs, outputs and facts each action has (docs/protocol.md, section 5).
+A port is an input or output that holds one state of the app. A fact is a number that the action's
+circuit reads from the transaction. Verifiers get these declarations in the app's bundle, together
+with the verifying keys (docs/protocol.md, section 5).
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ FieldType = Literal["bool", "u64", "u128", "id", "blob"]
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of state. Each state is the charm `[number, field, ...]` of a contract's NFT.
+    """A kind of state. On an output, a state is the list `[number, field, ...]`, called a charm.
 
     If `free` is set, states of this kind may be in any output. If not, they must be in guarded
     outputs.

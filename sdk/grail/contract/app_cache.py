@@ -3,7 +3,7 @@
 Every program runs the app's methods once, on symbolic values. The app's cache key (`name`) is a
 hash of all constraints that these runs add, and of everything that the compiler reads from the
 class. So a changed constant changes the cache key, wherever the constant comes from. The cache
-saves the slow part: making the circuits and their keys.
+skips the slow part: making the circuits and their Groth16 keys.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@
 
 An escrow is a separate output, so its owner need not compete with other users to spend the app's
 main coin (its pool). An action takes up to 32 escrows at once. The owner of each escrow then gets
-everything that the escrow still holds. The operators check these payments, whatever the app's rules
-say.
+whatever the action has left in the escrow. The operators check these payments, whatever the app's
+rules say.
 
 If no action takes the escrow, its owner can withdraw it `grail.draft.escrow.DELAY` blocks after it
 was confirmed. The fields of an escrow are numbers, and nobody can change them.
@@ -36,7 +36,7 @@ OWNER_BITS = 253
 class Escrow(Held):
     """Tokens and sats that a user leaves for an action, with numbers that the user chose.
 
-    `mark` tells `belongs_to` who that user is: it is the lowest 64 bits of the address's hash.
+    `mark` is the lowest 64 bits of the hash of that user's address. `belongs_to` compares it.
     """
 
     mark: U64 = 0

@@ -9,9 +9,10 @@
             tx.port_out(self.KIND).uint("count").assert_equal(0)
             ...
 
-Each action becomes a circuit with three public inputs: the two halves of the spell's digest, and
-the hash chain over the action's facts (docs/protocol.md, sections 3 and 6). `compile_app` refuses
-an action in which a fact, a private input or a comparison has no constraint.
+Each action becomes a circuit with three public inputs: two for the transaction's digest, and one
+for a hash of the facts. Facts are the numbers that the action reads from the transaction
+(docs/protocol.md, sections 3 and 6). `compile_app` refuses an action in which a fact, a private
+input or a comparison has no constraint.
 """
 
 from __future__ import annotations
@@ -76,10 +77,11 @@ def action(
 
     - `takes`, `gives`: the number of input ports and output ports of each kind. Ports are guarded
       inputs and outputs.
-    - `changes`: contains "n" if the action may change the contract's NFT, and "t" if it may change
+    - `changes`: contains "n" if the action may change the app's states, and "t" if it may change
       the supply of the contract's token.
     - `tokens`: the tokens that ports hold, besides the contract's own token.
-    - `row_tokens`, `pay_tokens`: the tokens that are counted in escrow rows and in payments.
+    - `row_tokens`, `pay_tokens`: the tokens that are counted in spent escrows (rows) and in
+      payments.
     - `supply`: set it to read the supply of the contract's token without changing that supply.
 
     An action declares only the facts that the protocol does not add automatically.
@@ -138,7 +140,7 @@ def _counted(ports: tuple[tuple[Kind, int], ...]) -> tuple[tuple[int, int], ...]
 
 
 def _rising(refs: Sequence[AppRef]) -> tuple[AppRef, ...]:
-    # the descriptor sorts references by their encoded bytes
+    # the protocol requires references to be sorted by their encoded bytes
     return tuple(sorted(refs, key=lambda ref: codec.encode(Fact(Name.PAY, (ref,)).to_cbor())))
 
 
@@ -146,7 +148,7 @@ class ZkApp:
     """An app. Its class attributes are kinds of state, and its methods under `@action` are actions.
 
     Set `backed = "t"` if the app guards one sat for each unit of its own token. These sats are in
-    guarded outputs without charms.
+    guarded outputs without tokens or states.
     """
 
     backed: ClassVar[str | None] = None

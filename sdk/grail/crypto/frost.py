@@ -50,7 +50,7 @@ from grail.errors import InvalidInput, NotCanonical, TooLarge
 from grail.types import XOnlyKey
 
 Identifier = int
-"""A member's seat: 1 to 65535."""
+"""A member's number in the group, called its seat: 1 to 65535."""
 
 BySeat = Mapping[Identifier, bytes]
 """Values by seat, such as the message that each member sent."""
@@ -59,8 +59,8 @@ RawGroup = tuple[int, bytes, BySeat]
 """The quorum, the x-only key and the verifying shares of a group."""
 
 MAX_MEMBERS: Final = 64
-"""Maximum number of members in a group that is parsed from bytes. Rosters whose operators vote have
-the same limit."""
+"""Maximum number of members in a group that is parsed from bytes. It equals `MAX_OPERATORS`, so
+that the group of every network can be parsed."""
 
 _checked = partial(native.mapped, InvalidInput)
 """Turns the Rust crate's exceptions into those of `grail.errors`."""

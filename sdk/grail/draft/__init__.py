@@ -1,1 +1,1 @@
-"""Builds transactions with charms: drafts, checks and proves them, and makes the PSBT."""
+"""Builds transactions with tokens or apps: drafts, checks and proves them, and makes the PSBT."""

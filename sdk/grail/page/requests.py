@@ -1,4 +1,4 @@
-"""The page's views of the operators, and of their answers to each request for a signature."""
+"""The browser page's views of the operators, and of their answers to each signing request."""
 
 from __future__ import annotations
 

@@ -77,9 +77,9 @@ async def newest(asking: Operators, owner: XOnlyKey) -> Entry | None:
 
 @dataclass(frozen=True)
 class Opening:
-    """A request to open an entry. All keys except `group` are generated for this request only.
+    """A request to decrypt an entry. All keys except `group` are generated for this request.
 
-    - `group`: the network's group key.
+    - `group`: the public key of which each operator holds a secret share.
     - `keys`: the one-time keys of the operators that answered, by their index in the roster.
     """
 
@@ -158,6 +158,5 @@ class Opening:
 
 
 def _require(asking: Operators, stage: str, good: int) -> None:
-    """Raise `QuorumNotReached` if there are fewer good answers than a quorum."""
     if good < asking.scope.quorum:
         raise asking.report.failure(stage, good, asking.scope.quorum)

@@ -1,9 +1,9 @@
 """The settings for attestation: which other enclaves an enclave accepts.
 
 These settings are a part of an operator's configuration. Networks within one process have none
-(`None`), and their enclaves trust the keys of the first roster. With these settings, an enclave
-connects only to enclaves that have the same configuration, an accepted build, and a valid
-attestation document whose certificate chain begins with `root`.
+(`None`), and their enclaves trust the keys in the first roster (the list of operators). With these
+settings, an enclave connects only to enclaves that have the same configuration, an accepted build,
+and a valid attestation document whose certificate chain begins with `root`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ MAX_IMAGES: Final = 16
 """Maximum number of builds that can be accepted at the same time."""
 
 Image = Annotated[tuple[Annotated[bytes, Size(PCR_BYTES)], ...], Most(3)]
-"""PCR0, PCR1 and PCR2 of one build."""
+"""The three hashes that identify one build: PCR0, PCR1 and PCR2."""
 
 
 def check_images(images: Sequence[Image]) -> None:
@@ -42,11 +42,10 @@ def check_images(images: Sequence[Image]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class Attesting:
-    """Which enclaves are accepted, for how long, and how many seats one party may control.
+    """Which enclaves are accepted, for how long, and how many operators one party may run.
 
     - `root`: the SHA-256 of the only trusted root certificate.
-    - `images`: the builds that the first roster accepts. Each later roster lists its own builds, in
-      its roster text.
+    - `images`: the builds that the first roster accepts. Each later roster lists its own builds.
     - `fresh_seconds`: an enclave signs only while heartbeats show that a quorum was alive at most
       this long ago.
     - `reattest_seconds`: how long an attestation is valid. After that time the link between the two
@@ -54,8 +53,8 @@ class Attesting:
     - `silent_seconds`: a member without a heartbeat for this time is shown as silent.
     - `churn`: the maximum number of members that one change of roster may add. The same limit
       applies to removed members.
-    - `per_owner`, `per_account`, `per_zone`: the maximum number of seats of one owner (the person
-      or company that runs an operator), of one cloud account, and in one zone.
+    - `per_owner`, `per_account`, `per_zone`: the maximum number of operators of one owner (a person
+      or company), in one cloud account, and in one zone (data centre).
 
     In the last four fields, 0 means that there is no limit. Raises `InvalidInput`.
     """

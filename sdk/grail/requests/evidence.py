@@ -1,7 +1,8 @@
 """The contents of a signing request, and how to assemble one.
 
-A request has only data: transactions, bundles and Merkle proofs. An enclave never takes its roster,
-headers, keys or limits from a request (threat S4). The format is canonical CBOR:
+A request has only data: transactions, Merkle proofs, and bundles (apps' actions and verifying
+keys). An enclave never takes its roster (the list of operators), headers, keys or limits from a
+request (threat S4). The format is canonical CBOR:
 
     SigningRequest = {"psbt": bytes, "bundles": [bytes..], "evidence": [item..]}
     item           = [raw tx, inclusion, prevouts]
@@ -12,19 +13,20 @@ The evidence has the following transactions, each of them once and in any order:
 
 - The transactions that created the inputs of the PSBT. A confirmed transaction comes with its
   inclusion: the Merkle proof that a block contains it.
-- The history of each transaction with a spell. A transaction is an anchor if a quorum signed it,
-  that is, if the group key signed an input at a guarded or escrow address. An anchor comes with its
-  `prevouts`, and needs no history. For any other transaction with a spell, the evidence also has
-  the transactions that created its inputs. This continues back to anchors, and to transactions
-  without a spell.
+- The history of each transaction with a spell (data that moves tokens or states). A transaction is
+  an anchor if a quorum signed it, that is, if the operators' common key signed an input at a
+  guarded or escrow address. An anchor comes with its `prevouts`, and needs no history. For any
+  other transaction with a spell, the evidence also has the transactions that created its inputs.
+  This continues back to anchors, and to transactions without a spell.
 - The parents of each unconfirmed transaction. An unconfirmed transaction must be an anchor. Each
   parent is either confirmed, and comes with its inclusion, or is an unconfirmed anchor, too.
 
 Each input of the PSBT needs its full previous transaction. If this transaction needs neither
 inclusion nor prevouts, it can be in the PSBT's `non_witness_utxo` instead of the evidence.
 
-The frame `record` tells an enclave about a confirmed spend of the Grail NFT, the charm that holds
-the roster. The first such spend is the deploy of zkBTC. Each later one names a new roster.
+A frame is a request to an enclave. The frame `record` tells the enclave about a confirmed spend of
+the Grail NFT, the coin that holds the roster. Each spend names a new roster. The deploy of zkBTC,
+which creates the NFT, counts as the first.
 
     DeployRecord   = {"tx": raw, "inclusion": inclusion, "bundles": [bytes..], "evidence": [..]}
 
@@ -68,7 +70,7 @@ MAX_BUNDLES = MAX_CONTRACTS
 always fit."""
 MAX_REQUEST = 3_900_000
 """Maximum number of bytes of a request. A frame of 4,000,000 bytes then still has room for a
-certificate."""
+quorum's votes."""
 
 Bundles = Annotated[tuple[bytes, ...], Most(MAX_BUNDLES)]
 

@@ -1,4 +1,4 @@
-"""The frames between a host and its enclave. The same bytes also travel over HTTP.
+"""Frames: the requests from an operator's host to its enclave. They also travel over HTTP.
 
     frame = u32 little-endian length || canonical CBOR [kind, body]
     reply = ["ok", body] or ["refused", [refusal, blocker or null]]
@@ -37,19 +37,21 @@
     keystore/open        sealed Question                        sealed parts
     sign, grant, newest  any                                    refused: frames of earlier versions
 
-`next_roster/sign` asks an enclave to sign a proposed roster in which the enclave has a seat.
+A roster is the list of operators, and its epoch is the time in which it is in charge.
+`next_roster/sign` asks an enclave to sign a proposed roster that includes this enclave.
 `next_roster/agree` tells an enclave which next roster its operator wants. Only the enclave's own
 host may send these two frames. If enclaves attest to each other, the host first sends the text of
 the roster with `roster/say`, and `text` in the table is the digest of this text. Otherwise `text`
 is all zeros.
 
-`record` gives the enclave a confirmed spend of the Grail NFT: first the deploy, and then each later
-spend, in order. The id of a roster is the outpoint of the Grail NFT at the time when the roster's
-epoch began. An enclave has a separate voting state for each roster.
+`record` gives the enclave the confirmed transactions of the Grail NFT, the coin that holds the
+roster: first the deploy, which creates it, and then each spend, in order. The id of a roster is the
+outpoint of the Grail NFT at the time when the roster's epoch began. An enclave has a separate
+voting state for each roster.
 
-`epoch/told` asks for an operator's closing message, which lists the operator's locks at the end of
-an epoch. A member that was offline when the next epoch began gets these messages from the other
-members, who also keep the messages of operators that have left since then.
+`epoch/told` asks for an operator's closing message, which lists the transactions that the operator
+is bound to at the end of an epoch. A member that was offline when the next epoch began gets these
+messages from the other members, who also keep the messages of operators that have left since then.
 
 The frames from `link/dial` to `roster/view` are for enclaves that attest to each other
 (link_frames.py). The replies contain messages, which the host carries to the other end of the link.
@@ -67,9 +69,9 @@ then on. `ancestors` makes the enclave check ancestors that do not fit into a re
 `history`, it trusts transactions that a quorum signed.
 
 In the table, `request` is a signing request (evidence.py) as bytes. Signed messages, such as a
-Vote, are bytes too. A family is a transaction in all its versions that differ only in their change.
-docs/glossary.md explains the other terms. The length of a frame is checked before memory is
-allocated for it (threat A14).
+Vote, are bytes too. A family is a transaction in all its versions that differ only in the amount of
+the change output. docs/glossary.md explains the other terms. The length of a frame is checked
+before memory is allocated for it (threat A14).
 """
 
 from __future__ import annotations
@@ -256,10 +258,7 @@ class Reply:
         raise self.refusal.error()
 
     def blob(self) -> bytes:
-        """Return a body that must be bytes.
-
-        Raises `DecodeError`, and the same errors as `unwrap()`.
-        """
+        """Return a body that must be bytes. Raises `DecodeError` or `Refused`."""
         body = self.unwrap()
         if not isinstance(body, bytes):
             raise DecodeError("reply: expected bytes")
@@ -370,10 +369,6 @@ class Status(Wired):
         if not self.seats:
             raise Unavailable("the enclave has no roster on record")
         return tuple(map(self.scope_of, self.seats))
-
-
-# The following functions write and read signing frames. A client writes a frame, an operator's host
-# forwards it, and the operator's enclave reads it.
 
 
 def vote_frame(request: bytes) -> Frame:

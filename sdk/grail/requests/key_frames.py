@@ -1,4 +1,4 @@
-"""The frames that create the group key, pass it on to the next roster, and sign with it.
+"""The frames (requests to an enclave) that create the group key, pass it on, and sign with it.
 
     kind          body                                            ok body
     key/begin     [[key..], quorum]                               SignedFirst
@@ -18,8 +18,10 @@
     commit        [[Vote..], request]                             [[GroupKey, Commit]..]
     share         [[Commit..], request]                           [share..]
 
-The first three frames create the key. Only an enclave's own host sends them. The frames after them,
-up to epoch/close, pass the key on to the next roster, and the host of any member may send them.
+The group key is the operators' common key: each member of the roster (the list of operators) holds
+a share of it. The first three frames create the key. Only an enclave's own host sends them. The
+frames after them, up to epoch/close, pass the key on to the next roster, and the host of any member
+may send them.
 
 One member, the carrier, has its host send key/join, key/reshare, key/check and key/take to the
 other members' enclaves, too. The host wraps each of these frames in a key/carried frame. That frame
@@ -29,17 +31,19 @@ The host gets the signature with key/carrier.
 - SignedFirst is [first, signature, document], where `first` is a member's first message of the key
   generation. `first` is empty if a new member did not answer. It also counts as empty if it has no
   valid signature of its member.
-- Each member gives every member a part, and a member's share is computed from the parts it got. A
-  packet has one part, encrypted for its receiver, and the sender's signature. A sender's packet for
-  itself is empty.
+- Each member sends every member a secret number (a part), and computes its own share from the parts
+  that it got. A packet has one part, encrypted for its receiver, and the sender's signature. A
+  sender's packet for itself is empty.
 - A dealer is a member of the old roster that passes on its share. `key/check` returns the dealers
   whose part for the checking member is valid. In `key/take`, all members get the same dealers.
 - In `epoch/close`, the signatures of a quorum are enough. The other members' signatures are empty.
-- Commitments and shares are in the order of the inputs that the quorum signs, one for each input.
+- Commitments and signature shares are in the order of the inputs that the quorum signs, one for
+  each input.
 
 A dealing is one distribution of shares of the key. Only shares of the same dealing can be combined.
 A member keeps its share of every dealing in which it took part, and offers to sign with each share.
-The coordinator then chooses one dealing, and the member signs with the share of this dealing.
+The client that collects the signature then chooses one dealing, and the member signs with the share
+of this dealing.
 """
 
 from __future__ import annotations
@@ -241,10 +245,7 @@ def read_offers(value: Any, members: int = MAX_OPERATORS) -> tuple[Offer, ...]:
 
 
 def dealing_digest(group: GroupKey) -> bytes:
-    """Return the SHA-256 of a group key with all public shares.
-
-    A commit identifies its dealing by this digest.
-    """
+    """Return the SHA-256 of a group key with all public shares. It identifies a dealing."""
     return hashlib.sha256(group.serialize()).digest()
 
 
@@ -258,7 +259,7 @@ def package_of(commits: Sequence[Commit]) -> dict[int, Commitments]:
 
 
 def commit_frame(votes: Sequence[Vote], request: bytes) -> Frame:
-    """Ask an operator to lock a decision, and to return new nonce commitments."""
+    """Ask an operator to bind itself to a quorum's votes, and to return new nonce commitments."""
     return Frame(COMMIT, written([votes, request]))
 
 

@@ -1,8 +1,8 @@
 """Reads a signing request for the client: what the operators vote on, and what they sign.
 
 Everything is computed from the bytes of the request. The quorum signs the inputs that have no
-witness. For each of these inputs, the PSBT has the taproot internal key, which is the group key,
-and the Merkle root of the script tree.
+witness. For each of these inputs, the PSBT has the taproot internal key, which is the operators'
+common key, and the Merkle root of the script tree.
 """
 
 from __future__ import annotations
@@ -81,8 +81,8 @@ def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
     """Return the Merkle root for each input without a witness.
 
     It is the root of the taproot script tree of the output that the input spends. If the root were
-    missing or wrong, the operators' shares would make no valid signature. Raises `InvalidInput` if
-    a root is missing, and `Incorrect` if key and root do not match the output.
+    missing or wrong, the operators' signature would be invalid. Raises `InvalidInput` if a root is
+    missing, and `Incorrect` if key and root do not match the output.
     """
     lacking = [i for i, known in enumerate(psbt.inputs) if known.final_script_witness is None]
     if len(lacking) > MAX_OUTPOINTS:

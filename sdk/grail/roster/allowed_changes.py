@@ -1,8 +1,9 @@
 """The rules for the next roster: how many seats may change, and how many one party may control.
 
-Each seat names its owner (the person or company that runs the operator), a cloud account and a
-zone. Each enclave checks these rules before it votes for the transaction that installs the roster.
-So neither a host nor somebody who owns a few seats can make a change that the rules forbid.
+The roster lists the operators, and a seat is one entry in it. Each seat names its owner (the person
+or company that runs the operator), a cloud account and a zone. Each enclave checks these rules
+before it votes for the transaction that installs the roster. So neither a host nor somebody who
+owns a few seats can make a change that the rules forbid.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What an enclave reports about the roster, for display.
+"""What an enclave reports about the roster (the list of operators), for display.
 
 A reader has to trust the report, except for the proofs of equivocation. Each of these proofs is two
 contradictory heartbeats that one member signed.
@@ -28,8 +28,9 @@ class Sight(Wired):
       replaced.
     - `height`: height of the member's best block, from its newest heartbeat.
     - `leaving`: whether the member wants to leave, from its newest heartbeat.
-    - `image`, `machine`: the member's PCR0 and machine, from the attestation document that it sent
-      on its open link. For the reporting enclave itself, both come from its own security module.
+    - `image`, `machine`: the hash of the member's software (PCR0), and its machine. Both are from
+      the attestation document that it sent on its link to this enclave. The enclave's own values
+      are from its security module.
     - `linked`: the member has an open link, and no answer on it is overdue.
     """
 
@@ -49,7 +50,7 @@ class RosterShown(Wired):
     """An enclave's report about the newest roster.
 
     - `links`: number of other enclaves that have an open link to this enclave.
-    - `state`: the roster's text, or None if this enclave does not have it.
+    - `state`: the document that lists the members, or None if this enclave does not have it.
     - `view`: a digest. It is equal for all enclaves that know the same newest roster and the same
       proven liars.
     - `proofs`: the proofs against members that lie.

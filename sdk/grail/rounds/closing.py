@@ -1,15 +1,16 @@
 """Closing messages: at the end of an epoch, each member lists the decisions that it has locked.
 
-The next roster must not contradict a decision (a quorum's votes for one transaction) whose
-transaction may still be signed and is in no block yet. A transaction is signed only after a quorum
-has locked its decision. So among the closing messages of any quorum, at least one is from an honest
-member that names this decision. The next roster takes the highest named decision on each outpoint
-as its lock. Its members list these locks again when their own epoch ends.
+An epoch is the time in which one roster (list of operators) is in charge. A decision is a quorum's
+votes for one transaction. The next roster must respect each decision whose transaction may still be
+signed and is in no block yet. A transaction is signed only after a quorum has locked (stored) its
+decision. So among the closing messages of any quorum, at least one is from an honest member that
+names this decision. For each outpoint, the next roster locks the named decision from the highest
+round of voting. Its members list these locks again when their own epoch ends.
 
 A member may name a decision that no quorum locked, and the next roster need not keep such a
 decision. If a quorum did lock a decision, all honest members of that quorum name it. So a decision
-is kept only if enough members name it: one when a quorum has closed, and one more for each further
-member that has closed.
+is kept only if enough members name it: with a quorum of 12, that is 1 of 12 closing messages, 2 of
+13, and so on.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Closing(Wired):
 
     @staticmethod
     def written(locks: Iterable[Decision]) -> bytes:
-        """Return the votes of the locks as compressed bytes, in the order of their families.
+        """Return the votes of the locks as compressed bytes, sorted by `Decision.family`.
 
         Without compression, the votes of a busy hour would be too long for one message.
         """
@@ -90,8 +91,8 @@ class Closing(Wired):
     def check(self, scopes: Sequence[Scope], known: Proven | None = None) -> dict[Family, Decision]:
         """Verify the locks in this message. Returns the decisions by family.
 
-        `scopes` has the scope of each epoch up to the one of this message. `known` is a cache.
-        Raises `Refused` ClosingInvalid at the first invalid lock.
+        `scopes` has the keys and the quorum of each epoch, up to this message's epoch. `known` is a
+        cache. Raises `Refused` ClosingInvalid at the first invalid lock.
         """
         try:
             return self._checked(scopes, {} if known is None else known)
@@ -197,6 +198,5 @@ class Closings:
         ]
 
     def _counted(self, expelled: Collection[XOnlyKey]) -> list[dict[Family, Decision]]:
-        """Return the locks of each member that is not expelled."""
         keys = self.scopes[-1].keys
         return [told for at, told in self._locks.items() if keys[at] not in expelled]

@@ -1,11 +1,11 @@
 """Raises the fee of an unconfirmed transaction, by a child or by a replacement.
 
-A child sends the wallet's own output back to the wallet, with any charms on it, and pays the fee
+A child sends the wallet's own output back to the wallet, with any tokens on it, and pays the fee
 for both transactions (CPFP). A child is preferred, because the first transaction stays as it is.
 
-A replacement is the same transaction with less change (BIP 125). The operators sign it without a
-new vote, because it belongs to the same family (threat G9). Transactions that spend outputs of the
-replaced transaction become invalid.
+A replacement is the same transaction with a smaller change output (BIP 125). The operators sign it
+without a new vote, because their vote does not cover that amount (threat G9). Transactions that
+spend outputs of the replaced transaction become invalid.
 """
 
 from __future__ import annotations
@@ -147,8 +147,8 @@ class _Raising:
     def _dropped(cls, session: Session, account: Account, txid: Txid, rate: int) -> _Raising:
         """Look up a transaction that the node dropped. It is sent again together with its child.
 
-        The child can spend only change, because the ledger does not know the charms of the other
-        outputs. Raises `InvalidInput`.
+        The child can spend only the change output, because the wallet does not know which tokens
+        the other outputs hold. Raises `InvalidInput`.
         """
         sent = session.outbox.get(txid)
         if sent is None:
@@ -317,7 +317,6 @@ class _Raising:
             return await self._signed(made, prevouts, fee)
 
     async def _signed(self, made: Tx, prevouts: Sequence[TxOut], fee: int) -> Receipt:
-        """Sign the wallet's inputs, let the quorum sign the others, and publish the transaction."""
         quorum = self._quorum_inputs(prevouts)
         for index in range(len(made.inputs)):
             if index not in quorum:
@@ -368,7 +367,6 @@ class _Raising:
         return spent_by_quorum(self.tx, prevouts, session.ledger.record, session.network)
 
     def _change(self) -> int:
-        """Return the index of the change output. Raises `InvalidInput` if there is none."""
         own = _past_the_spell(self.tx, self.account.script)
         if not own:
             raise InvalidInput(
@@ -381,7 +379,7 @@ class _Raising:
 
 
 def _past_the_spell(tx: Tx, own: bytes) -> list[int]:
-    """Return the indexes of the outputs to script `own` that the spell does not list."""
+    """Return the indexes of outputs to `own` that the spell (the token data) does not list."""
     spell = spells.parse(tx)
     first = 0 if spell is None else len(spell.outs)
     outputs = enumerate(tx.outputs)

@@ -64,9 +64,9 @@ from grail.wallet.account import Account
 BEHIND = frozenset(
     {"NotConfirmed", "DepositDepth", "ViewStale", "EpochClosed", "EpochBegins", "HistoryMissing"}
 )
-"""Refusals that may end within seconds, so the operator is asked again. The operator has not seen
-the newest block yet, its roster is changing, or it has restarted and must check the history
-again."""
+"""Refusals whose cause may pass within seconds, so the operator is asked again. The operator has
+not seen the newest block yet, or has restarted and must check the coins' history again, or the list
+of operators is changing."""
 
 OUTDATED = frozenset({"FeeTooLow", "HeightStale", "RecoveryNear"})
 """Refusals that a retry cannot fix: the required fee has risen, or the block height in the
@@ -84,7 +84,7 @@ TAKEOVER_PAUSE = 0.5
 
 TAKEOVER = frozenset({"QuorumNotReached", "ParentUnsafe"})
 """Refusals during a failover. Too few operators answer, and an enclave that has just taken over
-cannot check unconfirmed transactions before it has the record of rosters."""
+cannot check unconfirmed transactions before it has learned who the operators are."""
 
 BUSY_SECONDS = 30.0
 """Maximum number of seconds that a call waits for change outputs from the wallet's other running
@@ -243,7 +243,7 @@ class Session(NetworkAccess):
         return None
 
     async def take_key(self, script: bytes, intent: bytes) -> None:
-        """Lock the intent's key, if it has one. Waits while another call holds that lock."""
+        """Lock the intent's idempotency key, if any. Waits while another call holds that lock."""
         key = key_of(intent)
         if key is None:
             return
@@ -287,7 +287,7 @@ class Session(NetworkAccess):
         return None
 
     def has_paid(self, script: bytes, once: str | None) -> bool:
-        """Whether a wallet has paid something with this key."""
+        """Whether a wallet has paid something with this idempotency key."""
         return once is not None and self.once.get(script, under_key(once, b"")) is not None
 
     def _paid_under_key(self, script: bytes, intent: bytes) -> tuple[Unfinished, Receipt] | None:
@@ -520,8 +520,8 @@ class Session(NetworkAccess):
     async def sign(self, request: bytes, what: str = "") -> Collected:
         """Let the operators sign a request. `what` describes it in the log of requests.
 
-        Retries with new evidence while operators have not seen the newest block, and during a
-        failover to another zone. Raises `Refused` or `QuorumNotReached`.
+        Retries with a `renewed` request while operators have not seen the newest block, and during
+        a failover to another zone. Raises `Refused` or `QuorumNotReached`.
         """
         started = anyio.current_time()
         while True:
@@ -571,7 +571,7 @@ class Session(NetworkAccess):
         return LAG_SECONDS if rule in BEHIND else 0
 
     async def renewed(self, request: bytes) -> bytes:
-        """Return the same request with evidence of the present chain."""
+        """Return the same request, with its ancestors and Merkle proofs from the present chain."""
         before = SigningRequest.parse(request)
         try:
             return await self._prepared(Psbt.parse(before.psbt), before.bundles)

@@ -45,7 +45,7 @@ QUORUM = "the operators"
 class Part:
     """One input or output of the transaction.
 
-    - `charms`: the units of each token by its name, and None for each state.
+    - `charms`: the units of each token by its name, and None for each state of an app.
     - `locked`: whether an app guards it as a separate coin, such as the collateral of a loan. The
       coin with the app's main state does not count.
     - `kept`: whether only the operators can spend it.
@@ -91,7 +91,7 @@ class Flow:
     owners: tuple[str, ...]
     operators: Mapping[str, bool]
     doubt: str = ""
-    """Why the spell is invalid or could not be checked. In this case, no tokens are shown."""
+    """Why the token data (the spell) is invalid or unchecked. Then no tokens are shown."""
 
     @property
     def happened(self) -> str:
@@ -155,7 +155,6 @@ class Flow:
         }
 
     def _net(self, who: str) -> Counter[str]:
-        """Return what a user gained, by token. Negative for what the user paid."""
         net = _total(part for part in self.made if part.whose == who)
         net.subtract(_total(part for part in self.spent if part.whose == who))
         return net

@@ -1,9 +1,10 @@
 """Coins, and the choice of coins for a payment.
 
 A charm is a number of units of a token, or the state of an app. A transaction destroys the charms
-of the coins that it spends, unless it has a spell that moves them. So a payment of sats spends only
-coins without charms (threat C8). Messages call the sats on such coins "plain sats". If the wallet
-cannot check the history of an output, the output might hold charms, so no payment spends it.
+of the coins that it spends, unless it has a spell: data that assigns them to outputs. So a payment
+of sats spends only coins without charms (threat C8). Messages call the sats on such coins "plain
+sats". If the wallet cannot check the history of an output, the output might hold charms, so no
+payment spends it.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ COUNTS = (12, 15, 18, 21, 24)
 """The allowed numbers of words."""
 
 HARDENED = 1 << 31
-"""Only the parent's secret key can derive child keys with this number or a higher one (BIP 32)."""
+"""The first index of hardened child keys (BIP 32)."""
 
 RECEIVE, CHANGE = 0, 1
 """The two branches of an account: addresses for payments from others, and addresses for change."""

@@ -8,8 +8,8 @@ Keys and proofs have arkworks' canonical compressed format (docs/protocol.md, se
 
 Public inputs are integers in [0, r), where r is the order of the curve's groups. A value of r or
 more is refused, and never reduced (threat Z4 in docs/threats.md). Constraint systems are iden3
-`.r1cs` bytes, witnesses are `.wtns` bytes, and witness programs are GWP1 bytes
-(`grail.zk.program`). These bytes may come from other tools, such as circom.
+`.r1cs` bytes, witnesses are `.wtns` bytes, and programs that compute witnesses have the format of
+`grail.zk.program`. These bytes may come from other tools, such as circom.
 
 A setup from a seed is only for development, because anybody who knows the seed can forge proofs.
 """

@@ -31,11 +31,7 @@ _HEADER = struct.Struct("<I32s32sII")
 
 @dataclass(frozen=True, slots=True)
 class Coin:
-    """An unspent output.
-
-    `height` is the height of the output's block. `coinbase` says whether the output is a block's
-    reward.
-    """
+    """An unspent output, with the height of its block."""
 
     output: TxOut
     height: int

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from grail.contract.audit.invariant import Step
 
 SCALE = 10_000
-"""Fees are in ten-thousandths: 30 is 0.3 %. A swap multiplies the reserve by this number too, so
-that the reserve and the payment after its fee have the same scale (threat L2)."""
+"""Fees are in ten-thousandths: 30 is 0.3 %. A swap multiplies the payment by `SCALE - fee`. So it
+must multiply the reserve by `SCALE` before it adds the two (threat L2)."""
 
 DEFAULT_FEE, MAX_FEE = 30, 1_000
 """The fee of a new pool (0.3 %), and the highest fee (10 %)."""

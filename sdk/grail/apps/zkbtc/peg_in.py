@@ -1,7 +1,8 @@
 """Peg-in: sats of a deposit move into the vault, and the deposit's owner gets as much zkBTC.
 
-The deposit pays the fee, up to the owner's limit, and the sats of the output that holds the zkBTC.
-The rest goes into the vault. So anybody can peg in a deposit without spending a coin of his own.
+Two amounts are taken from the deposit: the fee, up to the owner's limit, and the sats for the
+output that holds the zkBTC. The rest goes into the vault: the coins that back all zkBTC. So anybody
+can peg in a deposit without spending a coin of his own.
 """
 
 from __future__ import annotations

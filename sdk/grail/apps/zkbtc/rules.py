@@ -1,8 +1,8 @@
 """The rules of zkBTC: there are as many units as sats in the vault.
 
-The state of the Grail NFT names the roster that guards the vault (docs/protocol.md, section 8). The
-action `settle` spends escrows such as deposits on their owners' terms, pays out sats, and moves
-sats within the vault. Every transaction is also checked in plain integers by
+One coin, the Grail NFT, names the roster: the operators that guard the vault (docs/protocol.md,
+section 8). The action `settle` spends escrows such as deposits on their owners' terms, pays out
+sats, and moves sats within the vault. Every transaction is also checked in plain integers by
 `grail.charms.vault_rules`. So an error in the circuit is not enough to mint zkBTC (threat Z26).
 """
 
@@ -36,7 +36,7 @@ ROWS = 16
 """Maximum number of escrows that one `settle` spends."""
 
 MAX_QUORUM = 16
-"""The largest quorum, and the largest roster."""
+"""The largest quorum that the circuits allow. They do not limit the number of keys."""
 
 MAX_CARRIER = 1_000
 """Maximum number of sats in the output that gives zkBTC to a deposit's owner."""

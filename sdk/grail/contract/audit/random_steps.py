@@ -229,7 +229,7 @@ class Players:
         return self.random.choice(WAITS[:-1]) + (now if name in self.ends else 0)
 
     def _escrow(self, numbers: int, by: Named, state: State | None) -> Left:
-        """Return an escrow, usually with one token, and with terms that are easy to meet."""
+        """Return an escrow (such as an order), usually with one token and with easy terms."""
         random, owner = self.random, self.random.choice((by, *OWNERS))
         holds = [0] * len(self.chain.units)
         for _ in range(random.choice((1, 1, 1, 1, 2))):
@@ -290,6 +290,5 @@ def _times(app: type[Pooled]) -> tuple[set[str], set[str]]:
 
 
 def _names(node: ast.AST) -> set[str]:
-    """Return the variable names and attribute names in an expression."""
     found = (getattr(each, "attr", getattr(each, "id", "")) for each in ast.walk(node))
     return {name for name in found if name}

@@ -186,7 +186,6 @@ def _finding(chain: Chain, rule: Rule, missed: Breach | str | None) -> Finding:
 
 
 def _told(chain: Chain, breach: Breach) -> Iterator[str]:
-    """Describe each step in one line: who did what, and what each person got."""
     for deed, done in zip(breach.deeds, breach.done, strict=True):
         yield _line(chain, deed, done)
 

@@ -93,7 +93,6 @@ def _functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
 
 
 def _copy(function: FunctionType, code: CodeType, beside: dict[str, Any]) -> FunctionType:
-    """Copy a function with other code, or with other globals."""
     cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
     closure = tuple(cells[name] for name in code.co_freevars)
     made = FunctionType(code, beside, function.__name__, function.__defaults__, closure)
@@ -234,7 +233,6 @@ class _Put(ast.NodeTransformer):
 def _compiled(
     tree: ast.FunctionDef, old: ast.AST, new: ast.AST, function: FunctionType
 ) -> CodeType:
-    """Compile the function with a new node in place of an old node."""
     _Put(old, new).visit(tree)
     free = [ast.arg(name) for name in function.__code__.co_freevars if name != "__class__"]
     around = ast.arguments([], free, None, [], [], None, [])
