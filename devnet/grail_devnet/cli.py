@@ -66,7 +66,7 @@ def up(
         int, typer.Option(metavar="N", help="How many enclaves each operator has.")
     ] = 1,
     zones: Annotated[
-        int, typer.Option(metavar="N", help="How many zones the enclaves are in.")
+        int, typer.Option(metavar="N", help="How many zones (data centres) enclaves are in.")
     ] = 4,
     shared: Annotated[
         bool, typer.Option("--share", help="After the start, run `grail devnet share`.")
@@ -160,11 +160,11 @@ def share(
     ] = None,
     as_json: Json = False,
 ) -> None:
-    """Let a class use the network from other machines, until Ctrl-C.
+    """Let students use the network from other machines, until Ctrl-C.
 
-    This prints a line that students paste into their notebooks. Each student gets a token, play
-    money and a quota. Students' keys stay on their own machines. Anybody who has the line can join,
-    so use this in a room that you trust, and with play money.
+    This prints a line that students paste into their notebooks. Each student gets an access token,
+    play money and a quota. Students' keys stay on their own machines. Anybody who has the line can
+    join, so use this in a room that you trust, and with play money.
     """
     from grail_devnet import classroom
 
@@ -335,11 +335,11 @@ def upgrade(
     name: Annotated[str, typer.Option(metavar="NAME", help="Which devnet.")] = "default",
     as_json: Json = False,
 ) -> None:
-    """Move a network to the installed version of Grail Pro. Operators keep keys and seats.
+    """Move a network to the installed version of Grail Pro. Operators keep their keys.
 
-    `start` keeps the enclaves with which the network was made, even if a newer version is
-    installed. This command starts the network with the installed version. First, the quorum accepts
-    the new enclave. Then the operators move to it, a few at a time, while the others keep signing.
+    First, the quorum accepts the new version of the enclave. Then the operators move to it, a few
+    at a time, while the others keep signing. Without an upgrade, `start` runs the enclaves with
+    which the network was made, even if a newer version is installed.
     """
     from grail.errors import Unavailable
 
@@ -444,7 +444,7 @@ def equivocate(
     name: Name = None,
     as_json: Json = False,
 ) -> None:
-    """Have an operator sign two conflicting rosters. The other operators then expel it.
+    """Have an operator sign two conflicting rosters (lists of operators). The others expel it.
 
     Only a faulty build of the enclave does this, so start the network with one: grail devnet up
     --rogue operator-04. `grail roster` shows the result.
@@ -468,11 +468,11 @@ def change_roster(
     name: Name = None,
     as_json: Json = False,
 ) -> None:
-    """Replace operators, and pass the group key on to the next roster.
+    """Replace operators, and pass their common key on to the next roster (list of operators).
 
-    New operators start, and the old quorum signs the spell that names the next roster. When the
-    spell is deep enough in the chain, the next roster gets new shares of the same key. All
-    addresses stay valid. Operators that left can no longer sign. `retire` ends their processes.
+    New operators start, and the old quorum signs a transaction that names the next roster. When
+    that is deep enough in the chain, the next roster gets new shares of the same key. All addresses
+    stay valid. Operators that left can no longer sign. `retire` ends their processes.
     """
     progress = None if sys.stderr.isatty() or as_json else _say
     with _attach(name) as running:
@@ -493,7 +493,7 @@ def retire(
 ) -> None:
     """End the processes of operators that are no longer in the roster.
 
-    They have no valid share of the group key, so nobody needs them.
+    They have no valid share of the operators' common key, so nobody needs them.
     """
     with _attach(name) as running:
         running.retire(*operators)
@@ -526,7 +526,7 @@ def drop_build(
     build: Annotated[
         str,
         typer.Argument(
-            metavar="PCR0", help="The first digits of the build's PCR0, from `grail roster`."
+            metavar="PCR0", help="The first digits of the build's hash, from `grail roster`."
         ),
     ],
     *,
@@ -647,7 +647,7 @@ def _run_manager(name: str, *options: str, steps: int, as_json: bool) -> None:
                 manager.send_signal(signal.SIGTERM)
             manager.wait()
             raise
-        # The manager keeps running. With a return code, `Popen` does not wait for it to end.
+        # The manager keeps running. This made-up return code keeps `Popen` from waiting for it.
         manager.returncode = 0
 
 
@@ -674,7 +674,7 @@ MINUTE = 60.0
 
 
 def _say(step: str) -> None:
-    """Print progress without a terminal: for each kind of step, at most one line a minute."""
+    """Print progress if there is no terminal: for each kind of step, at most one line a minute."""
     what = re.split(r" of |\d", step)[0]
     if time.monotonic() >= _SAID.get(what, -math.inf) + MINUTE:
         _SAID[what] = time.monotonic()

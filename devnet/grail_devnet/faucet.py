@@ -37,8 +37,8 @@ COINS = 20
 """Number of mature coins with which the faucet starts. Each has 50 BTC."""
 
 GRAIL_COIN = 100_000
-"""Sats at the grail outpoint, the coin that the deploy of zkBTC spends. They cover the deploy's fee
-and the output that holds the Grail NFT. The rest is change."""
+"""Sats at the grail outpoint, the coin that pays for deploying zkBTC. They cover the fee, and the
+output that holds the list of operators. The rest is change."""
 
 FEE_RATE = 2
 """Fee rate in sat/vB. It is above the relay minimum, and nobody competes for space in blocks."""
@@ -109,8 +109,8 @@ class Faucet:
     async def coins(self, need: int = 0) -> list[Coin]:
         """Return mature unspent coins that cover `need` sats and the fee, largest first.
 
-        If the confirmed coins do not suffice, this mines a block, which confirms the change of
-        earlier payments. Raises `InsufficientFunds`.
+        If the confirmed coins do not suffice, this mines a block, which confirms the change outputs
+        of earlier payments. Raises `InsufficientFunds`.
         """
         for attempt in range(2):
             chosen: list[Coin] = []
@@ -182,7 +182,6 @@ class Faucet:
 
     @asynccontextmanager
     async def _lock(self) -> AsyncIterator[None]:
-        """Let only one process at a time make a payment."""
         if self._lock_file is None:
             yield
             return

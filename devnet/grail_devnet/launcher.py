@@ -1,9 +1,9 @@
 """Prepares a network's enclaves: their measured image, their security modules and their commands.
 
-The image is written into the state folder, made read-only, and measured. One process emulates all
-security modules, and each enclave reaches its own module by a socket. The enclave runs from the
-image, and in a sandbox if this machine has one. Before each start, the metadata of the image's
-files must be the same as when the image was measured.
+The image is written into the network's folder, made read-only, and measured (hashed). One process
+emulates all security modules, the devices that sign attestations. Each enclave reaches its own
+module by a socket. The enclave runs from the image, and in a sandbox if this machine has one.
+Before each start, the metadata of the image's files must be unchanged.
 """
 
 from __future__ import annotations
@@ -223,7 +223,7 @@ def believe(file: Path, build: Measurement) -> None:
 
 
 def disbelieve(folder: StateFolder, state: RosterState) -> None:
-    """Remove each build that this roster does not accept from the devnet's attestation policy."""
+    """Remove each build from the devnet's attestation policy, unless `state` accepts it."""
     accepted = {image[0].hex() for image in state.images}
     for file in folder.measurements:
         if json.loads(file.read_text())["0"] not in accepted:

@@ -4,20 +4,20 @@ Here a *node* is a named group of one or more processes: `bitcoind`, or `operato
 `enclave` and its `host`. Callers use names instead of process ids. `kill("operator-03")` ends all
 processes of the node, and `kill("operator-03/host")` ends one.
 
-The fork server starts hosts and security modules, because it has already imported their code.
+To save time, hosts and security modules are forked from a process that has imported their code.
 
 No process is left behind:
 
 - When this process ends, in whatever way, the kernel kills its children (PR_SET_PDEATHSIG).
 - A process is identified by its id and its start time. So a signal never reaches another process
   that got the same id later (threat D12).
-- The state folder has a list of all processes. So another process, such as `grail devnet down`, can
-  end the processes that are left when the *manager*, the process that runs the network, has died.
+- The network's state folder lists all processes. So `grail devnet down` can end those that are left
+  when the *manager*, the process that runs the network, has died.
 
 A *confined* command, such as an enclave, runs in a sandbox as a child of bubblewrap (`sandbox`).
 When bubblewrap has reported the child's id, the command's name refers to the child. So signals
-reach the command itself, and its own memory is measured. If one of the two processes ends, the
-other one ends, too.
+and memory readings concern the command, not bubblewrap. If one of the two processes ends, the other
+one ends, too.
 
 At its start, the child waits for a message from bubblewrap. If bubblewrap were killed before that
 message, the child would wait forever. So bubblewrap must not be killed before the command runs.
@@ -153,7 +153,7 @@ class ProcessBackend:
         self._children: dict[str, Started] = {}
         self._commands: dict[str, list[str] | Hosted] = {}
         self._fork_server: ForkServer | None = None
-        # Two descriptors for each bubblewrap: the file in memory where bubblewrap reports its
+        # Two open files for each bubblewrap: the file in memory where bubblewrap reports its
         # child's id, and the pipe by which the kernel kills bubblewrap when this process ends.
         self._untold: dict[str, tuple[int, int]] = {}
         self._learning = threading.Lock()
@@ -225,7 +225,7 @@ class ProcessBackend:
         finally:
             if program is not None:
                 os.close(program)
-        del self._commands[name]  # its descriptors are closed, so the command cannot be used again
+        del self._commands[name]  # it names closed file descriptors, so it cannot be used again
         self._untold[name] = told, leash
 
     def prepare_hosts(self) -> None:
@@ -239,7 +239,7 @@ class ProcessBackend:
         with its:
             command = python("grail_devnet.fork_server", str(its.fileno()))
             process = self._start(name, command, [its.fileno()])
-        del self._commands[name]  # its descriptor is closed, so the command cannot be used again
+        del self._commands[name]  # it names a closed file descriptor, so it cannot be used again
         self._fork_server = ForkServer(process, own)
 
     def _start_hosted(self, name: str, command: Hosted) -> None:
@@ -279,7 +279,7 @@ class ProcessBackend:
     ) -> Started:
         """Start a process that the kernel kills when this process ends.
 
-        `later` is a descriptor for the standard input. With `later`, the child is not yet set to
+        `later` is a file descriptor for standard input. With `later`, the child is not yet set to
         die with this process: `_learn()` sets that once the confined command runs.
         """
         self._check_free(name)
@@ -490,7 +490,6 @@ class ProcessBackend:
         return "\n".join(parts)
 
     def _written(self, process: Process, lines: int) -> str:
-        """Return a process's last lines of output."""
         return _tail(Path(process.log), lines)
 
     def close(self) -> None:
@@ -531,7 +530,7 @@ def _program(pid: int) -> str:
 
 
 def _readable(data: bytes) -> int:
-    """Return a descriptor from which these bytes can be read once."""
+    """Return a file descriptor from which these bytes can be read once."""
     handle = memory_file("filter")
     os.write(handle, data)
     os.lseek(handle, 0, os.SEEK_SET)

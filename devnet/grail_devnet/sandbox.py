@@ -26,7 +26,7 @@ ALONE = (
 """Bubblewrap's options for namespaces and capabilities. With `--as-pid-1`, the sandbox has no
 additional process.
 
-`--die-with-parent` is not used. It could kill bubblewrap while the child still waits for a message
+`--die-with-parent` is not used. It could kill bubblewrap while its child still waits for a message
 from bubblewrap, and the child would wait forever. Instead, once the command runs, the module
 `processes` tells the kernel to kill bubblewrap when the devnet's process ends."""
 
@@ -53,8 +53,8 @@ class Confined:
     def argv(self, info: int, program: int | None) -> list[str]:
         """Return the command line for bubblewrap.
 
-        Bubblewrap writes the command's process id to the descriptor `info`, and reads the filter
-        from the descriptor `program`.
+        Bubblewrap writes the command's process id to the file descriptor `info`, and reads the
+        filter from the file descriptor `program`.
         """
         assert self.bwrap is not None
         flags = ["--info-fd", str(info)]

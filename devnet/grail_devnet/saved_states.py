@@ -66,9 +66,9 @@ def check(name: str) -> Path:
 def set_aside(network: Path) -> str:
     """Keep a dead network as a saved state if it has wallets, which a new network would delete.
 
-    A network is dead if its manager ended without `grail devnet stop` or `down`. Returns a message
-    for the user, or an empty string if nothing was kept. Raises `InvalidInput` if the network was
-    stopped, and `TooNew` if a newer version made the network.
+    A network is dead if its main process ended without `grail devnet stop` or `down`. Returns a
+    message for the user, or an empty string if nothing was kept. Raises `InvalidInput` if the
+    network was stopped, and `TooNew` if a newer version made the network.
     """
     folder = StateFolder(network)
     folder.check_not_stopped()
@@ -124,7 +124,7 @@ def _copy_all(source: Path, target: Path) -> None:
 
 
 def _copy_file(entry: os.DirEntry[str], target: Path) -> None:
-    """Copy a file. Read-only files are hard-linked instead, to save the 60 MB of the image."""
+    """Copy a file. Read-only files are hard-linked instead: the enclave's files take 60 MB."""
     if not entry.stat(follow_symlinks=False).st_mode & 0o222:
         with suppress(OSError):
             os.link(entry.path, target)

@@ -1,13 +1,13 @@
-"""Moves operators to another build of the enclave. The operators keep their keys and seats.
+"""Moves operators to another build of the enclave. The operators keep their keys.
 
-First, a roster accepts the new build. Then each operator moves:
+First, a quorum of the operators accepts the new build. Then each operator moves:
 
-1. The operator gets a key in the key service that both builds may use.
-2. The old enclave seals its records under this key.
-3. The new enclave opens the records, and seals them under a key that only the new build may use.
+1. The operator gets a key in the key service (KMS) that both builds may use.
+2. The old enclave encrypts its records under this key.
+3. The new enclave decrypts them, and encrypts them under a key that only the new build may use.
 
 After an interruption, another attempt continues the move. It can tell how far the move got: the
-records name the key that seals them, and the security module's file names the build to run.
+records name the key that encrypts them, and the emulated security module names the build to run.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
 
 @dataclass(frozen=True)
 class Upgrade:
-    """Moves a network's operators to the build `image`. This process must be the manager."""
+    """Moves the operators to the build `image`. This must be the process that runs the network."""
 
     file: NetworkFile
     backend: ProcessBackend

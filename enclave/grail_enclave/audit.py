@@ -34,7 +34,7 @@ class Audit:
         self.alarm = None if known is None else Txid(known)
 
     def check(self, part: HistoryPart, trusted: TrustedState) -> int:
-        """Check the transactions that have a proof of inclusion, and return their number.
+        """Check the transactions that come with a Merkle proof, and return their number.
 
         The results are cached for later calls and requests. Raises `Refused` HistoryMissing,
         HistoryInvalid, NotConfirmed or PrevoutMismatch. Results from before the error are kept. If

@@ -1,8 +1,9 @@
-"""One enclave's voting state for each roster, and the change from one roster to the next.
+"""One enclave's voting state for each roster (list of operators), and the change to the next.
 
-An epoch is the time in which one roster decides. The enclave stores the votes, promises and locks
-of each epoch in its records. So after a restart, the enclave continues from the stored state. A
-`Scope` is the context in which the messages of one epoch are valid.
+An epoch is the time in which one roster decides. The enclave stores the voting state of each epoch
+in its records: its votes, its promises not to vote in lower rounds, and its locks. So it can
+continue after a restart. A lock is a quorum's decision to sign a transaction, and keeps the enclave
+from signing a rival. A `Scope` is the context in which the messages of one epoch are valid.
 """
 
 from __future__ import annotations
@@ -80,7 +81,7 @@ class Epochs:
                     self._records.put(table + name, value)
 
     def resume(self) -> None:
-        """Continue the epochs that began before a restart. After the deploy, begin the first epoch.
+        """Continue the epochs that began before a restart. Begin epoch 0 once zkBTC is deployed.
 
         Each later epoch begins in `take()`, when the closing messages of a quorum have arrived.
         """
@@ -98,10 +99,10 @@ class Epochs:
     ) -> Closing:
         """End an epoch, and return the closing message.
 
-        The closing message lists this enclave's locks, which the next roster inherits. `held` must
-        have signatures by which a quorum of the newest roster confirms its shares of the group key.
-        Raises `Refused`. An enclave in which the epoch never began refuses with EpochBegins,
-        because its closing message would lack the locks of earlier epochs.
+        The closing message lists this enclave's locks, which the next roster inherits. In `held`, a
+        quorum of the newest roster must have signed that they have shares of the group key. Raises
+        `Refused`. An enclave in which the epoch never began refuses with EpochBegins, because its
+        closing message would lack the locks of earlier epochs.
         """
         epoch, newest = self._number(ended), self._members.newest()
         if epoch == newest.epoch:
@@ -149,8 +150,8 @@ class Epochs:
     def _inherit(self, state: Acceptor, locks: Sequence[Decision], before: Sequence[Scope]) -> None:
         last = self._states.get(before[-1])
         if last is not None:
-            state.log = last.log.copy()  # spends in blocks still count
-        spent = {scope.roster for scope in before}  # the Grail NFT's earlier outpoints are spent
+            state.log = last.log.copy()  # keep the known spends in blocks
+        spent = {scope.roster for scope in before}  # these ids are outpoints that are now spent
         state.inherit([lock for lock in locks if spent.isdisjoint(lock.outpoints)], last)
 
     def _gathered(self, before: Sequence[Scope], scope: Scope) -> Closings:
@@ -200,10 +201,7 @@ class Epochs:
             return False
 
     def _number(self, roster: OutPoint) -> int:
-        """Return the epoch of the roster with this id.
-
-        Raises `Refused` ViewStale if this enclave is not in the roster.
-        """
+        """Return the epoch of the roster with this id."""
         self._members.scope(0)
         for epoch in self._members.epochs():
             if self._members.scope(epoch).roster == roster:

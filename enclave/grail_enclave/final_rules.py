@@ -34,8 +34,8 @@ HEIGHT_WINDOW = 1
 def deposit_depth(case: RequestCase) -> EscrowHeights:
     """The end of step 4: the escrows among the inputs are deep enough.
 
-    An escrow that has only sats needs k confirmations. An escrow with charms needs one
-    confirmation.
+    An escrow, such as a deposit, is an output that its owner can take back after a delay. It needs
+    k confirmations (6 on a devnet) if it has only sats, and one if it has tokens or states.
     """
     heights, checked = case.got(ParentHeights).heights, case.got(CheckedTx)
     _check_mint(case, checked)
@@ -53,7 +53,7 @@ def deposit_depth(case: RequestCase) -> EscrowHeights:
 
 
 def _check_mint(case: RequestCase, checked: CheckedTx) -> None:
-    """Check a transaction that mints more of a backed token (zkBTC) than its escrows have sats.
+    """Check a transaction that mints more of a backed token (zkBTC) than its deposits pay for.
 
     The other sats come from inputs that the quorum does not sign. So each of these inputs needs k
     confirmations, as a deposit does.
@@ -93,7 +93,8 @@ def _shallow(case: RequestCase, index: int, what: str, least: int) -> Refused:
 def output_forbidden(case: RequestCase) -> Passed:
     """Step 13: only the OP_RETURN and at most one change output follow the spell's outputs.
 
-    All outputs except the OP_RETURN must be spendable, and nodes must relay them.
+    The spell, in the OP_RETURN, assigns tokens and states to the first outputs. All outputs except
+    the OP_RETURN must be spendable, and nodes must relay them.
     """
     checked = case.got(CheckedTx)
     spell_rules.outputs_allowed(checked)
@@ -109,7 +110,7 @@ def output_forbidden(case: RequestCase) -> Passed:
 
 @rule("FeeOutOfRange", 14, "S22", "S26")
 def fee_out_of_range(case: RequestCase) -> Passed:
-    """Step 14: the fee and the fee rate are allowed. The rate is for the signed size."""
+    """Step 14: the fee and the fee rate are allowed. The rate uses the size after signing."""
     checked, policy = case.got(CheckedTx), case.trusted.configuration
     weight = signed_weight(checked.tx, checked.quorum_inputs)
     if weight > MAX_STANDARD_WEIGHT:
@@ -179,7 +180,7 @@ def recovery_near(case: RequestCase) -> Passed:
 
 @rule("OutpointTaken", 17, "S16", "S18", stages=frozenset({Stage.ADMIT, Stage.FORCED}))
 def outpoint_taken(case: RequestCase) -> Passed:
-    """Step 17: nothing in the voting state blocks this transaction."""
+    """Step 17: no earlier vote, promise or decision of this enclave blocks this transaction."""
     blocker = case.blocker
     if blocker is not None:
         raise Refused(

@@ -14,10 +14,10 @@ _PR_SET_PDEATHSIG, _PR_SET_DUMPABLE = 1, 4
 
 
 def harden() -> None:
-    """Forbid core dumps and ptrace by the same user, and make new files private (invariant I8).
+    """Forbid core dumps and ptrace by the same user, and make new files private.
 
     Raises `Unavailable` if the kernel refuses. The process then does not start, because its key
-    could end up in a core dump.
+    could end up in a core dump (docs/security.md, invariant I8).
     """
     os.umask(0o077)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

@@ -1,7 +1,9 @@
-"""Handles the frames that create the group key, and those that pass it on to the next roster.
+"""Handles the requests (frames) that create the operators' common key, or pass it on.
 
-The host of any member may bring the frames that pass the key on. So a member that was offline can
-get its share through its own host. The `carrier` is the member whose host brings the frames.
+Each member of the roster (list of operators) has a share of this *group key*. When the roster
+changes, the untrusted host process of any member may bring the frames that pass the key on. So a
+member that was offline can get its share through its own host. The `carrier` is the member whose
+host brings the frames.
 """
 
 from __future__ import annotations
@@ -124,8 +126,9 @@ class KeyCeremony:
         """Divide this enclave's share among the members of the newest roster.
 
         A member that is not attested gets nothing, and the handover continues without it. A member
-        is attested by a link, or by an attestation document in its first message. So a host cannot
-        deny a member its share by cutting the member's links (threat F17).
+        is attested by a link (a connection between the enclaves), or by an attestation document in
+        its first message. So a host cannot deny a member its share by cutting the member's links
+        (threat F17).
         """
         self._require_newest(terms)
         return self._keys.pass_on(before, terms, firsts, self._attested(terms, firsts))

@@ -1,8 +1,9 @@
 """Stores secrets that users encrypted for the operators, and helps permitted readers to open them.
 
-Only a quorum of operators together can open an entry. Each enclave checks the reader by itself. A
-reader first gets a one-time key from each enclave. Then it sends a `Question`: its request to open
-an entry, encrypted for that key. An entry's `owner` is the public key that identifies the entry.
+Only a quorum of operators together can open a stored secret (an entry). Each enclave checks the
+reader by itself. A reader first gets a one-time key from each enclave. Then it sends a `Question`:
+its request to open an entry, encrypted for that key. An entry's `owner` is the public key that
+identifies the entry.
 """
 
 from __future__ import annotations
@@ -178,7 +179,7 @@ class Entries:
 
 
 class Keystore:
-    """Handles the frames with which users store entries and open them."""
+    """Handles the requests (frames) with which users store entries and open them."""
 
     def __init__(
         self,
@@ -188,8 +189,9 @@ class Keystore:
         shares: Callable[[], tuple[Share, ...]],
         dates: Dates | None,
     ) -> None:
-        """`shares` returns this enclave's shares in the newest roster, one for each dealing.
+        """`shares` returns this enclave's shares of the operators' common key.
 
+        There is one share for each time that the key was divided among the current operators.
         `dates` is None if enclaves are not attested.
         """
         self._key = key
@@ -229,7 +231,7 @@ class Keystore:
         entry.check(self._network)
         self._entries.check(entry)
         counter = self._admitted(question, sealed.sender, own.public)
-        # The one-time key is public. Delete it only now, so that a stranger cannot use it up.
+        # Strangers may know the public key. Delete the key only now, so that they cannot use it up.
         self._entries.used(own.public)
         shares = self._shares()
         if not shares:

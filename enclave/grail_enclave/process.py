@@ -1,4 +1,4 @@
-"""The main loop of an enclave's process: loads its key and records, and answers frames."""
+"""The main loop of an enclave's process: loads its key and records, and answers requests."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@ The order of these steps matters:
 
 - This process takes over the store, so that no earlier process can write to it any more.
 - It decrypts the records, with the help of the KMS key (a key at the key service) that they name.
-- It asks the host which KMS key to use now, and checks that only accepted builds can use that key.
+- It asks which KMS key to use now, and checks that only accepted enclave builds can use that key.
 - If the two KMS keys differ, it encrypts all records again, under the new key.
 
 So an operator can move to the next build with a new KMS key, whose policy names both builds.
@@ -47,7 +47,7 @@ MAX_STORED: Final = 1 << 30
 class Start:
     """What an enclave starts with.
 
-    - `restored`: whether the key comes from an earlier process that had a seat.
+    - `restored`: whether the key comes from an earlier process that had a seat among the operators.
     - `opening`: the number that the store gave to this process. Processes with other numbers cannot
       write to the store.
     """
@@ -107,7 +107,7 @@ async def started(
 
 
 def _accepted(records: Records, attesting: Attesting) -> set[str]:
-    """Return PCR0 of each build that the newest stored roster accepts.
+    """Return the hash (PCR0) of each build that the newest stored list of operators accepts.
 
     Only these builds and the running build may use the KMS key. This shuts out other builds that
     only this operator chose, or that the quorum no longer accepts (threats K6 and K12).
@@ -137,10 +137,6 @@ def _restored(
 
 
 async def _all_rows(line: HostLine) -> dict[bytes, bytes]:
-    """Return everything in the store.
-
-    Raises `DecodeError` if it is more than an enclave ever stores.
-    """
     rows: dict[bytes, bytes] = {}
     size, after = 0, b""
     while page := read(Rows, await line.ask(READ, after), "records"):

@@ -1,11 +1,11 @@
 """Searches new blocks for spends that conflict with the enclave's votes, and reports them.
 
-Somebody may spend an input of a voted or decided transaction elsewhere. Once such a spend is in a
-block, the transaction cannot confirm and its guarded outputs are free again (protocol.md section
-10, rule 6). An enclave sees only headers, so its host sends it the spend with a Merkle proof. The
-host also sends the voted transactions themselves, once they confirm. If the host hides or misses
-something, only liveness suffers. A family is a transaction in all its versions that differ only in
-their change.
+A transaction is *decided* once a quorum has voted for it. Before or after that, somebody may spend
+one of its inputs elsewhere. Once such a spend is in a block, the transaction cannot confirm and the
+guarded coins among its inputs are free again (protocol.md section 10, rule 6). An enclave sees only
+headers, so its host sends it the spend with a Merkle proof. The host also sends the voted
+transactions themselves, once they confirm. If the host hides or misses something, only liveness
+suffers. A *family* is all versions of a transaction that differ only in the change output's amount.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ MAX_ASKED = 16
 """Maximum number of blocks in `Watched.made` whose heights are looked up, to shorten a search."""
 
 MAX_BATCH = 1_000_000
-"""Maximum number of bytes of invalidated transactions that are joined into one `spent` frame."""
+"""Maximum number of bytes of invalidated transactions in one message (frame) to the enclave."""
 
 Spend = tuple[int, Family, tuple[bytes, ...]]
 """A spend in a block: the index of the spending transaction, the watched family that it affects,
@@ -138,7 +138,7 @@ class Conflicts:
         return self._seen[-1][0] if self._seen else 0
 
     def watches(self, family: Family) -> bool:
-        """Whether a transaction is still watched: until it, or a conflict, has k blocks on top."""
+        """Whether a transaction is watched: until `network.k` blocks bury it or a conflict."""
         return family in self._watched
 
     def in_block(self, family: Family) -> bool:
@@ -153,7 +153,7 @@ class Conflicts:
         """Watch a request's transaction. Raises `Unavailable` or `NodeError`.
 
         With `late`, past blocks are searched too, because one of them may hold a conflict already.
-        `decided` says that the enclave has locked the transaction.
+        `decided` says that the enclave has stored a quorum's decision for the transaction.
         """
         name = hashlib.sha256(request).digest()  # the same request comes again for signatures
         family = self._names.get(name)
@@ -177,7 +177,7 @@ class Conflicts:
     async def watch_lock(
         self, lock: Decision, first: int, requests: Iterable[bytes] = ()
     ) -> bytes | None:
-        """Watch a decision of an earlier roster, from the block at height `first` on.
+        """Watch a transaction that an earlier set of operators decided, from height `first` on.
 
         Returns the decision's signing request, if it is among the `requests` that other operators
         sent. Without the request, only the guarded outpoints are watched. Raises `Unavailable` or
@@ -313,7 +313,6 @@ class Conflicts:
             self._found.update(dict.fromkeys(reported, height))
 
     def _spends(self, txs: Sequence[Tx], families: set[Family]) -> list[Spend]:
-        """The spends in a block that concern these transactions."""
         found = []
         for index, tx in enumerate(txs):
             hits = [txin.outpoint for txin in tx.inputs if txin.outpoint in self._index]

@@ -1,10 +1,10 @@
 """Fetches what this host's enclave still needs from the previous epoch.
 
-An epoch is the time in which one roster decides. At its end, each member signs a closing message,
-which lists the member's decisions. An enclave begins the next epoch once it has closing messages
-from a quorum of the previous roster. Lying members may have listed decisions that nobody made. The
-enclave can drop such false decisions only when it has the closing messages of the other members
-too. So the host fetches the missing messages.
+An epoch is the time in which one roster (list of operators) decides. At its end, each member signs
+a closing message, which lists its decisions: the transactions that a quorum voted for. An enclave
+begins the next epoch once it has closing messages from a quorum of the previous roster. Lying
+members may have listed decisions that nobody made. The enclave can drop such false decisions only
+when it has the closing messages of the other members too. So the host fetches the missing messages.
 
 The host also fetches the signing requests for the listed decisions, and watches for spends of their
 inputs. Otherwise the enclave of a new member would keep these inputs locked for ever (threat S23).
@@ -86,7 +86,7 @@ class EndedEpoch:
         if known is None:
             return True  # a block contains the transaction, or a conflicting one
         start = status.seats[-1].start
-        # Try each member's copy of the request: the enclave refuses a copy that lacks its evidence.
+        # Try each member's copy: the enclave refuses a request without the ancestor transactions.
         for request in [known.body] if known.body else await _requests(members, lock):
             if await self._conflicts.watch_lock(lock, start, [request]) is None:
                 continue

@@ -1,11 +1,11 @@
-"""Hands the group key over to the newest roster, by carrying messages between members' enclaves.
+"""Hands the operators' common key (group key) over to the newest roster (list of operators).
 
-The host that carries the messages learns nothing about the key. The host may stop at any point,
-since finished steps need not be repeated. Any member's host can carry the messages, and several
-hosts can do so at the same time.
+A host, the untrusted process beside an enclave, carries the messages between the members' enclaves,
+and learns nothing about the key. The host may stop at any point, since finished steps need not be
+repeated. Any member's host can carry the messages, and several hosts can do so at the same time.
 
 The operators hold the group key in shares. A dealing is one distribution of these shares. Only
-shares of the same dealing can be combined.
+shares of the same dealing can be combined. A seat is a member's number in a roster, counted from 1.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ from grail.rounds.messages import MAX_OPERATORS
 from grail.types import OutPoint, XOnlyKey
 
 Held = tuple[bytes, dict[int, bytes]]
-"""The group key of a dealing, and the signatures of the members who hold a share of it, by seat."""
+"""The public data of a dealing, and the signatures of the members who hold a share, by seat."""
 
 Read = TypeVar("Read")
 
@@ -66,7 +66,7 @@ class Members:
 
     - `terms`: the keys of all members, and the quorum
     - `seats`: the members that can be asked, in the order of `transport`
-    - `epoch`: the epoch of the newest roster on record
+    - `epoch`: the number of the newest roster. Its epoch is the time in which it decides.
 
     A member that does not answer in time is not asked again. So a machine that hangs delays the
     handover by one timeout only. The timeout is short, because the operators vote for nothing new
@@ -90,7 +90,7 @@ class Members:
         return cls(terms, transport, chosen, status.network, status.seats[-1].epoch)
 
     async def ask(self, frame: Frame, read: Callable[[Any], Read]) -> dict[int, Read]:
-        """Send a frame to all members. Returns the answers by seat, without refusals."""
+        """Send a request to all members. Returns the answers by seat, without refusals."""
         answers: dict[int, Read] = {}
         began, left = anyio.current_time(), set(self.seats) - self._silent
         most = len(left) - self.terms.quorum
@@ -178,7 +178,8 @@ async def pass_key_on(rosters: Sequence[Members], ids: Sequence[OutPoint], own: 
 async def ask_to_close(before: Members, after: Members, ended: OutPoint) -> list[Closing]:
     """Ask members of the previous roster for their closing messages. Returns those that arrive.
 
-    The request proves that the next roster, `after`, holds the key: it has its members' signatures.
+    A closing message lists a member's decided transactions at the end of an epoch. The request
+    proves, by signatures of its members, that the next roster (`after`) holds the key.
     """
     for held in await _dealings(after):
         close = Frame(EPOCH_CLOSE, [ended.serialize(), _said(held, after)])

@@ -1,11 +1,12 @@
 """Stores an enclave's encrypted records, in SQLite or in PostgreSQL.
 
-The host cannot read the names and values that it stores. Each enclave opens and reads the store
-when it starts. From then on, the store refuses writes from earlier enclaves. So if an operator has
-two enclaves, the older one can store no vote or promise that the newer one does not know.
+The host, which runs outside the enclave, cannot read the names and values that it stores. Each
+enclave opens and reads the store when it starts. From then on, the store refuses writes from
+earlier enclaves. So if an operator has two enclaves, the older one can store no vote that the newer
+one does not know.
 
-If an operator has machines in several zones, the store also contains the lease. The lease says
-which machine's enclave works. That machine renews it regularly (`zone_lease`).
+If an operator has machines in several data centres (zones), the store also contains a lease. It
+says which machine's enclave is active. That machine renews the lease regularly (`zone_lease`).
 """
 
 from __future__ import annotations
@@ -108,10 +109,8 @@ class RecordStore(ABC):
     def write(self, opening: int, changes: Mapping[bytes, bytes | None]) -> None:
         """Store values by their names.
 
-        A value of None deletes the record. Either all changes are made or none.
-
-        The same call can be repeated safely. Raises `StoreTaken` if another enclave has opened the
-        store since.
+        A value of None deletes the record. Either all changes are made or none. The same call can
+        be repeated safely. Raises `StoreTaken` if another enclave has opened the store since.
         """
         with self._transaction() as run:
             # The UPDATE locks the row, so no other enclave can open the store during this
@@ -161,7 +160,7 @@ class RecordStore(ABC):
             raise StoreTaken(f"store: another machine's enclave works in place of {machine}'s")
 
     def keep_frame(self, name: bytes, kept: int, frame: bytes) -> None:
-        """Store a frame in the hosts' journal under `name`. `kept` is the time of storing."""
+        """Add a request (frame) to the journal of unfinished transactions. `kept` is the time."""
         with self._transaction() as run:
             run("DELETE FROM grail_journal WHERE name = ?", (name,))
             run("INSERT INTO grail_journal VALUES (?, ?, ?)", (name, kept, frame))

@@ -20,7 +20,7 @@ BASE = 0.05
 """The shortest delay after a promise for round 1, in seconds. It doubles with each round."""
 
 CAP = 2.0
-"""Maximum delay in seconds. A coordinator waits longer than this for an answer."""
+"""Maximum delay in seconds. A client that collects votes waits longer than this for an answer."""
 
 REMEMBERED = 4_096
 """Maximum number of outpoints in memory. The one with the oldest promise is dropped first."""

@@ -1,7 +1,8 @@
-"""The journal of an operator with machines in several zones, in the store that they share.
+"""Keeps an operator's journal in a database that all of the operator's machines share.
 
-The journal lists the decided transactions that a host may have to finish. If a machine fails, the
-machine that takes over finds them here.
+The journal lists transactions that a quorum voted for, and that the operator may have to finish.
+Each is stored as a frame, a request to the enclave. If a machine fails, the machine that takes over
+finds them here.
 """
 
 from __future__ import annotations

@@ -96,7 +96,6 @@ def options(
 
 
 def _told() -> None:
-    """Print the version and end."""
     import grail
 
     emit(None, as_json=False, text=f"grail {grail.__version__}")
@@ -158,7 +157,7 @@ def main() -> None:
     prepare_output()
     words = [word for word in sys.argv[1:] if not word.startswith("-")]
     completes = "_GRAIL_COMPLETE" in os.environ  # the shell asks for completions, and argv is empty
-    # `answering`: until the result is printed, repeating the command does not pay a second time
+    # `answering`: if the command is stopped before it prints, a repeat does not pay a second time
     with answering(), errors_in_one_line():
         app = build() if completes else only(build(), words)
         try:

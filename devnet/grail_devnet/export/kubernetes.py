@@ -151,7 +151,7 @@ def _written(text: str) -> str:
 
 
 def _policies(plan: Plan) -> Iterable[dict[str, Any]]:
-    """Return network policies. Pods can call only DNS and the relays that `CALLERS` allows."""
+    """Return network policies. Pods can call only DNS and the pods that `CALLERS` allows."""
     every = {NETWORK: plan.name}
     for role, callers in CALLERS.items():
         mine = {**every, ROLE: role}

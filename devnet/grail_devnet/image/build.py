@@ -6,9 +6,9 @@
     app/                             grail_enclave, its dependencies, and the parts of grail it uses
     etc/openssl.cnf                  empty: the machine's own file could load other libraries
 
-An image is read-only, so the bytecode of all loaded modules is written here. Python runs this
-bytecode without comparing it with the source (PEP 552), so the bytecode is measured, too. Compiling
-is the slowest step. So devnets keep the bytecode in the user's cache for the next network.
+An image is read-only, so it comes with the bytecode of all modules that the enclave loads. Python
+runs this bytecode without comparing it with the source (PEP 552), so the image's hash covers the
+bytecode, too. Compiling is the slowest step. So devnets keep the bytecode in the user's cache.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ def _compile_all(folder: Path, names: list[str], cache: Cache | None) -> None:
 def _compile_some(folder: Path, names: list[str], cache: Cache | None, part: str) -> None:
     """Compile modules, or take their bytecode from the cache.
 
-    `part` names the cache entry to read. It is then rewritten to hold only these modules.
+    `part` names the cache entry to read. The entry is then rewritten to hold only these modules.
     """
     kept = None if cache is None else cache.load(part)
     before: dict[bytes, bytes] = {} if kept is None else marshal.loads(kept)  # noqa: S302
@@ -137,7 +137,6 @@ def _put(target: Path, data: bytes, mode: int = FILE_MODE) -> None:
 
 
 def _new(target: Path) -> None:
-    """Make the parent folder of a new file. Raises `FileExistsError` if the file exists."""
     target.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     if target.exists():
         raise FileExistsError(f"image: two files are called {target.name}")

@@ -14,7 +14,7 @@ from grail_devnet.image.measure import Image, measure
 
 
 def copied(image: Path, target: Path, file: str, more: bytes) -> Image:
-    """Copy an image, append `more` to one file of the copy, and measure the copy.
+    """Copy an image, append `more` to one file of the copy, and measure (hash) the copy.
 
     `file` is the file's path in the image. The file's bytecode is deleted, because Python would run
     the old bytecode and ignore the changed source.

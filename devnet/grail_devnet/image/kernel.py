@@ -32,7 +32,7 @@ CHANGES: Final = (
         b"\tACPI_ADR_SPACE_PCI_CONFIG,",
         b"\tACPI_ADR_SPACE_SYSTEM_IO,",
     ),
-    # Only TCP uses this file, and the file does not link into a kernel without TCP.
+    # Only TCP uses request_sock.o, and linking it fails in a kernel without TCP.
     ("net/core/Makefile", b" request_sock.o ", b" "),
 )
 """Changes to the source. Each has a file, the old text, and the new text."""
@@ -113,10 +113,6 @@ def built(tools: Path, recipe: Path, cache: Path, progress: Progress) -> Path:
 
 
 def _change(file: Path, old: bytes, new: bytes) -> None:
-    """Replace a text in a source file.
-
-    Raises `Unavailable` unless the file contains the text exactly once.
-    """
     raw = file.read_bytes()
     if raw.count(old) != 1:
         raise Unavailable(

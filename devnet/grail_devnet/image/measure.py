@@ -67,12 +67,12 @@ class Image:
 
     @property
     def registers(self) -> tuple[bytes, ...]:
-        """PCR0, PCR1 and PCR2 in order, as a roster text lists them."""
+        """PCR0, PCR1 and PCR2 in order, as in the operators' list of accepted builds."""
         pcrs = self.pcrs
         return tuple(pcrs[index] for index in sorted(pcrs))
 
     def measurement(self, configuration: bytes | None = None) -> Measurement:
-        """Return the measurement by which a policy accepts this image.
+        """Return the measurement by which an attestation policy accepts this image.
 
         With a `configuration`, the policy accepts only enclaves that have this configuration file.
         """

@@ -140,7 +140,7 @@ def _image(inside: Inside, root: Path, work: Path, library: bytes) -> Path:
 def packed(image: Path, init: bytes) -> tuple[bytes, bytes]:
     """Return two ramdisks: the files that boot, with `/init`, and the application.
 
-    PCR1 and PCR2 then measure the same files as in a devnet's image.
+    The hashes PCR1 and PCR2 then cover the same files as in a devnet's image.
     """
     files = below(image)
     boots = {path: node for path, node in files.items() if not path.startswith(APPLICATION)}

@@ -1,4 +1,4 @@
-"""Serves the devnet's key service at a port of 127.0.0.1, over TLS and in AWS's format.
+"""Serves the devnet's emulated AWS KMS at a port of 127.0.0.1, over TLS and in AWS's format.
 
 The devnet's certificate authority issues the service's certificate, so one root certificate covers
 this service and the attestation documents.

@@ -1,7 +1,7 @@
 """The operators of a network in this process. Their enclaves and hosts are called without sockets.
 
-The enclaves and hosts run the same code as in a devnet of processes. Only HTTP, unix sockets and
-isolation are missing.
+A host is the untrusted program beside an enclave. Hosts and enclaves run the same code as in a
+devnet of processes. Only HTTP, unix sockets and isolation are missing.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class EnclaveHere(EnclaveLine):
             self.enclave.share(rules, lies=lies)
 
     async def ask_raw(self, frame: bytes) -> bytes:
-        """Return the reply to a frame. Raises `Unavailable` if the enclave was killed."""
+        """Return the reply to a request (frame). Raises `Unavailable` if the enclave was killed."""
         if self.enclave is None:
             raise Unavailable("the enclave is down: connection refused")
         return self.enclave.answer(frame)
@@ -243,7 +243,7 @@ class HostsHere:
 
 @dataclass(frozen=True)
 class EnclavesHere:
-    """A transport that reaches the enclaves directly, like that of a devnet's manager."""
+    """A transport that reaches the enclaves directly, without their hosts."""
 
     operators: Sequence[Operator]
 

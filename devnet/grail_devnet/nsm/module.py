@@ -1,8 +1,8 @@
-"""Emulates the security module of one enclave: its registers (PCRs), and its attestation documents.
+"""Emulates an enclave's Nitro security module: its hash registers (PCRs) and attestation documents.
 
 The format, the certificate chain and the checks are those of a real module. But nothing is isolated
-(threat D16): the process that runs the devnet measures the enclave's files, and the signing key is
-in a process of the same user.
+(threat D16): the process that runs the devnet hashes the enclave's files, and the signing key is in
+a process of the same user.
 """
 
 from __future__ import annotations
@@ -206,10 +206,7 @@ class EmulatedModule:
         return sign(indefinite(encode(payload, any_order=True)), leaf.key)
 
     def _current_leaf(self, time: datetime) -> Holder:
-        """Return the key that signs documents.
-
-        The key is replaced when its certificate has passed half of its three hours.
-        """
+        """Return the key that signs documents. It is replaced halfway through its validity."""
         leaf = self._leaf
         half = timedelta(hours=LEAF_HOURS / 2)
         if leaf is None or leaf.certificate.not_valid_after_utc - time < half:

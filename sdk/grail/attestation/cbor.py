@@ -22,7 +22,7 @@ from grail.errors import (
 )
 
 MAX_DOCUMENT: Final = 0x3000
-"""Maximum number of bytes of a security module's answer. Known documents have about 4,500."""
+"""Maximum number of bytes of an answer with a document. Known documents have about 4,500."""
 
 MAX_DEPTH: Final = 3
 """Maximum nesting depth. It allows an array that contains a map, or a map that contains a map."""

@@ -62,7 +62,6 @@ class HttpLine:
         return read_answer(f"node {self.url}: {method}: the answer (HTTP {status})", raw)
 
     def _check(self, method: str, status: int, raw: bytes) -> None:
-        """Raise `Unavailable` if the node refuses access, is overloaded, or is shutting down."""
         where = f"node {self.url}: "
         if status == httpx.codes.UNAUTHORIZED:
             what = "name and password were" if self._given else "the cookie was"

@@ -6,7 +6,7 @@ bytes. These fields are refused:
 
 - final scriptSigs, which would change the txid after signing
 - partial ECDSA signatures and their scripts
-- sighash types, which are fixed for each kind of input
+- sighash types, because each kind of input has a fixed one
 - taproot trees of outputs, and proprietary or unknown fields
 
 `grail.bitcoin.psbt_v2` converts version 2 to version 0.

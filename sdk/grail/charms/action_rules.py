@@ -1,7 +1,9 @@
 """Rules E1 to E3: what an action may change, which outputs it spends and makes, and whom it pays.
 
-See docs/protocol.md, section 7. `grail.charms.guarded_coins` explains ports, plain outputs and
-rows. `grail.charms.public_inputs` explains args, pays and signers.
+See docs/protocol.md, section 7. A transaction's spell assigns charms (tokens and states) to its
+first outputs, which the spell is said to *cover*. A guarded output is a *port* if it holds a state,
+and *plain* if it holds only sats. A *row* is an escrow that the transaction spends.
+`grail.charms.public_inputs` explains args, pays and signers.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ NAMED = "a token that the action names"
 
 @rule("NotKept", "C2", "C17", "C22")
 def not_kept(case: SpellCase) -> None:
-    """E1: an action changes only charms whose tags it declares."""
+    """E1: an action changes the app's token or state only if it declares that it does."""
     for classes, action in case.actions:
         extra = sorted(case.changed[classes.contract].difference(action.changes))
         if extra:
@@ -186,7 +188,7 @@ def pay_invalid(case: SpellCase) -> None:
 
 @rule("SignerInvalid", "S9", "Z6")
 def signer_invalid(case: SpellCase) -> None:
-    """Each signer is a user's input, in a transaction that the quorum signs.
+    """Each entry of `signers` is a user's input, in a transaction that the quorum signs.
 
     This rule cannot check the user's signature: it is in a witness, which the txid does not cover.
     The quorum checks that signature before it signs. So the transaction must spend a guarded coin,

@@ -1,7 +1,9 @@
 """Rules about guarded inputs and outputs, and about which contracts must have a proof.
 
-These rules are step 9 of docs/protocol.md, section 9. `grail.charms.guarded_coins` explains ports,
-plain outputs and rows. A spell's `pays` are the outputs that an action counts as payments.
+These rules are step 9 of docs/protocol.md, section 9. A transaction's spell assigns charms (tokens
+and states) to outputs. Here an *app* is either the token or the state of a contract. A guarded
+output is a *port* if it holds a state, and *plain* if it holds only sats. A *row* is an escrow that
+the transaction spends. `pays` are the outputs that an action counts as payments.
 """
 
 from __future__ import annotations
@@ -138,7 +140,7 @@ def state_invalid(case: SpellCase) -> None:
 
 @rule("RosterInvalid", "R3", "R13", "S8")
 def roster_invalid(case: SpellCase) -> None:
-    """The new state of the Grail NFT names the roster of the next epoch, with the same group key.
+    """The Grail NFT's new state names the next roster (list of operators), with the same group key.
 
     The NFT must stay at a guarded address. The rule uses only the transaction and the outputs that
     it spends, so later rosters cannot change its result.

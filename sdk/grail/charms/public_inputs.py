@@ -1,4 +1,4 @@
-"""The public inputs that a spell gives to the actions of a contract.
+"""The public inputs that a transaction gives to the proof of an app's action.
 
 docs/protocol.md, section 2, calls them `x`. The value of `x` is null, or `[args, rows, pays,
 signers]`:

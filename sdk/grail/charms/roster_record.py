@@ -1,8 +1,9 @@
-"""The roster record: which roster of operators decides at which height.
+"""The roster record: which roster (list of operators) decides at which height.
 
-The Grail NFT is a charm whose state names a roster. Each spell that changes this state adds a
-roster to the record (docs/protocol.md, sections 1, 8 and 11). The first roster also names the group
-key, which guards all coins and never changes. So whether a spell is correct does not depend on the
+The Grail NFT sits on an output, and its state names a roster. A spell is the part of a transaction
+that says where tokens and NFTs go. Each spell that changes the Grail NFT's state adds a roster to
+the record (docs/protocol.md, sections 1, 8 and 11). The first roster also names the group key,
+which guards all coins and never changes. So whether a spell is correct does not depend on the
 current roster.
 """
 
@@ -28,7 +29,7 @@ NO_SUCCESSOR = bytes(32)
 Pro, this field could name a contract that was to replace zkBTC."""
 
 ROSTER_KIND = 0
-"""The kind of the Grail NFT's state."""
+"""The first item of the Grail NFT's state: the number that tells the state's type."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,15 +88,15 @@ class Record:
 
     @property
     def group_key(self) -> XOnlyKey | None:
-        """The key that guards all coins. None before the deploy, or without a group key."""
+        """The key that guards all coins. None before the first roster, and in old networks."""
         made = self.rosters and self.rosters[0].has_group_key
         return self.rosters[0].internal_key if made else None
 
     def as_of(self, height: int, network: Network) -> Record:
         """The record for checking a transaction at this height.
 
-        The record is empty for heights up to the deploy's block, because the group key guarded
-        nothing yet.
+        The record is empty for heights up to the block that names the first roster, because the
+        group key guarded nothing yet.
         """
         if not self.epochs or self.epochs[0].start - network.k < height:
             return self

@@ -1,9 +1,9 @@
-"""States, which are the data of an app's NFTs.
+"""States: the data that an app keeps on outputs, in the form of NFTs.
 
 A state is the array `[kind, field 0, ...]` (docs/protocol.md, section 5). Fields have these types:
 
 - `bool`, `u64` and `u128`
-- `id`: a field element below 2^253, as 32 bytes, big-endian
+- `id`: a number below 2^253, as 32 bytes, big-endian
 - `blob`: any bytes, of which circuits see only a hash
 """
 

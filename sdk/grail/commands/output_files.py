@@ -1,4 +1,4 @@
-"""Writes the output files of a verb: either all of them or none, and never over an input file."""
+"""Writes the output files of a command: all of them or none, and never over an input file."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def write_all(texts: Mapping[Path, str]) -> None:
     """Write each text to its file. If this raises `InvalidInput`, no file has changed.
 
     A file in a read-only folder cannot be replaced, so it is overwritten once the other files are
-    ready. It gets its old content back after a failure. Output to a device or pipe stays sent.
+    ready. It gets its old content back after a failure. Devices and pipes cannot be restored.
     """
     with ExitStack() as cleanup:
         ready: dict[Path, Path] = {}
@@ -63,7 +63,6 @@ def write_all(texts: Mapping[Path, str]) -> None:
 
 @contextmanager
 def _writing(path: Path) -> Iterator[None]:
-    """Raise `InvalidInput` with the name of this output in place of an `OSError`."""
     try:
         yield
     except OSError as exc:
@@ -73,7 +72,6 @@ def _writing(path: Path) -> Iterator[None]:
 
 
 def _restore(path: Path, old: bytes) -> None:
-    """Write the old content back to a file. Raises `Unavailable` if that fails, too."""
     try:
         path.write_bytes(old)
     except OSError as exc:

@@ -68,7 +68,7 @@ class PendingDeposit(Shown):
 
     @property
     def confirmations(self) -> int:
-        """Number of confirmations of the deposit. The operators require `k`, 6 on a devnet."""
+        """Number of confirmations of the deposit. The operators require 6 on a devnet."""
         return 0 if self.coin.height is None else self.tip - self.coin.height + 1
 
     @property
@@ -202,7 +202,7 @@ class Terms:
                 self._store.write(self._name, raw, lasting=True)
 
     def _addresses(self, context: Context, account: Account, ledger: Ledger) -> Iterator[Deposit]:
-        """All deposit addresses of the account, for each roster and all known terms.
+        """All deposit addresses of the account, for each set of operators and all known terms.
 
         Other machines may have used the same wallet with other terms. A deposit's transaction
         states its unusual terms in an OP_RETURN note, so this method also reads the notes on the

@@ -48,7 +48,7 @@ from grail.user_input import as_given
 T = TypeVar("T")
 
 FILE: Final = "kept.json"
-"""File with the names of the user's entries, and the id of each entry."""
+"""File with the name and the id of each value (entry) that the user has stored."""
 
 WALLET: Final = "wallet "
 """Prefix in the names of wallet backups. Users see these names when they choose a passkey."""
@@ -149,7 +149,7 @@ class AsyncKeystore:
         return (await self._open(name, None, credentials))[1]
 
     async def create(self, name: str, value: bytes, *readers: Reader) -> Kept:
-        """As `put`, but always with a new key and a new passkey, even if the name is taken."""
+        """As `put`, but always makes a new entry with a new id, even if the name is taken."""
         _check(name, value)
         policies = [each for each in readers if isinstance(each, Policy)]
         holders: list[Any] = [each for each in readers if not isinstance(each, Policy)]
@@ -219,7 +219,6 @@ class AsyncKeystore:
         return entry, softened(network, read_entry(network, entry, shared), prf), prf
 
     async def _group_key(self) -> XOnlyKey:
-        """The operators' common key. Raises `InvalidInput` if they have none."""
         roster = (await self._session.refresh()).roster
         if not roster.has_group_key:
             raise InvalidInput(

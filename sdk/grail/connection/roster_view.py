@@ -1,8 +1,9 @@
-"""Shows the roster of operators, and what the operators report about each other.
+"""Shows the roster (the list of operators), and what the operators report about each other.
 
-The chain has the digest of the roster text, so a forged roster text is detected. The operators'
-reports are not signed, and some may be false. So for a number, such as the age of a heartbeat, this
-module shows the median of the reports. For other values, it shows what most operators report.
+The chain has the roster's hash (digest), so a forged roster is detected. The operators' reports are
+not signed, and some may be false. So for a number, such as the age of a heartbeat (a signed sign of
+life), this module shows the median of the reports. For other values, it shows what most operators
+report.
 
 A member is expelled only if it signed two contradicting heartbeats. This module checks both
 signatures, so nobody can accuse a member falsely (threat R6).
@@ -77,8 +78,8 @@ class Member:
 class RosterView(Table):
     """The roster whose digest is on the chain, and what its operators report about each other.
 
-    `links` has the open links of each member that answered. It leaves out links whose other end is
-    late with an answer, or was expelled.
+    `links` has the open links (connections to other enclaves) of each member that answered. It
+    leaves out links whose other end is late with an answer, or was expelled.
     """
 
     state: RosterState

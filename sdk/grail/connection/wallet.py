@@ -88,7 +88,7 @@ class AsyncWallet(Sender):
         """Store the wallet's key with the operators, encrypted for a new passkey.
 
         With this passkey, `net.restore(name)` restores the wallet on any machine. The browser
-        creates the passkey, unless you pass a security key as `passkey`. Each call creates another
+        creates the passkey, unless you pass a hardware key as `passkey`. Each call creates another
         passkey and a separate backup. Raises `Unavailable` if no passkey was created, and
         `QuorumNotReached`.
         """
@@ -125,8 +125,8 @@ class AsyncWallet(Sender):
         """What the wallet holds, including unconfirmed coins.
 
         Two kinds of coins cannot be spent now, and are listed separately: recent mining rewards,
-        and the change of payments that the node dropped from its mempool. The wallet sends such
-        payments again by itself.
+        and the change outputs of payments that the node dropped from its mempool. The wallet sends
+        such payments again by itself.
         """
         session = self.session
         await session.refresh()
@@ -201,8 +201,9 @@ class AsyncWallet(Sender):
         """Raise the fee rate of an unconfirmed transaction to `rate` sat/vB.
 
         With `by="child"`, a new transaction spends an output that this wallet received, and pays
-        the missing fee (CPFP). With `by="replacement"`, a copy with less change pays a higher fee
-        (RBF). The default is a child, or a replacement if this wallet received no output.
+        the missing fee (CPFP). With `by="replacement"`, a copy with a smaller change output pays a
+        higher fee (RBF). The default is a child, or a replacement if this wallet received no
+        output.
 
         `which` may also be an app. The fee is then raised for the wallet's newest transaction with
         that app, and for the app's unconfirmed transactions before it.
@@ -382,7 +383,7 @@ class AsyncWallet(Sender):
 
     @pays
     async def peg_in(self, pending: PendingDeposit, *, once: str | None = None) -> Receipt:
-        """Turn a deposit into zkBTC: the sats go to the vault, and this wallet gets the units.
+        """Turn a deposit into zkBTC: operators keep the sats in a vault, and you get the units.
 
         If a call is interrupted, repeating the call finishes it. Raises `InvalidInput` if the
         deposit is not yet final (6 confirmations on a devnet), or if it is so old that `recover`
@@ -574,7 +575,7 @@ class AsyncWallet(Sender):
         return self.labels.find(name)
 
     async def named(self, receipt: Receipt) -> dict[str, Any]:
-        """Make a receipt show a token's name that was just given. Returns the receipt's fields."""
+        """Update a receipt to show a new token's name. Returns the receipt's fields."""
         session, tx = self.session, await self.session.known(receipt.txid)
         flow = flow_of(tx, session.ledger, self.labels)
         session.receipts[:] = [
@@ -598,8 +599,9 @@ class AsyncWallet(Sender):
     ) -> Opened:
         """Open a pool with reserves of two tokens. `fee` is in hundredths of a percent.
 
-        This wallet gets the pool's shares, except 1,000 that stay locked for ever. A warning comes
-        if that is over a tenth of all shares. `name` names the pool and its shares on this machine.
+        This wallet gets the pool's shares, except 1,000 that stay locked for ever. There is a
+        warning if these are over a tenth of all shares. `name` names the pool and its shares on
+        this machine.
         """
         first, second = self.labels.token(asset_a), self.labels.token(asset_b)
         a, b = whole(a, unit(first.name)), whole(b, unit(second.name))

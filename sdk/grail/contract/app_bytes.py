@@ -1,8 +1,8 @@
 """Serializes an app's description, so that wallets can use the app without its Python code.
 
-The app's bundle contains the SHA-256 of these bytes, and the contract's `vk` is the SHA-256 of the
-bundle. So a wallet can accept a description from anybody, and detects any change to it. Source
-files and line numbers are left out.
+The app's bundle contains the SHA-256 of these bytes, and the app's id contains the SHA-256 of the
+bundle (`vk`). So a wallet can accept a description from anybody, and detects any change to it.
+Source files and line numbers are left out.
 """
 
 from __future__ import annotations
@@ -189,8 +189,6 @@ def _read_ref(value: Any) -> Any:
 
 @dataclass(frozen=True)
 class _Reader:
-    """Reads the methods of an app. `circuits` are the app's circuits, already parsed."""
-
     circuits: Mapping[str, CompiledCircuit]
 
     def method(self, value: Any) -> Method:

@@ -122,7 +122,7 @@ class KnownFiles(Files):
 class CompiledCircuit:
     """The circuit of one action, with its verifying key. Large parts are loaded when needed.
 
-    - `facts`, `private`: the names of the inputs, in order.
+    - `facts`, `private`: the inputs' names, in order. Facts are numbers read from the transaction.
     - `free`: the facts that no constraint uses, each with the reason.
     """
 
@@ -179,7 +179,7 @@ class CompiledCircuit:
     def witness(self, inputs: Sequence[int]) -> bytes:
         """Return a witness (iden3 `.wtns`) that satisfies all constraints.
 
-        The witness contains the private inputs.
+        Keep the witness secret: it contains the private inputs.
 
         Raises: Unsatisfied with the line of the app's code; InvalidInput for wrong inputs.
         """
@@ -208,7 +208,7 @@ class CompiledApp(Table):
 
     @property
     def vk(self) -> bytes:
-        """The hash of the bundle, which the Charms protocol calls `vk`. It is not a Groth16 key."""
+        """The hash of the bundle, a part of the app's id. Despite its name, it is not a key."""
         return self.bundle.vk
 
     def _title(self) -> str:
@@ -244,7 +244,7 @@ class CompiledApp(Table):
     ) -> bytes:
         """Return a proof (128 bytes) that the action's rule holds for these facts.
 
-        The proof is valid only with this `digest`, the hash of the transaction's spell.
+        The proof is valid only with this `digest`, a hash that ties it to one transaction.
 
         Raises: Unsatisfied with file and line of the app's code, and the values there, when a
         constraint fails; InvalidInput when inputs are missing, unknown or out of range.
@@ -281,8 +281,8 @@ def compile_app(
     `cache` is the folder for cached files. By default, they are in the user's cache folder.
 
     Raises: InvalidInput when an action leaves a fact, a private input or a comparison without a
-    constraint, or a declaration is wrong; SpellIncorrect (DescriptorInvalid) when the descriptor
-    breaks docs/protocol.md, section 5.
+    constraint, or a declaration is wrong; SpellIncorrect (DescriptorInvalid) when the declared
+    states and actions break docs/protocol.md, section 5.
     """
     store = Cache(cache)
     files = {spec: Files(partial(trace, app, spec), setup_seed, store) for spec in app.actions()}

@@ -2,9 +2,9 @@
 
 With this description, wallets can use an app without its Python code. A method without branches has
 one execution path, and each `if` may add another. Each path has a witness program and constraints.
-The program computes the circuit's variables (wires) from the transaction's facts and the caller's
-arguments. The constraints decide whether the call is allowed. The app's new state is read from the
-wires.
+The program computes the circuit's variables (wires) from the caller's arguments and from *facts*,
+which are numbers read from the transaction. The constraints decide whether the call is allowed. The
+app's new state is read from the wires.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ FactKey = Fact | tuple[Fact, int]
 """Identifies a fact that has one element, or one element of a longer fact."""
 
 Input = FactKey | str | None
-"""An input of a witness program: a fact, an argument's name, or None for one half of the spell's
-digest."""
+"""An input of a witness program: a fact, an argument's name, or None. None stands for one half of
+the hash that ties the proof to its transaction."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -274,10 +274,8 @@ class CoinClass:
 class Description:
     """An app as wallets need it: its coins, its methods and its circuits.
 
-    Coin 0 is the app's main coin, called its pool.
-
-    `escrow` describes the escrows that users may leave for the app, such as orders. Its fields are
-    the terms of an escrow, in order.
+    Coin 0 is the app's main coin, called its pool. `escrow` describes the escrows that users may
+    leave for the app, such as orders. Its fields are the terms of an escrow, in order.
     """
 
     name: str

@@ -1,7 +1,8 @@
 """How the SDK reads an app's classes: their fields, tokens, actions and parameters.
 
-`Held` is the base class of all coins of an app. The compiler and the audit build on this module.
-`grail.contract.guarded` builds on them, and has the classes that an app's author uses.
+`Held` is the base class of all coins of an app. The coin with the app's main state is its *pool*.
+The compiler and the audit build on this module. The classes for an app's author need both, so they
+are in `grail.contract.guarded`.
 """
 
 from __future__ import annotations
@@ -207,7 +208,7 @@ def set_field(coin: Held, name: str, value: object) -> None:
 
 
 def elements_of(coin: Held) -> list[Field]:
-    """Return the field elements of a coin's state, in order."""
+    """Return a coin's fields as values of the circuit, in order."""
     return [vars(coin)[name].element for name in fields_of(type(coin))]
 
 
@@ -301,7 +302,7 @@ def wrong_type(what: str, hint: object) -> NoReturn:
 
 
 def token_ref(token: object) -> TokenRef:
-    """Return a token's key in `units_of()`. Raises `InvalidInput` if the pool has no such field."""
+    """Return a token's key in `units_of()`. Raises `InvalidInput` if no field names the token."""
     if isinstance(token, Sats):
         return token
     if not isinstance(token, Token) or token.ref is None:
@@ -313,7 +314,7 @@ def token_ref(token: object) -> TokenRef:
 
 
 class Layout:
-    """The kinds of state in an app's contract. The pool is kind 0, and the other coins follow."""
+    """Gives each class of an app's coins a number, its kind. The pool is kind 0."""
 
     def __init__(self, app: type[Pooled]) -> None:
         """Raises `InvalidInput` for a name that the SDK uses itself."""

@@ -113,7 +113,6 @@ class Cells(Sequence[Any]):
 
 
 def _either(yes: Condition, new: object, old: Condition | Number) -> Condition | Number:
-    """Return `new` if the condition holds, else `old`."""
     if isinstance(old, Condition):
         chosen = as_condition(new).yes.field - old.yes.field
         return Condition(Bool(old.yes.field + yes.yes.field * chosen))

@@ -43,7 +43,7 @@ class Secret(Mapping[str, int]):
             raise InvalidInput(f"secret: got {number:,}, expected 0 to 2^64 - 1")
         drawn = salt is None
         self._salt = secrets.randbelow(MODULUS) if salt is None else whole(salt, "")
-        while drawn and self.seal >> 253:  # an id has 253 bits, but a third of all seals has 254
+        while drawn and self.seal >> 253:  # apps store 253 bits; a third of all seals has 254
             self._salt = secrets.randbelow(MODULUS)
         if not 0 <= self._salt < MODULUS or self.seal >> 253:
             raise InvalidInput("secret: the salt was not made for this number")
@@ -55,7 +55,7 @@ class Secret(Mapping[str, int]):
 
     @classmethod
     def given(cls, _: Call, private: Callable[[str], Field]) -> Self:
-        """Read the secret that the caller reveals from the private inputs."""
+        """Read the caller's secret from the circuit's private inputs."""
         return cast(Self, ShownSecret(Number.read(private("number")), private("salt")))
 
     def opens(self, seal: Seal | int) -> bool:

@@ -24,7 +24,7 @@ def _signs(net: LocalConnection) -> bool:
 
 
 def _steals(net: LocalConnection, dishonest: int) -> bool:
-    """Whether this number of dishonest operators empties the vault. The network stays as it is."""
+    """Whether so many dishonest operators can steal zkBTC's bitcoin. The network stays as it is."""
     with net.undo():
         alice, mallory = net.wallet("somebody"), net.wallet("mallory")
         deposit = alice.deposit(1_000_000)

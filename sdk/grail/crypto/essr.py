@@ -1,6 +1,6 @@
 """Encrypted messages that prove to their receiver who sent them: ESSR over HPKE.
 
-The keystore uses them. ESSR means "encrypt the sender, sign the receiver":
+`net.keystore` uses them. ESSR means "encrypt the sender, sign the receiver":
 
 - The encrypted part contains the sender's key. So nobody can take another sender's ciphertext and
   sign it as a message of their own.

@@ -1,8 +1,8 @@
 """Drafts the transaction that calls a method of an app.
 
 The app's coins on the chain hold the state before the call. The app's `Description`, which is
-compiled from its class, computes the state after the call, and the circuit proves it. "The pool" is
-the coin with the app's main state, whatever the app does.
+compiled from its class, computes the state after the call, and the circuit proves it. The coin with
+the app's main state is called the pool, even if the app is not an exchange.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class Asked:
     """A call of a method, with its arguments.
 
     - `coins`: the guarded coins among the arguments, in order.
-    - `escrows`: the escrows that the call settles.
+    - `escrows`: the escrows, such as orders, that the call spends.
     - `private`: all other arguments by name, as numbers.
     """
 
@@ -52,7 +52,7 @@ class Planned:
 
     - `flows`: for each token, the units that the sender gets. Negative if the sender pays them.
     - `sats`: the sats that the sender gets, without the fee. Negative if the sender pays them. It
-      is 0 if only the 1,000 sats move that one new or closed coin needs to exist (`CARRIER`).
+      is 0 if they are just the 1,000 sats (`CARRIER`) of one coin that the call makes or closes.
     """
 
     app: AppOnChain
@@ -128,7 +128,7 @@ class AppOnChain:
         return facts
 
     def _rows(self, escrows: Sequence[OpenEscrow]) -> dict[FactKey, int]:
-        """Return the facts about the settled escrows. Payouts are not known yet, and count as 0."""
+        """Return the circuit's inputs for escrows. Payouts are not known yet, and count as 0."""
         refs = self.description.tokens
         values = [len(escrows)]
         for escrow in escrows:
@@ -141,7 +141,7 @@ class AppOnChain:
 
     @cached_property
     def pool_fields(self) -> list[int]:
-        """The fields of the pool's state as field elements. Empty before the app is deployed."""
+        """The pool's fields, as the numbers that circuits see. Empty before the app is deployed."""
         if self.pool is None:
             return []
         state = self.pool.charms[self.contract.nft]
@@ -163,7 +163,7 @@ class AppOnChain:
         return {token for token in found if token is not None}
 
     def state(self, outcome: Outcome, kind: int, fields: Sequence[Terms]) -> list[Data]:
-        """Return a guarded coin's state as a charm. Raises `InvalidInput` if a field overflows."""
+        """Return a coin's state as stored on chain. Raises `InvalidInput` if a field overflows."""
         values: list[Data] = [kind]
         described = self.description.coins[kind].fields
         for (name, type_), terms in zip(described, fields, strict=True):
@@ -251,7 +251,7 @@ def draft_app_call(
 
 
 def _first(purse: Purse) -> Coin:
-    """Return one of the sender's coins without charms, from `purse.first` if possible."""
+    """Return one of the sender's coins that hold only sats, from `purse.first` if possible."""
     found = plain(purse.first) or plain(purse.coins)
     if not found:
         later = sum(coin.sats for coin in plain(purse.waiting))

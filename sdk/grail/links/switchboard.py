@@ -1,8 +1,9 @@
-"""All links of one enclave, by number. The enclave's host carries the bytes.
+"""All links of one enclave, by number.
 
-Two enclaves may have two links with each other, one begun by each of them. With a limit of one
-link, two enclaves that begin a link at the same time could each close a different link, and have
-none left.
+A link is an encrypted connection to another enclave. The enclave's host, the untrusted process
+beside it, carries the bytes. Two enclaves may have two links with each other, one begun by each of
+them. With a limit of one link, two enclaves that begin a link at the same time could each close a
+different link, and have none left.
 
 An enclave that was restarted has lost its links, so its host begins new ones. A new link replaces
 the old link that the same enclave began with the same peer. But a host must not be able to cut a
@@ -160,9 +161,9 @@ class Switchboard:
     def carry(self, number: int, message: bytes) -> bytes | None:
         """Process a message that arrived on a link; returns its plaintext.
 
-        Returns None for a message of the handshake, and for the last message of a link. Raises
-        `LinkInvalid` (Doubled if an older link to the same peer still works), `AttestationInvalid`,
-        and the errors of `Terms.admit`. An error deletes the link.
+        Returns None for a message of the handshake, and for the message that closes a link. Raises
+        `LinkInvalid` (rule Doubled if an older link to the same peer still works),
+        `AttestationInvalid`, and the errors of `Terms.admit`. An error deletes the link.
         """
         line = self._line(number)
         try:
@@ -277,8 +278,8 @@ class Switchboard:
         older = self._open.get(line.place)
         if older is not None:
             if line.initiator and self._lines[older].answers:
-                # Keep the older link, and test it with the next request. If it is dead, that answer
-                # is overdue by the host's next attempt, and the new link then wins.
+                # Keep the older link, and test it with the next request. If it is dead, the answer
+                # will be overdue when the host tries again, and that next link then wins.
                 self._lines[older].doubted, self._lines[older].asked = True, self._terms.clock()
                 self.hang_up(number)
                 raise LinkInvalid("Doubled", f"an older link to {line.link.peer.key} still answers")

@@ -1,4 +1,4 @@
-"""The views of apps: a list of all apps, and a view of each app."""
+"""The browser page's views of apps: a list of all apps, and a view of each app."""
 
 from __future__ import annotations
 
@@ -134,6 +134,6 @@ async def _written(session: Session, contract: Contract) -> list[Html]:
 
 
 def _uses(session: Session, tx: Tx, contract: Contract) -> bool:
-    """Whether the transaction's spell lists an app of the contract."""
+    """Whether the transaction names the contract's token or state."""
     found = spell.readable(tx) if session.ledger.verdict(tx.txid) else None
     return found is not None and any(each.contract == contract for each in found.apps)

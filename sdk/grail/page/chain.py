@@ -1,4 +1,4 @@
-"""The views of the chain: its newest blocks, and each block with its transactions."""
+"""The browser page's views of the chain: the newest blocks, and each block's transactions."""
 
 from __future__ import annotations
 

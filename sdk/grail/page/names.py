@@ -1,4 +1,4 @@
-"""Finds the view for a name, an address, a block or a transaction.
+"""Finds the browser page's view for a name, an address, a block or a transaction.
 
 Search and links both use this module, so that a name leads to the same view everywhere.
 """

@@ -1,4 +1,4 @@
-"""All views and actions of the page. `grail.page.site` explains how to add one."""
+"""All views and form handlers of the browser page. `grail.page.site` explains how to add one."""
 
 from __future__ import annotations
 

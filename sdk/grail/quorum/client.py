@@ -64,9 +64,9 @@ async def collect(
     If another user's transaction blocks this one, the other transaction is completed first, and
     passed to `publish`.
 
-    - `renew`: replaces outdated evidence in the signing request of such a blocking transaction.
-    - `chance`: random source for pauses and rounds. With a seeded source, they are repeatable.
-    - `decided`: votes of a decision for this transaction, if the caller has them.
+    - `renew`: updates the ancestors and Merkle proofs in a blocking transaction's signing request.
+    - `chance`: random source for pauses and voting rounds. Seed it to make them repeatable.
+    - `decided`: the votes of a quorum for this transaction, if the caller has them.
     - `report`: gets all answers, even if this function raises.
     - `slow`: operators that recently offered to sign, and then sent no signature share. This
       function adds to `slow` each operator that fails in this way.

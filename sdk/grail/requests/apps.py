@@ -1,9 +1,9 @@
-"""Requests to operators' hosts for an app's bundle and for its description.
+"""Requests to operators for an app's bundle and for its description.
 
-A bundle has an app's verifying keys, and a description tells wallets how to use the app. The client
-checks both by their hashes. So a host can withhold them, but cannot forge them. A host stores an
-app only if its enclave signed a transaction of the app, or if its Bitcoin node knows such a
-transaction.
+A bundle has an app's verifying keys, and a description tells wallets how to use the app. An
+operator's host, the untrusted process beside its enclave, serves both. The client checks both by
+their hashes, so a host can withhold them, but cannot forge them. A host stores an app only if its
+enclave signed a transaction of the app, or if its Bitcoin node knows such a transaction.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ Part = Literal["bundle", "description"]
 
 
 def ask(vk: bytes, part: Part) -> bytes:
-    """Return the body of a request for the bundle or the description of the app with this `vk`."""
+    """Return the body of a request for a part of an app. `vk` is the hash of the app's bundle."""
     return codec.encode([vk, part])
 
 

@@ -1,7 +1,7 @@
-"""Stores roster texts in an enclave: the documents that list a roster's seats and builds.
+"""Stores roster texts in an enclave: documents that list the operators and the accepted builds.
 
-The chain decides which roster is valid, and contains the digest of each roster's text. So an
-enclave can accept a text from anybody, and verify it by its digest.
+The chain decides which list of operators (roster) is valid, and has the hash (digest) of each
+roster's text. So an enclave can accept a text from anybody, and verify it by its digest.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ belong to rosters that are not on the chain yet."""
 class RosterTexts:
     """The rosters on the chain, and the known texts.
 
-    Before the deploy, the first roster counts as a roster on the chain.
+    The first roster counts as on the chain even before the transaction that names it.
     """
 
     def __init__(self) -> None:

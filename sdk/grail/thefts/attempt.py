@@ -30,8 +30,8 @@ from grail.wallet.names import Pool
 from grail.wallet.payee import HasScript
 
 Loot = Pool | PendingDeposit | HasScript
-"""What can be stolen: the tokens of an app, the sats in the vault, a deposit, or a coin of a
-wallet."""
+"""What can be stolen: the tokens of an app, the bitcoin behind zkBTC (the vault), a deposit, or a
+coin of a wallet."""
 
 NO_PROOF, HALF = "no proof", "half"
 """The values of `how` in `steal`: take an app's tokens without a proof, or peg in somebody's

@@ -1,8 +1,9 @@
-"""The coins, charms and roster record of a chain, as a wallet needs them.
+"""A wallet's view of a chain: coins, their charms (tokens and states), and rosters of operators.
 
 A ledger follows one Bitcoin node block by block, through reorganisations, and adds the mempool. It
-trusts the node for the blocks of the chain, but checks every spell itself (`grail.charms.index`).
-If `history` is "anchored", it does not check spells that the quorum signed. It needs no wallet RPC.
+trusts the node for the blocks of the chain, but checks every spell itself. A spell is the part of a
+transaction that moves charms (`grail.charms.index`). If `history` is "anchored", spells that the
+quorum signed are not checked. A ledger needs no wallet RPC.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class Ledger:
 
     @property
     def record(self) -> Record:
-        """The roster record as of the tip."""
+        """The record of all rosters, as of the tip."""
         return self._index.record
 
     def learn(self, bundle: Bundle) -> None:
@@ -98,7 +99,7 @@ class Ledger:
         self._viewed = None
 
     def missing_bundles(self) -> set[bytes]:
-        """The vks of the bundles that the ledger lacks, and needs to check some spells."""
+        """The hashes (vks) of the bundles that the ledger lacks, and needs to check some spells."""
         judged = [each for each in self._view.judged.values() if each.unknown]
         if self._index.incomplete is not None:
             judged += [each for each in self._verdicts.values() if each.unknown]
@@ -266,7 +267,7 @@ class Ledger:
     def holders(self, app: App, kind: int | None = None) -> list[Coin]:
         """The coins, confirmed or not, with a charm of this app.
 
-        With `kind`, only the coins whose charm is a state of this kind. The others are not read.
+        With `kind`, only the coins whose charm is a state of this kind, without a scan of the rest.
         """
         found = self._view.holding(app) if kind is None else self._view.of_kind(app, kind)
         return sorted((self._coin(at, coin) for at, coin in found), key=place)

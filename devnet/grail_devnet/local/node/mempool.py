@@ -1,6 +1,6 @@
 """The mempool: unconfirmed transactions, the dependencies between them, and the limits.
 
-`relay` decides which transactions may enter.
+The module `relay` decides which transactions may enter.
 """
 
 from __future__ import annotations

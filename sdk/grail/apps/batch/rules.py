@@ -5,7 +5,7 @@ fill ("clear") orders. To get the price, add the orders' tokens to the pool's re
 one total by the other. Trades at this price leave the product of the reserves the same.
 
 - Each order gets the value of its tokens at this price, less the pool's fee and rounded down.
-- No order gets less than its limit.
+- No order gets less than its limit, the minimum that its owner accepts.
 - An order is filled completely or not at all, and only its owner is paid.
 - The product of the reserves never decreases.
 
@@ -27,7 +27,7 @@ from grail.contract.values import U64, ceil_div, mul_div, where
 class Exchange(Pool):
     """A pool that also fills orders, many at one price."""
 
-    # The vk of release 0.1.0, so that `net.app(name, Exchange)` opens exchanges of that release.
+    # The app's hash in release 0.1.0, so that `net.app(name, Exchange)` opens those exchanges.
     _earlier = ("d048585f74f62d872398babd06410b554295a8785f0ca43339f8ad1e2b1de866",)
 
     class Order(Escrow):

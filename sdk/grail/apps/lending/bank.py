@@ -1,6 +1,6 @@
 """A bank: some users lend a token to it, and others borrow this token against collateral.
 
-- Suppliers hold shares of the bank. Each loan is a coin of its own, with its collateral.
+- Suppliers (lenders) hold shares of the bank. Each loan is a separate coin, with its collateral.
 - Interest is added in each block. The rate increases with the utilisation: the fraction of the
   supplied tokens that is lent.
 - A new loan is at most 75 % of its collateral's value.
@@ -62,7 +62,7 @@ class Bank(grail.PooledApp):
     least: U64
     """The least collateral of a loan. 5 % of it must be worth more than a liquidation's fee."""
 
-    debt: U64 = 0  # of all loans; they owe `debt * index / ONE` now, as interest raises `index`
+    debt: U64 = 0  # sum of all loans; they owe `debt * index / ONE`, and interest raises `index`
     index: U64 = ONE + 1  # above ONE, so that a new debt is rounded up like any other
     priced: U64 = 0  # the height for which the oracles signed `last_price`
     last_price: U64 = 0
@@ -78,7 +78,7 @@ class Bank(grail.PooledApp):
 
         owner: Owner
         debt: U64
-        lost: bool = False
+        lost: bool = False  # set by `liquidate_part` if the collateral cannot cover the debt
 
     def start(self, tx: Call, price: U64) -> None:
         """Begin with a price that the deployer knows: the oracles' first price must be near it."""

@@ -22,7 +22,7 @@ def draft_transfer(
 ) -> Assembled:
     """Draft a transaction that gives `amount` units of a token to the script `to`.
 
-    The change and all other charms on the spent coins go back to the purse. Raises
+    The remaining units, and other tokens and NFTs on the spent coins, go back to the sender. Raises
     `InsufficientFunds`, and `InvalidInput` for an amount of 0 or less.
     """
     if amount <= 0:
@@ -36,7 +36,7 @@ def draft_transfer(
 
 
 def fresh_input(coins: Sequence[Coin]) -> Coin:
-    """A plain coin. Its outpoint will identify a new contract. Raises `InsufficientFunds`."""
+    """A coin with only sats, whose outpoint identifies a new app. Raises `InsufficientFunds`."""
     free = plain(coins)
     if not free:
         raise InsufficientFunds(

@@ -1,4 +1,4 @@
-"""zkBTC, a token backed by bitcoin: deposits, peg-in, peg-out, and the Grail NFT."""
+"""zkBTC, a token backed by bitcoin: deposits, peg-in, peg-out, and changes of the operators."""
 
 from grail.moved import names_of
 

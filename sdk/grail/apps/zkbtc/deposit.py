@@ -2,8 +2,8 @@
 
 A deposit is an escrow of the zkBTC contract (docs/protocol.md, section 1). The quorum can spend it
 only on the owner's terms. After `delay` blocks, the owner can take it back with his own key. The
-SDK computes the address from the roster on the chain and the user's key, so that nobody can give
-the user a false address (threat S30).
+SDK computes the address from the user's key and the list of operators (roster) on the chain, so
+that nobody can give the user a false address (threat S30).
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""Says for each byte of a transaction of the Charms project whether the spell's proof covers it.
+"""Tells which bytes of a Charms transaction are covered by its proof.
 
-The proof of a spell covers the spell, the inputs and some outputs. Everything else can change
-without a new proof, for example when a user raises the fee. Tests use this module to predict the
-effect of a flipped bit. "The program" is the program of Charms whose run is proven.
+Charms is a separate project, and a spell is its data in a transaction. The proof covers the spell,
+the inputs and some outputs. Everything else can change without a new proof, for example when a user
+raises the fee. Tests use this module to predict the effect of a flipped bit. "The program" is the
+program of Charms whose run is proven.
 """
 
 from __future__ import annotations

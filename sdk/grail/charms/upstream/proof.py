@@ -1,4 +1,4 @@
-"""Verifies the proof of a spell of the upstream project, Charms.
+"""Verifies the proof of a spell: the data that the separate project Charms puts in a transaction.
 
 Charms makes its proofs with SP1, a zero-knowledge virtual machine. An SP1 proof shows that a
 program ended without an error, and returned certain bytes. A digest identifies the program. This
@@ -109,8 +109,8 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
     """Raise an error unless the proof proves this spell in this transaction.
 
     Raises `SpellIncorrect` with rule MockSpell, ProofAbsent, VersionUnknown, ProofHeader or
-    ProofInvalid. Raises `Unavailable` if the version's key is not in `keys`. This accepts versions
-    that are too old: call `versions.check_age()` as well.
+    ProofInvalid. Raises `Unavailable` if the version's key is not in `keys`. Outdated versions are
+    not refused here: call `versions.check_age()` as well.
     """
     # Charms publishes the key for mock proofs, so anybody can make them (threat C4).
     if enchanted.spell.mock:
