@@ -303,14 +303,23 @@ class Conflicts:
         spends = self._spends(txs, set(families))
         # Even a small block can conflict with thousands of watched transactions.
         work = sum(size + sum(map(len, path)) for _, _, path in spends)
-        for frame, reported in await off_loop(work, _frames, block, raws, txs, spends):
-            try:
-                (await self._enclave.ask(frame)).unwrap()
-            except Refused as exc:
-                if exc.rule == "NotConfirmed":
-                    raise  # the enclave does not have the header yet: retry
-                log.warning("a spend in block %s: %s", block, exc)
-            self._found.update(dict.fromkeys(reported, height))
+        for frame, batch in await off_loop(work, _frames, block, raws, txs, spends):
+            if not await self._report(frame, block) and len(batch) > 1:
+                for spend in batch:  # one bad path must not hide the other conflicts
+                    ((alone, _),) = await off_loop(size, _frames, block, raws, txs, [spend])
+                    await self._report(alone, block)
+            self._found.update({family: height for _, family, _ in batch})
+
+    async def _report(self, frame: Frame, block: BlockHash) -> bool:
+        """Send the enclave a spend in a block. Returns whether the enclave accepted it."""
+        try:
+            (await self._enclave.ask(frame)).unwrap()
+        except Refused as exc:
+            if exc.rule == "NotConfirmed":
+                raise  # the enclave does not have the header yet: retry
+            log.warning("a spend in block %s: %s", block, exc)
+            return False
+        return True
 
     def _spends(self, txs: Sequence[Tx], families: set[Family]) -> list[Spend]:
         found = []
@@ -360,42 +369,43 @@ class Conflicts:
 
 def _frames(
     block: BlockHash, raws: Sequence[bytes], txs: Sequence[Tx], spends: Sequence[Spend]
-) -> list[tuple[Frame, list[Family]]]:
-    """The frames that prove these spends to the enclave, each with the families that it reports.
+) -> list[tuple[Frame, list[Spend]]]:
+    """The frames that prove these spends to the enclave, each with the spends that it reports.
 
     Each frame repeats the spending transaction, so one frame carries many paths. A path is sent
     only once, even if several transactions of the block conflict with it.
     """
     txids, sent = [tx.txid for tx in txs], set[tuple[bytes, ...]]()
     proofs = prove_inclusions(block, txids, {index for index, _, _ in spends}, raws[0])
-    found: list[tuple[Frame, list[Family]]] = []
+    found: list[tuple[Frame, list[Spend]]] = []
     for index, group in itertools.groupby(spends, key=lambda spend: spend[0]):
         paths = []
-        for _, family, path in group:
-            paths.append((family, () if path in sent else path))
+        for spend in group:
+            _, _, path = spend
+            paths.append((spend, () if path in sent else path))
             sent.add(path)
         # The frame also holds the spending transaction, and the coinbase as a part of the proof.
         room = min(MAX_BATCH, MAX_BYTES - len(raws[index]) - len(raws[0]))
-        for lost, families in _batches(paths, room):
-            found.append((spent_frame(raws[index], proofs[index], lost), families))
+        for lost, batch in _batches(paths, room):
+            found.append((spent_frame(raws[index], proofs[index], lost), batch))
     return found
 
 
 def _batches(
-    paths: Iterable[tuple[Family, tuple[bytes, ...]]], room: int
-) -> Iterator[tuple[list[bytes], list[Family]]]:
-    """Join paths into lists of at most `MAX_PATH` transactions and `room` bytes, with the families.
+    paths: Iterable[tuple[Spend, tuple[bytes, ...]]], room: int
+) -> Iterator[tuple[list[bytes], list[Spend]]]:
+    """Join paths into lists of at most `MAX_PATH` transactions and `room` bytes, with their spends.
 
     A path is never split. A path that exceeds a limit gets a list of its own, so the enclave cannot
     refuse other paths because of it.
     """
-    lost, families, size = list[bytes](), list[Family](), 0
-    for family, path in paths:
+    lost, batch, size = list[bytes](), list[Spend](), 0
+    for spend, path in paths:
         more = sum(map(len, path))
-        if families and (len(lost) + len(path) > MAX_PATH or size + more > room):
-            yield lost, families
-            lost, families, size = [], [], 0
+        if batch and (len(lost) + len(path) > MAX_PATH or size + more > room):
+            yield lost, batch
+            lost, batch, size = [], [], 0
         lost += path
-        families.append(family)
+        batch.append(spend)
         size += more
-    yield lost, families
+    yield lost, batch

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import threading
+from dataclasses import replace
 
 import pytest
 from enclave_world import ALICE, World, acting, rule, two_coins, vote
@@ -480,5 +481,44 @@ def test_S33_votes_push_out_nothing_that_was_decided(host, world, monkeypatch):
             world.chain.mine_many(world.network.k)
             await running.conflicts.look()
             assert not acting(running.enclave).memory.locks
+
+    asyncio.run(main())
+
+
+def test_S33_a_mined_spell_with_too_many_outputs_does_not_stop_the_host(host, world):
+    """A user gets a vote, and spends his own input in a transaction that has no family."""
+    _, vault, held = pegged(world)
+    built = world.peg_out(vault, held, 60_000)
+    request = frames.vote_frame(world.request(built, ALICE).serialize())
+    odd = replace(
+        spending(held.outpoint), outputs=(*built.tx.outputs, *[TxOut(600, ALICE.script)] * 2)
+    )
+
+    async def main() -> None:
+        async with host() as running, running.client() as client:
+            assert (await asked(client, request)).refusal is None
+            await running.conflicts.look()
+            assert families(running.enclave) == 1
+            world.confirm(odd)
+            await running.conflicts.look()
+            assert families(running.enclave) == 0
+
+    asyncio.run(main())
+
+
+def test_one_bad_path_does_not_hide_the_other_conflicts_of_its_frame(host, world):
+    coins = [outpoint(f"coin {n}") for n in range(5)]
+    watched = [spending(coin) for coin in coins]
+    names = [family_of(world.network.id, tx) for tx in watched]
+
+    async def main() -> None:
+        async with host() as running:
+            await running.conflicts.look()
+            voted(running, world, watched)
+            unrelated = spending(outpoint("other")).serialize_unsigned()
+            running.conflicts._watched[names[2]].paths[coins[2]] = (unrelated,)
+            world.confirm(spending(*coins))
+            await running.conflicts.look()
+            assert acting(running.enclave).log.dead() == set(names)
 
     asyncio.run(main())

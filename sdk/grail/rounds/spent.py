@@ -81,9 +81,15 @@ class Mark:
 
 
 def family_of(network: bytes, tx: Tx) -> Family:
-    """Return the family of any transaction, even a plain payment. Raises `InvalidInput`."""
+    """Return the family of any transaction that a block or the mempool may contain.
+
+    A transaction whose outputs do not fit its spell is a family of its own, named by its txid.
+    """
     found = spell.readable(tx)
-    return family(network, tx, len(found.outs) if found else len(tx.outputs))
+    try:
+        return family(network, tx, len(found.outs) if found else len(tx.outputs))
+    except InvalidInput:
+        return Family(bytes(tx.txid))
 
 
 def read_spend(network: bytes, tx: Tx, block: BlockHash, path: Sequence[Tx] = ()) -> Spend:
@@ -93,7 +99,7 @@ def read_spend(network: bytes, tx: Tx, block: BlockHash, path: Sequence[Tx] = ()
     spend an outpoint that the confirmed one spent, or an output of an earlier transaction in the
     path. Otherwise, this function raises `InvalidInput`.
     """
-    own = _family_or_txid(network, tx)
+    own = family_of(network, tx)
     inputs = tuple(txin.outpoint for txin in tx.inputs)
     taken, gone = set(inputs), set[Txid]()
     lost = []
@@ -104,19 +110,12 @@ def read_spend(network: bytes, tx: Tx, block: BlockHash, path: Sequence[Tx] = ()
         hangs = any(outpoint.txid in gone for outpoint in spends)
         if each.txid == tx.txid or not (hangs or taken & spends):
             raise InvalidInput(f"spend: transaction {each.txid} does not conflict with {tx.txid}")
-        named = _family_or_txid(network, each)
+        named = family_of(network, each)
         # If both transactions are of one family, a version of that family has confirmed, so the
         # family is not lost.
         lost.append(Lost(each.txid, named if hangs or named != own else None))
         gone.add(each.txid)
     return Spend(tx.txid, own, inputs, block, tuple(lost))
-
-
-def _family_or_txid(network: bytes, tx: Tx) -> Family:
-    try:
-        return family_of(network, tx)
-    except InvalidInput:
-        return Family(bytes(tx.txid))
 
 
 @dataclass
