@@ -82,27 +82,38 @@ class Memory:
     changed: set[OutPoint] = field(default_factory=set, repr=False)
     relocked: set[Family] = field(default_factory=set, repr=False)
     forgotten: tuple[int, Family] = NO_BALLOT
-    _spenders: dict[Txid, dict[OutPoint, list[Family]]] | None = field(
-        init=False, default=None, repr=False, compare=False
+    _children: dict[Txid, list[Family]] = field(
+        init=False, default_factory=dict, repr=False, compare=False
     )
-    """A cache of the known transactions by their inputs. Storing a transaction resets it. It may
-    still name deleted transactions."""
+    """The known transactions, by the txids of their inputs. It may still name deleted ones."""
+    _indexed: dict[Family, int] = field(init=False, default_factory=dict, repr=False, compare=False)
+    """The families in `_children`, each with the hash of its inputs. A transaction that is known
+    only from votes gets more inputs when its signing request arrives."""
 
     def spenders(
         self, outpoints: Iterable[OutPoint], parents: Iterable[Txid]
     ) -> dict[OutPoint, list[Family]]:
         """Return the known transactions that spend these outpoints, or outputs of `parents`."""
-        if self._spenders is None:
-            self._spenders = {}
-            for name, known in self.known.items():
-                for spent in known.spends:
-                    self._spenders.setdefault(spent.txid, {}).setdefault(spent, []).append(name)
-        index = self._spenders
-        found = {o: index.get(o.txid, {}).get(o, []) for o in outpoints}
-        for parent in set(parents):
-            found |= index.get(parent, {})
-        kept = {o: [name for name in names if name in self.known] for o, names in found.items()}
-        return {outpoint: names for outpoint, names in kept.items() if names}
+        self._index()
+        wanted, whole = set(outpoints), set(parents)
+        txids = whole | {outpoint.txid for outpoint in wanted}
+        names = {name for txid in txids for name in self._children.get(txid, ())}
+        found: dict[OutPoint, list[Family]] = {}
+        for name in sorted(names & self.known.keys()):
+            for spent in self.known[name].spends:
+                if spent in wanted or spent.txid in whole:
+                    found.setdefault(spent, []).append(name)
+        return found
+
+    def _index(self) -> None:
+        """Add new transactions to `_children`. Begin anew if most of its entries are deleted."""
+        if len(self._indexed) > 2 * len(self.known):
+            self._children, self._indexed = {}, {}
+        for name, known in self.known.items():
+            if self._indexed.get(name) != hash(known.spends):
+                self._indexed[name] = hash(known.spends)
+                for txid in {spent.txid for spent in known.spends}:
+                    self._children.setdefault(txid, []).append(name)
 
     def places(self, proposal: Proposal) -> list[OutpointState]:
         """Return the states of a proposal's outpoints, for reading only."""
@@ -149,7 +160,6 @@ class Memory:
             # store the lock again, now with its request
             self.relocked.update({proposal.family} & self.locks.keys())
         self.known[proposal.family] = known  # the newest is the last
-        self._spenders = None
         self.changed.update(proposal.outpoints)
         blank = self.forgotten
         return [self.outpoints.setdefault(o, OutpointState(blank)) for o in proposal.outpoints]

@@ -241,3 +241,25 @@ def test_S33_an_epoch_begins_with_thousands_of_locks_and_looks_at_each_once() ->
     one.inherit([Decision(0, 0, each.family, each.outpoints, (each,)) for each in told], None)
     assert len(one.memory.known) == 200
     assert Counted.looks <= 200
+
+
+def test_S33_a_new_vote_does_not_make_the_next_spend_index_all_votes_again() -> None:
+    memory = acceptors()[0].memory
+    first, second = proposal("A", "a"), proposal("B", "b")
+    memory.change(first)
+    assert memory.spenders([outpoint("a")], []) == {outpoint("a"): [first.family]}
+    entry = memory._children[outpoint("a").txid]
+    memory.change(second)
+    assert memory.spenders([], [outpoint("b").txid])[outpoint("b")] == [second.family]
+    assert memory._children[outpoint("a").txid] is entry
+
+
+def test_a_spend_finds_the_inputs_of_a_request_that_came_after_its_votes() -> None:
+    memory, whole = acceptors()[0].memory, replace(proposal("A", "a"), inputs=(outpoint("own"),))
+    memory.change(replace(whole, body=b"", inputs=()))
+    assert memory.spenders([outpoint("own")], []) == {}
+    memory.change(whole)
+    assert memory.spenders([outpoint("own")], []) == {outpoint("own"): [whole.family]}
+    memory.close([outpoint("a")])
+    assert memory.spenders([outpoint("own")], []) == {}
+    assert not memory._children
