@@ -69,10 +69,12 @@ class AnswerReader:
                 raise RemoteProtocolError(f"the answer is not HTTP/1.1: {exc}") from None
             self.reusable = False
         self._answer.check()
-        if self.complete:
-            del self._parser  # it refers to this object, which would keep the body in memory
-        elif self._head > MAX_HEAD:
+        if not self.complete and self._head > MAX_HEAD:
             raise RemoteProtocolError(f"the headers are longer than {MAX_HEAD:,} bytes")
+
+    def close(self) -> None:
+        """Drop the parser. It refers back to this reader, which would keep the body in memory."""
+        del self._parser
 
     def _closed(self) -> None:
         """End an answer that states no length. Any other answer was cut short."""

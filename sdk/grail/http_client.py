@@ -13,6 +13,7 @@ import ssl
 import time
 from collections import defaultdict
 from collections.abc import Iterable
+from contextlib import closing
 from typing import Final
 
 import anyio
@@ -29,6 +30,7 @@ MAX_IDLE: Final = 32
 """Maximum number of idle connections to one server."""
 
 PIECE: Final = 1 << 16
+LAST_PORT: Final = 65_535
 
 _url = functools.lru_cache(httpx.URL)  # parsing a URL takes as long as the rest of a request
 
@@ -83,14 +85,16 @@ class Connection:
     async def ask(self, request: bytes, answer: Answer) -> bool:
         """Send a request, and fill `answer`. Returns whether the connection can be used again."""
         await self._stream.send(request)
-        reader = AnswerReader(answer)
-        while not reader.complete:
-            try:
-                reader.feed(await self._stream.receive(PIECE))
-            except anyio.EndOfStream:
-                reader.feed(b"")
+        with closing(AnswerReader(answer)) as reader:
+            while not reader.complete:
+                try:
+                    piece = await self._stream.receive(PIECE)
+                except anyio.EndOfStream:
+                    piece = b""
+                reader.feed(piece)
         self._since = time.monotonic()
-        return reader.reusable
+        # After a full piece, the stream's buffer may have more bytes, which `is_fresh` cannot see.
+        return reader.reusable and len(piece) < PIECE
 
     async def cut(self) -> None:
         """Close the connection at once."""
@@ -131,6 +135,8 @@ class Connections:
 
     async def _connected(self, url: httpx.URL) -> ByteStream:
         host = url.raw_host.decode("ascii")
+        if not 0 <= (url.port or 0) <= LAST_PORT:
+            raise ValueError(f"got port {url.port}, expected at most {LAST_PORT}")
         if url.scheme == "http":
             return await anyio.connect_tcp(host, url.port or 80)
         if url.scheme != "https":  # a mistyped "https" must not send a token without encryption

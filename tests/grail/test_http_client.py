@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime as dt
+import gc
 import ipaddress
 import ssl
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
@@ -17,7 +19,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from grail.errors import TooLarge, Unavailable
-from grail.http_client import MAX_IDLE, Connections, HttpClient
+from grail.http_answer import Answer
+from grail.http_client import MAX_IDLE, PIECE, Connection, Connections, HttpClient
 from grail.quorum.transport import Host, HttpTransport
 
 WHOLE = b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b"
@@ -238,3 +241,44 @@ def test_a_token_that_is_no_header_is_neither_sent_nor_shown(token: str) -> None
         asked_at("http", server.answer, token=token)
     assert "secret" not in str(caught.value)
     assert not server.writers
+
+
+def test_an_impossible_port_is_unavailable() -> None:
+    url = "http://127.0.0.1:65536/"
+    with pytest.raises(Unavailable, match="got port 65536"):
+        asyncio.run(HttpClient([url]).ask("host", url, b"", kind="x", seconds=1, most=1))
+
+
+def scripted(*pieces: bytes) -> Connection:
+    """A connection whose stream gives these pieces."""
+    left = list(pieces)
+
+    async def send(_: bytes) -> None:
+        pass
+
+    async def receive(_: int) -> bytes:
+        return left.pop(0)
+
+    return Connection(SimpleNamespace(send=send, receive=receive, extra=lambda _: None))
+
+
+@pytest.mark.parametrize(("size", "again"), [(PIECE - 1, True), (PIECE, False)])
+def test_a_connection_that_may_have_buffered_more_than_its_answer_is_closed(size, again) -> None:
+    length = size - len(WHOLE % (size, b""))
+    connection = scripted(WHOLE % (length, bytes(length)))
+    assert asyncio.run(connection.ask(b"", Answer("host", PIECE))) is again
+
+
+def test_an_answer_that_is_cut_short_does_not_wait_for_the_garbage_collector() -> None:
+    async def main() -> None:
+        with contextlib.suppress(ValueError):
+            await scripted(WHOLE % (9, b"cut"), b"").ask(b"", Answer("cut short", 9))
+
+    gc.disable()
+    try:
+        asyncio.run(main())
+        assert not [
+            each for each in gc.get_objects() if type(each) is Answer and each.who == "cut short"
+        ]
+    finally:
+        gc.enable()
