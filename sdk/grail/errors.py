@@ -185,6 +185,11 @@ class Unsatisfied(GrailError):
         self.values = dict(values or {})
 
 
+def one_line(text: str) -> str:
+    """Replace line breaks and control characters, so that a stranger's text cannot forge lines."""
+    return text if text.isprintable() else "".join(c if c.isprintable() else "?" for c in text)
+
+
 class Refused(GrailError):
     """An operator refused a request.
 
@@ -207,7 +212,7 @@ class Refused(GrailError):
             for name, value in (("got", got), ("expected", expected)):
                 if value and not re.search(rf"(?<!\w){re.escape(value)}(?!\w)", message):
                     text += f"; {name} {value}"
-            text = "".join(c if c.isprintable() else "?" for c in text)
+            text = one_line(text)
         super().__init__(text, hint=hint)
         self.operator = operator
         self.rule = rule

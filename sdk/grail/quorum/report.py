@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from grail.dataclasses import dataclass, field
-from grail.errors import QuorumNotReached
+from grail.errors import QuorumNotReached, one_line
 
 SILENT, LATE, REFUSED, RIVAL, LIED = "silent", "late", "refused", "rival", "lied"
 """The verdicts on answers that do not help. LATE means that the answer was no longer needed, and
@@ -44,7 +44,7 @@ class Report:
 
     def add(self, stage: str, operator: int, verdict: str, text: str, seconds: float) -> None:
         """Record an answer."""
-        self.answers.append(Answer(stage, operator, verdict, text, seconds))
+        self.answers.append(Answer(stage, operator, verdict, one_line(text), seconds))
 
     @property
     def latest(self) -> dict[int, Answer]:

@@ -11,7 +11,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from grail.dataclasses import dataclass, field
-from grail.errors import DecodeError, GrailError, Refused, Unavailable
+from grail.errors import DecodeError, GrailError, Refused, Unavailable, one_line
 from grail.requests.frames import MAX_FRAME, Frame, Reply
 from grail.types import XOnlyKey
 
@@ -154,7 +154,7 @@ def host_refusal(url: str, status: int, raw: bytes) -> GrailError:
     """Return the error for a refusal by the host itself, which no enclave has signed."""
     try:
         said = json.loads(raw[:MAX_PROBLEM])
-        error, message = str(said["error"])[:60], str(said["message"])[:500]
+        error, message = one_line(str(said["error"])[:60]), one_line(str(said["message"])[:500])
     except (ValueError, KeyError, TypeError, RecursionError):
         return Unavailable(f"host {url}: HTTP {status}")
     if status == HTTPStatus.CONFLICT:
