@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from textwrap import wrap
-from typing import Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from grail.errors import Unavailable
 from grail.markup import (
@@ -27,32 +27,33 @@ from grail.markup import (
     text_of,
 )
 
-__all__ = [
-    "CUT",
-    "LONGEST",
-    "SHORT",
-    "STYLE",
-    "VOID",
-    "Cell",
-    "Html",
-    "Id",
-    "Listed",
-    "Shown",
-    "Table",
-    "amount",
-    "frame",
-    "frame_of",
-    "html_table",
-    "inside",
-    "markup",
-    "page",
-    "pandas",
-    "picture",
-    "tag",
-    "text_of",
-    "text_table",
-    "unit",
-]
+if TYPE_CHECKING:  # at run time, `import *` gives all public names, as in earlier versions
+    __all__ = [
+        "CUT",
+        "LONGEST",
+        "SHORT",
+        "STYLE",
+        "VOID",
+        "Cell",
+        "Html",
+        "Id",
+        "Listed",
+        "Shown",
+        "Table",
+        "amount",
+        "frame",
+        "frame_of",
+        "html_table",
+        "inside",
+        "markup",
+        "page",
+        "pandas",
+        "picture",
+        "tag",
+        "text_of",
+        "text_table",
+        "unit",
+    ]
 
 T = TypeVar("T")
 

@@ -23,12 +23,10 @@ from grail.contract.held import CARRIER, SATS, Guarded, Pooled, action, invarian
 if TYPE_CHECKING:
     from grail.contract.audit.report import Audit
     from grail.contract.call import Call
+
+    __all__ = ["CARRIER", "SATS", "Guarded", "PooledApp", "action", "invariant"]
 else:
-    from grail.moved import names_of
-
-    __getattr__ = names_of("grail.contract.held")  # these names were here in earlier versions
-
-__all__ = ["CARRIER", "SATS", "Guarded", "PooledApp", "action", "invariant"]
+    from grail.contract.held import *  # noqa: F403 -- these names were here in earlier versions
 
 
 class PooledApp(Pooled):

@@ -170,7 +170,12 @@ def fields_of(held: type[Held]) -> dict[str, FieldClass]:
         return _fields[held]
     found: dict[str, FieldClass] = {}
     for name, hint in typing.get_type_hints(held).items():
-        if name == "start" or (name == "before" and issubclass(held, Pooled)):
+        if name in ("start", "before") and issubclass(held, Pooled):
+            if hint in FIELD_CLASSES:
+                raise InvalidInput(
+                    f"{held.__name__}.{name}: got a field, but every app has a method of this name",
+                    hint="choose another name",
+                )
             continue  # a method that has an annotation for type checkers
         several = inspect.getattr_static(held, name, None)
         [each] = typing.get_args(hint) if typing.get_origin(hint) is list else (hint,)

@@ -20,7 +20,7 @@ from __future__ import annotations
 import inspect
 import warnings
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from grail import codec
 from grail.charms import fact_list
@@ -34,16 +34,17 @@ from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.poseidon import poseidon
 from grail.zk.r1cs import MODULUS, ONE
 
-__all__ = [
-    "ActionSpec",
-    "FieldType",
-    "Kind",
-    "TracedAction",
-    "Transaction",
-    "ZkApp",
-    "action",
-    "trace",
-]
+if TYPE_CHECKING:  # at run time, `import *` gives all public names, as in earlier versions
+    __all__ = [
+        "ActionSpec",
+        "FieldType",
+        "Kind",
+        "TracedAction",
+        "Transaction",
+        "ZkApp",
+        "action",
+        "trace",
+    ]
 
 GROUP = 15
 """Number of elements that each Poseidon hash of `fact_chain` takes, besides the previous hash."""
