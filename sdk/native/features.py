@@ -1,5 +1,6 @@
 """Prints the crate's features that the installed Rust can compile, for `cargo --features`."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -9,7 +10,7 @@ AVX512_SINCE = (1, 89)
 
 def features() -> list[str]:
     """The features for this machine's `rustc`. They do not depend on the processor."""
-    rustc = shutil.which("rustc")
+    rustc = shutil.which(os.environ.get("RUSTC", "rustc"))
     if rustc is None:  # the build says what is missing
         return []
     said = subprocess.run([rustc, "--version"], capture_output=True, text=True, check=False).stdout
