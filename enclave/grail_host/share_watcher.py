@@ -95,7 +95,7 @@ class ShareWatcher:
         self._next = newest, time.monotonic() + wait
         if await self._carry(status):
             self._done = newest
-        log.info("the roster of epoch %d has the key", status.epoch)
+            log.info("the roster of epoch %d has the key", status.epoch)
 
     async def _needed(self, seats: Sequence[EpochSeat]) -> bool:
         """Whether there may be something to do for this host.

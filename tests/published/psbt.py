@@ -41,7 +41,7 @@ GOOD: Answer = None
 
 BIP_174: dict[str, Answer] = {
     # the first words of the case: what we answer
-    "Network transaction, not PSBT format": (DecodeError, "psbt, ff"),
+    "Network transaction, not PSBT format": (DecodeError, "and the byte 0xff"),
     "PSBT missing outputs": (Truncated, "0 bytes left"),
     "PSBT where one input has a filled scriptSig": (DecodeError, "has a scriptSig or a witness"),
     "PSBT where inputs and outputs are provided but without": (

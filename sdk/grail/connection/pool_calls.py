@@ -139,8 +139,9 @@ async def swap(
     also refused if others' unconfirmed trades have made the result a tenth worse.
 
     A large swap moves the price, so it gets less than it would at the pool's present price. Without
-    `least`, the call warns if this costs more than a tenth of the result, and is refused if it
-    costs more than three quarters. `least=1` accepts any price, but warns if over half is lost.
+    `least`, the call warns if this costs more than a tenth of the result, and is refused
+    (PriceUnfair) if it costs more than three quarters. `least=1` accepts any price, but warns if
+    over half is lost.
 
     The result is rounded down to whole units, so a part of the payment may buy nothing. If this
     part is more than a tenth of the payment, it stays in the wallet.
@@ -226,7 +227,8 @@ async def add_liquidity(
     Raises `Refused` (StaleTip) if the user would get fewer than `least` shares, or after the height
     `deadline`. Without `least`, or if it is 0, the call is also refused if a stranger has just
     moved the price by a tenth, and it warns if the shares are worth far less than they cost.
-    Rounding causes such a loss if the pool holds few units of a token.
+    Rounding causes such a loss if the pool holds few units of a token. If the pool is almost empty
+    and its price is far from that of `a` and `b`, the call is refused (PriceUnfair).
     """
     a, b = whole(a, "units"), whole(b, "units")
     least, deadline = at_least(least, "shares"), limit(deadline, "blocks")
@@ -265,7 +267,8 @@ async def remove_liquidity(
 
     `least` has the minimum for each of the two tokens. Raises `Refused` (StaleTip) if the user
     would get less, or after the height `deadline`. Without `least`, or if one of the two numbers is
-    0, the call is also refused if a stranger has just moved the price by a tenth.
+    0, the call is also refused if a stranger has just moved the price by a tenth, or if rounding
+    would lose much of the shares' value (PriceUnfair).
     """
     shares, first, second = whole(shares, "shares"), *both_at_least(least, "units")
     deadline, fee_limit = limit(deadline, "blocks"), limit(fee_limit)

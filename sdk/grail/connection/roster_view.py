@@ -138,7 +138,7 @@ class RosterView(Table):
         state, seats, largest = self.state, len(self.state.seats), self.largest
         builds = ", ".join(image[0].hex()[:12] for image in state.images)
         hearing = sum(m.in_step is not None and not m.cut_off for m in self.members)
-        deaf = f"\nnothing is signed now: {hearing} operators hear a quorum of the others"
+        deaf = f"\nnothing is signed now: only {hearing} operators hear a quorum of the others"
         stuck = deaf if hearing < state.quorum else ""
         machine = f", one machine {largest['machine']}" if largest["machine"] > 1 else ""
         zone = (

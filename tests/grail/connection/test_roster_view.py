@@ -297,7 +297,7 @@ def test_R8_operators_that_hear_too_few_others_are_not_called_well() -> None:
     assert [member.cut_off for member in one.members] == [True, False, False, False]
     assert "cut off: hears too few others" in str(one)
     every = together(dict.fromkeys(good, replace(said(), sights=stale)), NAMES)
-    assert "nothing is signed now: 0 operators hear a quorum" in str(every)
+    assert "nothing is signed now: only 0 operators hear a quorum" in str(every)
 
 
 def test_R5_whoever_is_expelled_has_no_line() -> None:

@@ -130,7 +130,7 @@ pub fn read(raw: &[u8]) -> Outcome<Maps> {
     if cursor.take(MAGIC.len() as u64)? != MAGIC {
         return Err(fault(
             Kind::DecodeError,
-            "the first five bytes are not psbt, ff",
+            "it does not begin with \"psbt\" and the byte 0xff",
         ));
     }
     let global = cursor.map("global", GLOBAL)?;
