@@ -2,9 +2,9 @@
 
 A bundle lists an app's kinds of state, its actions, and the trusted setup (docs/protocol.md,
 section 5). Each action has a verifying key and facts: the numbers that its circuit gets from the
-transaction. The SHA-256 of the bundle's canonical bytes is the vk in the app's id. A port is a
-guarded output with one state (`grail.charms.guarded_coins`). All errors are `SpellIncorrect` with
-rule DescriptorInvalid.
+transaction. An app's id contains the SHA-256 of the bundle's canonical bytes; Charms calls this
+hash `vk`, although it is no key. A port is a guarded output with one state
+(`grail.charms.guarded_coins`). All errors are `SpellIncorrect` with rule DescriptorInvalid.
 """
 
 from __future__ import annotations

@@ -63,7 +63,7 @@ class Place:
 
 @dataclass(frozen=True, slots=True)
 class PlacedRow:
-    """A row of the spell, and its input. `escrow` is None if the input spends another coin."""
+    """A row of the spell, and its input. `escrow` is None if that input is not an escrow."""
 
     row: Row
     escrow: Place | None

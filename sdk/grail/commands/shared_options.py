@@ -52,7 +52,7 @@ def opened(network: str | None) -> Iterator[Connection]:
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
-    from grail import connect  # loads faster this way: the garbage collector is paused
+    from grail import connect  # imported only now, so that `--help` starts quickly
 
     with connect(network) as connection:
         try:

@@ -34,7 +34,7 @@ class DeployedApp(Shown, Face[AsyncDeployedApp]):
     if TYPE_CHECKING:
 
         def history(self) -> AppHistory:
-            """All actions since the app was deployed, with the pool after each action."""
+            """All actions since the app was deployed, with the app's state after each action."""
 
     @property
     def name(self) -> str:

@@ -29,8 +29,8 @@ async def built(
     """Build a transaction that also pays the fees that its unconfirmed ancestors lack.
 
     This at most doubles the fee, unless the user set a higher limit. Operators allow at most `last`
-    unconfirmed ancestors. They keep the last place for a transaction that raises the others' fee:
-    it must pay as much as all its ancestors together. To have fewer ancestors, the transaction
+    unconfirmed ancestors. A transaction with exactly that many must pay as much as all of them
+    together, so that miners take the whole chain sooner. To have fewer ancestors, the transaction
     leaves out the user's unconfirmed coins if the confirmed ones are enough.
     """
     made = build(purse)
