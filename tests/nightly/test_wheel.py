@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import tempfile
 import venv
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -27,7 +29,14 @@ for page in pages:
 """
 
 
-def test_the_notebooks_run_where_the_wheel_alone_is_installed(tmp_path: Path) -> None:
+@pytest.fixture
+def state() -> Iterator[Path]:
+    """A state folder whose path is short enough for a devnet's sockets, unlike `tmp_path`."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield Path(folder)
+
+
+def test_the_notebooks_run_where_the_wheel_alone_is_installed(tmp_path: Path, state: Path) -> None:
     """One that was built from the source distribution, not from the checkout."""
     build = [ROOT / ".tools/bin/uv", "build", "--quiet", "--no-build-isolation"]
     subprocess.run([*build, "--python", sys.executable, "--out-dir", tmp_path, ROOT], check=True)
@@ -40,7 +49,7 @@ def test_the_notebooks_run_where_the_wheel_alone_is_installed(tmp_path: Path) ->
         **os.environ,
         "PYTHONPATH": "",
         "PATH": f"{home / 'bin'}:{os.environ['PATH']}",
-        "XDG_STATE_HOME": str(tmp_path),
+        "XDG_STATE_HOME": str(state),
     }
 
     def run(*arguments: str) -> str:
