@@ -12,12 +12,13 @@ from __future__ import annotations
 
 import json
 import sys
+import threading
 import traceback
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from grail import network_file
+from grail import network_file, open_payments
 from grail.apps.shipped import shipped
 from grail.charms.app import Contract
 from grail.connection.connection import Connection, Wallet
@@ -61,12 +62,16 @@ class Job:
 
 @dataclass
 class Steps:
-    """Says each step once for each job, and waits for its "go"."""
+    """Reports each step once for each job, and waits for its "go".
+
+    Steps come from the main thread and from the event loop's thread, so they take turns.
+    """
 
     told: bool = False
     stage: str = ""
     said: set[str] = field(default_factory=set)
     counts: dict[str, int] = field(default_factory=dict)
+    turn: threading.Lock = field(default_factory=threading.Lock)
 
     def begin(self, *, told: bool) -> None:
         self.told, self.stage = told, ""
@@ -75,12 +80,13 @@ class Steps:
 
     def at(self, what: str) -> None:
         name = f"{self.stage}{what}"
-        if not self.told or name in self.said:
-            return
-        self.said.add(name)
-        _tell(step=name)
-        if sys.stdin.readline().strip() != "go":
-            sys.exit(0)
+        with self.turn:
+            if not self.told or name in self.said:
+                return
+            self.said.add(name)
+            _tell(step=name)
+            if sys.stdin.readline().strip() != "go":
+                sys.exit(0)
 
     def counted(self, what: str) -> int:
         self.counts[what] = self.counts.get(what, 0) + 1
@@ -88,7 +94,7 @@ class Steps:
 
 
 STEPS = Steps()
-ASKED = {frames.VOTE: "vote", frames.SIGN: "signature"}
+ASKED = {frames.VOTE: "vote", frames.COMMIT: "commit", frames.SHARE: "share"}
 
 
 class Transport(HttpTransport):
@@ -236,7 +242,10 @@ def serve(folder: Path) -> None:
 def _answer(net: Connection, job: Job) -> None:
     before = len(net.receipts)
     try:
-        User(net, job).run()
+        try:
+            User(net, job).run()
+        finally:
+            net.portal.call(_settle)
     except GrailError as exc:
         rule = exc.rule if isinstance(exc, Refused) else ""
         _tell(refused=type(exc).__name__, rule=rule, text=str(exc)[:500])
@@ -245,6 +254,11 @@ def _answer(net: Connection, job: Job) -> None:
     else:
         made: list[Receipt] = list(net.receipts)[before:]
         _tell(done=[receipt.what for receipt in made])
+
+
+async def _settle() -> None:
+    """Drop finished requests now. A timer would report that step after the job's result."""
+    open_payments.settle()
 
 
 def _tell(**fields: object) -> None:

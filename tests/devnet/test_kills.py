@@ -20,6 +20,8 @@ def test_I11_I12_D18_kill_9_at_steps_chosen_by_a_seed() -> None:
     assert found.survived == found.kills == len(VICTIMS) + 1
     assert set(found.by_victim) == set(VICTIMS)
     assert all(len(found.steps[operation]) >= 9 for operation in OPERATIONS)
+    rounds = {f"quorum of {answers} in" for answers in ("votes", "commits", "shares")}
+    assert all(rounds <= set(found.steps[operation]) for operation in OPERATIONS)
 
 
 def test_the_sample_has_every_victim_and_every_operation_whatever_the_seed() -> None:
