@@ -107,8 +107,14 @@ class Account:
 
     def take_back(self, tx: Tx, prevouts: Sequence[TxOut], index: int, leaf: Leaf) -> Tx:
         """Sign an input that spends an escrow by its recovery leaf (BIP 342)."""
-        signature = self._key.sign(sighash(tx, prevouts, index, leaf_hash=leaf.leaf_hash))
+        signature = self.recovery_signature(tx, prevouts, index, leaf.leaf_hash)
         return tx.with_witness(index, leaf.witness([signature]))
+
+    def recovery_signature(
+        self, tx: Tx, prevouts: Sequence[TxOut], index: int, leaf_hash: bytes
+    ) -> bytes:
+        """The signature that the recovery leaf with this hash asks for (BIP 342)."""
+        return self._key.sign(sighash(tx, prevouts, index, leaf_hash=leaf_hash))
 
     @classmethod
     def create(cls, path: Path, chain: Chain) -> Self:

@@ -12,6 +12,7 @@ import pytest
 from grail.bitcoin import tx as txs
 from grail.bitcoin.network import MAINNET, REGTEST
 from grail.bitcoin.tx import Tx, TxIn
+from grail.crypto import schnorr
 from grail.errors import InvalidInput, TooNew
 from grail.types import OutPoint, Txid, TxOut
 from grail.wallet.account import Account
@@ -100,3 +101,11 @@ def test_a_wallet_of_a_newer_version_is_called_that(tmp_path):
     path.chmod(0o600)
     with pytest.raises(TooNew, match="'alice': made by a newer version"):
         Account.load(path, REGTEST)
+
+
+def test_a_released_program_still_gets_the_bare_signature_of_a_recovery_leaf() -> None:
+    account, leaf_hash = Account.generate("alice", REGTEST), bytes(range(32))
+    spent = [TxOut(1_000, account.script)]
+    tx = Tx(2, (TxIn(OutPoint(Txid(bytes([1]) * 32), 0)),), (TxOut(900, account.script),), 0)
+    signature = account.recovery_signature(tx, spent, 0, leaf_hash)
+    schnorr.verify(account.internal_key, txs.sighash(tx, spent, 0, leaf_hash=leaf_hash), signature)
