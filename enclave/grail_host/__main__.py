@@ -31,6 +31,7 @@ from grail_host.journal import FolderJournal, Journal
 from grail_host.peers import Cut, Peers
 from grail_host.quota import Quota
 from grail_host.request_timeout import Deadline
+from grail_host.server import Server
 from grail_host.settings import LOOPBACK, KeySettings, Settings, read_settings
 from grail_host.standby import end_when_replaced, stand_by
 from grail_host.store_journal import StoreJournal
@@ -142,7 +143,10 @@ def installed_version() -> str:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the host until a signal stops it. Returns 2 if the settings cannot be used."""
+    """Run the host until a signal stops it.
+
+    Returns 2 if the settings cannot be used, and 3 if the host cannot start for another reason.
+    """
     parser = argparse.ArgumentParser(prog="grail_host", description="an operator's host")
     parser.add_argument("--config", type=Path, required=True, help="the host's settings (JSON)")
     given = parser.parse_args(arguments)
@@ -155,7 +159,7 @@ def main(arguments: list[str] | None = None) -> int:
     except GrailError as exc:
         print(f"grail_host: {exc}", file=sys.stderr)  # noqa: T201 -- a plain message, not a log line
         return 2
-    uvicorn.run(
+    config = uvicorn.Config(
         app,
         host=LOOPBACK,
         port=settings.port,
@@ -170,7 +174,10 @@ def main(arguments: list[str] | None = None) -> int:
         timeout_keep_alive=IDLE_SECONDS,
         timeout_graceful_shutdown=2,
     )
-    return 0
+    server = Server(config)
+    with contextlib.suppress(KeyboardInterrupt):
+        server.run()
+    return 0 if server.started else 3
 
 
 if __name__ == "__main__":

@@ -229,7 +229,7 @@ class Api:
         """
         known = request.scope.get(KNOWN)
         if known:
-            self.quota.take(f"{known} {_requester(request)} {_share(request.url.path)}", size)
+            self.quota.take(f"{known} {_requester(request)} {_share(request.scope['path'])}", size)
         else:
             self.without_token.take("", size)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager
+from functools import cache
 
 import msgspec
 from starlette.applications import Starlette
@@ -34,12 +35,15 @@ def application(
 ) -> Starlette:
     """Make the application for these endpoints."""
 
+    @cache  # few hosts are ever asked for it
+    def described() -> bytes:
+        return msgspec.json.encode(describe(every, version))
+
     async def description(_request: Request) -> bytes:
-        return described
+        return described()
 
     own = Endpoint("GET", DESCRIPTION, "getDescription", "This description.", description)
     every = (*endpoints, own)
-    described = msgspec.json.encode(describe(every, version))
     return Starlette(
         routes=[Route(e.path, e.respond, methods=[e.method], name=e.name) for e in every],
         middleware=[Middleware(Guard, port=port, token=token, tokens=tokens)],

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from abc import ABC, abstractmethod
+from functools import lru_cache
 
 from grail.errors import TooLarge, Unavailable
 from grail.requests.frames import STATUS, Frame, Reply, Status, announced, lengthened
@@ -21,6 +22,13 @@ ANSWER_SECONDS = 30.0
 CONNECTIONS = 4
 """Maximum number of connections. A few suffice, because the enclave answers one frame at a time."""
 
+_ASK_STATUS = Frame(STATUS).raw
+
+
+@lru_cache(maxsize=8)  # a host asks several times a second, and the status rarely changes
+def _status(reply: bytes) -> Status:
+    return Status.from_fields(Reply.parse(reply).unwrap())
+
 
 class EnclaveLine(ABC):
     """A host's connection to its enclave, which may run in another machine or in this process."""
@@ -31,7 +39,7 @@ class EnclaveLine(ABC):
 
     async def status(self) -> Status:
         """The enclave's status. Raises `Unavailable`, `Refused` or `DecodeError`."""
-        return Status.from_fields((await self.ask(Frame(STATUS))).unwrap())
+        return _status(await self.ask_raw(_ASK_STATUS))
 
     @abstractmethod
     async def ask_raw(self, frame: bytes) -> bytes:

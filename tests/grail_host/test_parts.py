@@ -397,7 +397,13 @@ def test_a_start_that_cannot_be_says_why_in_one_line(tmp_path, capsys, written):
 def test_D4_it_listens_on_loopback_alone(tmp_path, world, monkeypatch):
     (tmp_path / "configuration.json").write_text(world.configuration.to_json())
     asked: dict[str, object] = {}
-    monkeypatch.setattr(uvicorn, "run", lambda _app, **given: asked.update(given))
+
+    def run(server: uvicorn.Server) -> None:
+        asked.update(vars(server.config))
+        server.started = True
+
+    monkeypatch.setattr(uvicorn.Server, "run", run)
+    monkeypatch.setattr(uvicorn.Config, "configure_logging", lambda _: None)
     assert host_main(["--config", str(settings(tmp_path))]) == 0
     assert (asked["host"], asked["port"]) == ("127.0.0.1", 18_000)
     assert LOOPBACK == "127.0.0.1"

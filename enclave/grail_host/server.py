@@ -1,0 +1,41 @@
+"""The host's HTTP server: uvicorn's, but it sleeps while it has nothing to do.
+
+uvicorn wakes up ten times a second to see whether a signal has told it to stop. For sixteen idle
+hosts on one machine, that is a quarter of their CPU time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from types import FrameType
+
+import uvicorn
+
+TICK_SECONDS = 1.0
+"""Seconds between two updates of the header `Date`."""
+
+
+class Server(uvicorn.Server):
+    """A server that is woken by the signal to stop."""
+
+    _wake: Callable[[], object] | None = None
+
+    async def main_loop(self) -> None:
+        """Return once the server is told to stop."""
+        loop, stopped = asyncio.get_running_loop(), asyncio.Event()
+        self._wake = lambda: loop.call_soon_threadsafe(stopped.set)
+        try:
+            while not await self.on_tick(0):
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(TICK_SECONDS):
+                        await stopped.wait()
+        finally:
+            self._wake = None
+
+    def handle_exit(self, sig: int, frame: FrameType | None) -> None:
+        """Handle SIGTERM and SIGINT."""
+        super().handle_exit(sig, frame)
+        if self._wake is not None:
+            self._wake()
