@@ -15,7 +15,7 @@ import secrets
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Final
 
 from grail.attestation import pcr
@@ -97,7 +97,7 @@ class AttestedPeers:
     # Which enclaves are trusted.
 
     def _policy(self) -> Policy:
-        return policy(self._attesting.root, sorted(self._accepted()), self._register)
+        return policy(self._attesting.root, tuple(sorted(self._accepted())), self._register)
 
     def _accepted(self) -> set[Image]:
         """Return the builds that a peer may run."""
@@ -433,7 +433,8 @@ def _milliseconds(seconds: float | None) -> int | None:
     return None if seconds is None else round(1_000 * seconds)
 
 
-def policy(root: bytes, images: Iterable[Image], measured: bytes) -> Policy:
+@lru_cache(maxsize=4)  # each message on a link is checked against it
+def policy(root: bytes, images: tuple[Image, ...], measured: bytes) -> Policy:
     """Return the attestation policy for this root, these builds, and the measured configuration."""
     register = {pcr.CONFIGURATION: measured}
     return Policy(
