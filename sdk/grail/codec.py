@@ -55,6 +55,9 @@ _BIGNUM, _WORD = 2, 1 << 64
 _UNSIGNED, _STRINGS, _CONTAINERS, _MAP, _TAG = 0, (2, 3), (4, 5), 5, 6
 """The major types of CBOR."""
 
+_AS_THEY_ARE = frozenset({bytes, str, bool, type(None)})
+"""The types whose values all have exactly one encoding."""
+
 
 def encode(value: Any, *, any_order: bool = False) -> bytes:
     """Encode None, bools, integers, bytes, text, and lists and maps of these as canonical CBOR.
@@ -77,7 +80,7 @@ def _plain(value: Any, depth: int, any_order: bool = False) -> Any:
         # This test avoids a function call for most items, which are strings or small numbers.
         return [
             item
-            if (kind := type(item)) is bytes or kind is str or (kind is int and 0 <= item < _WORD)
+            if (kind := type(item)) in _AS_THEY_ARE or (kind is int and 0 <= item < _WORD)
             else _plain(item, depth + 1, any_order)
             for item in value
         ]

@@ -83,6 +83,9 @@ U16 = Annotated[int, Bits(16)]
 U32 = Annotated[int, Bits(32)]
 U64 = Annotated[int, Bits(64)]
 
+_PLAIN = frozenset({type(None), bool, int, str, bytes})
+"""The types whose values need no conversion for CBOR."""
+
 
 class Wired:
     """A dataclass that is encoded as an array of its fields, except keyword-only ones."""
@@ -118,10 +121,12 @@ class Named:
 
 def written(value: Any) -> Any:
     """Convert a value for CBOR. Objects become arrays, maps or bytes, which `read` can read."""
-    if value is None or isinstance(value, (int, str, bytes)):
-        return bytes(value) if isinstance(value, Fixed) else value
+    if type(value) in _PLAIN:
+        return value
     if isinstance(value, (list, tuple)):
-        return [written(item) for item in value]
+        return [item if type(item) in _PLAIN else written(item) for item in value]
+    if isinstance(value, (int, str, bytes)):
+        return bytes(value) if isinstance(value, Fixed) else value
     if hasattr(value, "serialize"):
         return value.serialize()
     return value.fields() if hasattr(value, "fields") else parts_of(value)
@@ -136,7 +141,7 @@ def read(kind: type[T], value: Any, name: str) -> T:
 
 def named(made: Any) -> dict[str, Any]:
     """The fields of a dataclass by name, ready for CBOR. Keyword-only fields are left out."""
-    return {name: written(getattr(made, name)) for name in _columns(made.__class__)}
+    return dict(zip(_columns(made.__class__), parts_of(made), strict=True))
 
 
 def answered(answer: Callable[..., Any], body: Any, name: str) -> Any:
@@ -176,7 +181,10 @@ def _arguments(function: Any) -> Reader:
 
 def parts_of(made: Any) -> list[Any]:
     """The fields of a dataclass as an array, ready for CBOR. Keyword-only fields are left out."""
-    return list(named(made).values())
+    return [
+        part if type(part := getattr(made, name)) in _PLAIN else written(part)
+        for name in _columns(made.__class__)
+    ]
 
 
 def read_parts(kind: Any, value: Any) -> tuple[Any, ...]:
