@@ -246,7 +246,7 @@ class Started:
                 return Status.from_fields(reply.unwrap())
             except Unavailable as exc:
                 last = str(exc)
-            await anyio.sleep(0.05)
+            await anyio.sleep(0.1)  # each attempt takes processor time from the operators
         raise Unavailable(f"{name} was not ready within {READY_SECONDS:.0f} s: {last}")
 
     def _network_file(
@@ -296,8 +296,8 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
         if time.monotonic() > deadline:
             raise Unavailable(f"{len(left)} security modules do not listen")
         await anyio.sleep(0.01)
-    for node in nodes:
-        backend.start(node, {"enclave": launcher.enclave(node)}, behind=True)
+    for node, command in zip(nodes, launcher.enclaves(nodes), strict=True):
+        backend.start(node, {"enclave": command}, behind=True)
 
 
 def zkbtc() -> CompiledApp:

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import secrets
 from datetime import datetime, timedelta
+from functools import cached_property
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, Self
@@ -45,7 +46,7 @@ _USAGES = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Holder:
     """A secret key and its certificate chain, root first."""
 
@@ -60,10 +61,10 @@ class Holder:
         """The certificate of the key."""
         return self.chain[-1]
 
-    @property
-    def ders(self) -> list[bytes]:
+    @cached_property
+    def ders(self) -> tuple[bytes, ...]:
         """The chain in DER, root first."""
-        return [each.public_bytes(Encoding.DER) for each in self.chain]
+        return tuple(each.public_bytes(Encoding.DER) for each in self.chain)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the secret key and the chain as PEM texts, for a private file."""

@@ -192,13 +192,14 @@ class EmulatedModule:
     ) -> bytes:
         time = self.clock()
         leaf = self._current_leaf(time)
+        *authorities, certificate = leaf.ders
         payload = {
             "module_id": self.module_id,
             "digest": "SHA384",
             "timestamp": round(time.timestamp() * 1000),
             "pcrs": {index: self.pcrs[index] for index in sorted(self.locked)},
-            "certificate": leaf.ders[-1],
-            "cabundle": leaf.ders[:-1],
+            "certificate": certificate,
+            "cabundle": authorities,
             "public_key": public_key,
             "user_data": user_data,
             "nonce": nonce,
