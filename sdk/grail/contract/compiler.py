@@ -46,6 +46,9 @@ class Files:
     to find the line of a rule that fails.
     """
 
+    _hashed = (b"", hashlib.sha256().digest())
+    """The constraint system that was hashed last, and its SHA-256."""
+
     def __init__(self, trace: Callable[[], TracedAction], seed: bytes, cache: Cache) -> None:
         self._trace = trace
         self._setup_seed = seed
@@ -62,6 +65,19 @@ class Files:
         circuit = self.traced.circuit
         return circuit.r1cs().serialize(), circuit.program()
 
+    @property
+    def digest(self) -> bytes:
+        """The hash that identifies the circuit, over its constraints and witness program."""
+        r1cs, program = self.made
+        return tagged_hash("grail/circuit", self._hash(r1cs) + program)
+
+    def _hash(self, r1cs: bytes) -> bytes:
+        """Return the SHA-256 of a constraint system. Cached, because it has megabytes."""
+        hashed = self._hashed
+        if hashed[0] is not r1cs:
+            hashed = self._hashed = r1cs, hashlib.sha256(r1cs).digest()
+        return hashed[1]
+
     def circuit(self, digest: bytes) -> tuple[bytes, bytes]:
         """Return constraint system and witness program, from the cache if it has them."""
         if "made" not in vars(self):
@@ -73,7 +89,7 @@ class Files:
 
     def keep(self) -> None:
         """Store the circuit in the cache, for other processes."""
-        name = circuit_digest(*self.made).hex()
+        name = self.digest.hex()
         for kind, part in zip(("r1cs", "gwp"), self.made, strict=True):
             self._cache.store(f"{name}.{kind}", part)
 
@@ -83,7 +99,7 @@ class Files:
 
     def circuit_seed(self, r1cs: bytes) -> bytes:
         """Return the seed for the secrets of this circuit's setup."""
-        return tagged_hash("grail/setup", hashlib.sha256(r1cs).digest() + self._setup_seed)
+        return tagged_hash("grail/setup", self._hash(r1cs) + self._setup_seed)
 
     def pk(self, r1cs: bytes) -> bytes:
         """Return the proving key. If the cache lacks the key, making it takes a second."""
@@ -107,11 +123,6 @@ class KnownFiles(Files):
         self.made = r1cs, program
         self._setup_seed = DEVNET_SETUP
         self._cache = Cache()
-
-    @property
-    def digest(self) -> bytes:
-        """The hash that identifies the circuit."""
-        return circuit_digest(*self.made)
 
     def explain(self, inputs: Sequence[int]) -> None:  # noqa: ARG002
         """Raise `Unsatisfied` without a line, because the source is not available."""
@@ -301,14 +312,9 @@ def compile_app(
     return compiled
 
 
-def circuit_digest(r1cs: bytes, program: bytes) -> bytes:
-    """Return the hash that identifies a circuit, over its constraints and witness program."""
-    return tagged_hash("grail/circuit", hashlib.sha256(r1cs).digest() + program)
-
-
 def _compiled(spec: ActionSpec, files: Files) -> CompiledCircuit:
     traced = files.traced
-    r1cs, program = files.made
+    r1cs, _ = files.made
     return CompiledCircuit(
         name=spec.name,
         constraints=len(traced.circuit.constraints),
@@ -316,7 +322,7 @@ def _compiled(spec: ActionSpec, files: Files) -> CompiledCircuit:
         facts=traced.facts,
         private=traced.private,
         free=traced.free,
-        digest=circuit_digest(r1cs, program),
+        digest=files.digest,
         vk=files.vk(r1cs),
         _files=files,
     )
