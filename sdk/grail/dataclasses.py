@@ -1,8 +1,8 @@
-"""Replaces the standard library's `dataclass`, and creates frozen classes in an eighth of the time.
+"""Replaces the standard library's `dataclass`, and creates classes in an eighth of the time.
 
-A program that opens a network loads approximately 300 frozen classes. For each of them, the
-standard library compiles six functions. This module compiles only `__init__`, and only when it is
-first used. The other five functions are closures over the names of the fields.
+A program that opens a network loads approximately 300 dataclasses. For each of them, the standard
+library compiles up to six functions. This module compiles only `__init__`, and only when it is
+first used. The other functions are closures over the names of the fields.
 
 In all other respects, the classes are ordinary dataclasses. The standard library's `fields`,
 `replace` and `asdict` accept them, and they can inherit from the standard library's dataclasses,
@@ -31,9 +31,21 @@ else:
         """Do the same as `dataclasses.dataclass`."""
         if cls is None:
             return partial(dataclass, **options)
-        if options.get("frozen") and options.keys() <= {"frozen", "slots", "eq", "repr"}:
-            return _frozen(cls, **options)
-        return dataclasses.dataclass(cls, **options)
+        if not options.keys() <= {"frozen", "slots", "eq", "repr"}:
+            return dataclasses.dataclass(cls, **options)
+        return _frozen(cls, **options) if options.get("frozen") else _mutable(cls, **options)
+
+
+def _mutable(cls: type, *, slots: bool = False, eq: bool = True, **others: bool) -> Any:
+    cls.__doc__ = cls.__doc__ or cls.__name__  # or `dataclass` would compute a docstring
+    made: Any = dataclasses.dataclass(cls, init=False, repr=False, eq=False, slots=slots)
+    own = fields(made)
+    methods: dict[str, Any] = {"__init__": _Initializer(made, own)}
+    if others.get("repr", True):
+        methods["__repr__"] = _text
+    if eq:  # objects that can change, and are compared by value, have no hash
+        methods |= _comparison(own) | {"__hash__": None}
+    return _with_methods(made, methods)
 
 
 def _frozen(cls: type, *, slots: bool = False, eq: bool = True, **others: bool) -> Any:
@@ -54,6 +66,10 @@ def _frozen(cls: type, *, slots: bool = False, eq: bool = True, **others: bool) 
         methods["__repr__"] = _text
     if eq:
         methods |= _comparison(own)
+    return _with_methods(made, methods)
+
+
+def _with_methods(made: type, methods: dict[str, Any]) -> type:
     for name, method in methods.items():
         if vars(made).get(name) is None:  # methods that the class defines are kept
             setattr(made, name, method)
@@ -100,7 +116,9 @@ def _compiled(cls: type, own: tuple[Field[Any], ...]) -> FunctionType:
             value = f"{value} if {name} is NEW else {name}" if default == "NEW" else name
         if each.init or default:  # otherwise `__post_init__` sets the field
             slot = getattr(cls, name, None)
-            if isinstance(slot, MemberDescriptorType):  # a third faster than `__setattr__`
+            if not _parameters(cls).frozen:
+                body.append(f"self.{name} = {value}")
+            elif isinstance(slot, MemberDescriptorType):  # a third faster than `__setattr__`
                 known[f"put_{name}"] = slot.__set__
                 body.append(f"put_{name}(self, {value})")
             else:

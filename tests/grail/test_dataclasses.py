@@ -1,4 +1,4 @@
-"""Frozen classes behave as the standard library's do, field by field."""
+"""Our dataclasses behave as the standard library's do, field by field."""
 
 from __future__ import annotations
 
@@ -168,3 +168,32 @@ def test_a_value_that_holds_itself_has_a_text():
     made = OURS[1]("ab", b"s")
     made.many["itself"] = made
     assert "..." in repr(made)
+
+
+@pytest.mark.parametrize("make", [dataclass, dataclasses.dataclass], ids=["ours", "theirs"])
+@pytest.mark.parametrize("slots", [False, True])
+def test_a_class_that_is_not_frozen(make, slots):
+    @make(slots=slots)
+    class Counter:
+        name: str
+        count: int = field(default=0, compare=False)
+        seen: list[int] = field(default_factory=list, repr=False)
+        fixed: int = field(init=False, default=7)
+
+    @make(slots=slots, eq=False, repr=False)
+    class Itself:
+        x: int
+
+    one, other = Counter("a"), Counter("a", count=2)
+    assert list(inspect.signature(Counter).parameters) == ["name", "count", "seen"]
+    assert repr(other) == f"{Counter.__qualname__}(name='a', count=2, fixed=7)"
+    assert one == other
+    deep = copy.deepcopy(one)
+    one.seen.append(1)
+    assert one != other == deep
+    one.name = "b"
+    assert replace(one, count=1).name == "b"
+    with pytest.raises(TypeError, match="unhashable"):
+        hash(one)
+    assert len({Itself(1), Itself(1)}) == 2
+    assert "x=1" not in repr(Itself(1))
