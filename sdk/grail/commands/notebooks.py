@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from importlib.resources.abc import Traversable
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from grail.commands.init import write_files
 from grail.commands.shared_options import example
 from grail.commands.terminal import LOCAL, Json, emit
+
+if TYPE_CHECKING:
+    from importlib.resources.abc import Traversable
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The new folder for the notebooks.")]
 
