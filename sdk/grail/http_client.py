@@ -14,14 +14,17 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import closing
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute
 
 from grail.errors import GrailError, Unavailable
 from grail.http_answer import Answer, AnswerReader
-from grail.http_library import httpx
+from grail.http_url import Url, parse
+
+if TYPE_CHECKING:
+    import httpx
 
 IDLE_SECONDS: Final = 5.0
 """How long an idle connection can be used again. Servers close it after about 30 seconds."""
@@ -31,8 +34,6 @@ MAX_IDLE: Final = 32
 
 PIECE: Final = 1 << 16
 LAST_PORT: Final = 65_535
-
-_url = functools.lru_cache(httpx.URL)  # parsing a URL takes as long as the rest of a request
 
 
 def trusted_by(urls: Iterable[str]) -> ssl.SSLContext:
@@ -52,17 +53,19 @@ def _roots() -> ssl.SSLContext:
 
     Certificates that environment variables name are ignored.
     """
+    from grail.http_library import httpx
+
     return httpx.create_ssl_context(trust_env=False)
 
 
-def _head(url: httpx.URL, headers: dict[str, str], length: int) -> bytes:
+def _head(url: Url, headers: dict[str, str], length: int) -> bytes:
     """The bytes of a POST request before its body. Raises `ValueError`."""
     for name, value in headers.items():
         if not (value.isascii() and value.isprintable()):  # do not show the value: it may be secret
             raise ValueError(f"the header {name} has a line break, or a character outside ASCII")
     lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()]).encode()
     head = b"POST %b HTTP/1.1\r\nHost: %b\r\n%bContent-Length: %d\r\n\r\n"
-    return head % (url.raw_path, url.netloc, lines, length)
+    return head % (url.target, url.netloc, lines, length)
 
 
 class Connection:
@@ -111,10 +114,9 @@ class Connections:
         self._tls = tls
         self._idle: defaultdict[tuple[str, str, int | None], list[Connection]] = defaultdict(list)
 
-    async def post(
-        self, url: httpx.URL, headers: dict[str, str], body: bytes, answer: Answer
-    ) -> None:
+    async def post(self, to: str, headers: dict[str, str], body: bytes, answer: Answer) -> None:
         """Send a request over an idle connection or a new one, and fill `answer`."""
+        url = parse(to)
         request = _head(url, headers, len(body)) + body
         idle = self._idle[url.scheme, url.host, url.port]
         while idle:
@@ -133,16 +135,15 @@ class Connections:
             else:
                 await connection.cut()
 
-    async def _connected(self, url: httpx.URL) -> ByteStream:
-        host = url.raw_host.decode("ascii")
+    async def _connected(self, url: Url) -> ByteStream:
         if not 0 <= (url.port or 0) <= LAST_PORT:
             raise ValueError(f"got port {url.port}, expected at most {LAST_PORT}")
         if url.scheme == "http":
-            return await anyio.connect_tcp(host, url.port or 80)
+            return await anyio.connect_tcp(url.host, url.port or 80)
         if url.scheme != "https":  # a mistyped "https" must not send a token without encryption
-            raise httpx.UnsupportedProtocol(f"got {url.scheme!r}, expected http or https")
+            raise ValueError(f"got {url.scheme!r}, expected http or https")
         return await anyio.connect_tcp(
-            host, url.port or 443, ssl_context=self._tls, tls_standard_compatible=False
+            url.host, url.port or 443, ssl_context=self._tls, tls_standard_compatible=False
         )
 
     async def aclose(self) -> None:
@@ -159,10 +160,17 @@ class _Transport:
         self._transport = transport
         self.aclose = transport.aclose
 
-    async def post(
-        self, url: httpx.URL, headers: dict[str, str], body: bytes, answer: Answer
-    ) -> None:
-        request = httpx.Request("POST", url, headers=headers, content=body)
+    async def post(self, to: str, headers: dict[str, str], body: bytes, answer: Answer) -> None:
+        from grail.http_library import httpx
+
+        try:
+            await self._send(httpx.Request("POST", to, headers=headers, content=body), answer)
+        except httpx.TimeoutException as exc:
+            raise TimeoutError from exc
+        except (httpx.HTTPError, httpx.InvalidURL) as exc:
+            raise _unreachable(answer.who, exc) from exc
+
+    async def _send(self, request: httpx.Request, answer: Answer) -> None:
         response = await self._transport.handle_async_request(request)
         try:
             answer.status, answer.headers = response.status_code, dict(response.headers)
@@ -218,17 +226,21 @@ class HttpClient:
         answer = Answer(who, most)
         try:
             with anyio.fail_after(seconds):
-                await self._transport.post(_url(url), headers, body, answer)
-        except (TimeoutError, httpx.TimeoutException) as exc:
+                await self._transport.post(url, headers, body, answer)
+        except TimeoutError as exc:
             raise Unavailable(f"{who}: no answer in time") from exc
         except GrailError:
             raise
         except (
             *(OSError, anyio.BrokenResourceError, anyio.ClosedResourceError, anyio.EndOfStream),
-            *(httpx.HTTPError, httpx.InvalidURL, ValueError),
+            ValueError,
         ) as exc:
-            raise Unavailable(
-                f"{who}: {type(exc).__name__} {exc}".rstrip(),
-                hint=f"is the {who.partition(' ')[0]} up?",
-            ) from exc
+            raise _unreachable(who, exc) from exc
         return answer, bytes(answer.body)
+
+
+def _unreachable(who: str, cause: Exception) -> Unavailable:
+    return Unavailable(
+        f"{who}: {type(cause).__name__} {cause}".rstrip(),
+        hint=f"is the {who.partition(' ')[0]} up?",
+    )

@@ -9,13 +9,17 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from decimal import Decimal, InvalidOperation
+from http import HTTPStatus
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from grail.bitcoin.node_errors import OVERLOADED, says
 from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.http_client import HttpClient
-from grail.http_library import httpx
+from grail.http_url import PLAIN
+
+if TYPE_CHECKING:
+    import httpx
 
 
 class HttpLine:
@@ -30,17 +34,10 @@ class HttpLine:
         max_reply: int,
         transport: httpx.AsyncBaseTransport | None = None,
     ) -> None:
-        try:
-            asked = httpx.URL(url)
-        except httpx.InvalidURL:  # the text of the exception may contain a password
-            raise InvalidInput(
-                "the node's URL cannot be read", hint="write it as http://127.0.0.1:8332"
-            ) from None
-        self.url = str(asked.copy_with(userinfo=b"")) if asked.userinfo else url
+        self.url, self._given = _without_login(url)
         self.cookie = cookie
         self._timeout = timeout
         self._max_reply = max_reply
-        self._given = basic(asked.username, asked.password) if asked.username else ""
         self._auth = ""
         self._http = HttpClient([url], transport)
 
@@ -55,7 +52,7 @@ class HttpLine:
         """
         body = json.dumps(request).encode()
         status, raw = await self._post(method, body, patience)
-        if status == httpx.codes.UNAUTHORIZED:  # the node has restarted, and has a new cookie
+        if status == HTTPStatus.UNAUTHORIZED:  # the node has restarted, and has a new cookie
             self._auth = ""
             status, raw = await self._post(method, body, patience)
         self._check(method, status, raw)
@@ -63,14 +60,14 @@ class HttpLine:
 
     def _check(self, method: str, status: int, raw: bytes) -> None:
         where = f"node {self.url}: "
-        if status == httpx.codes.UNAUTHORIZED:
+        if status == HTTPStatus.UNAUTHORIZED:
             what = "name and password were" if self._given else "the cookie was"
             hint = f"is {self.cookie} the cookie of this node?"
             raise Unavailable(
                 f"{where}{what} refused (401)",
                 hint="do they match the node's rpcuser, or its rpcauth?" if self._given else hint,
             )
-        if status == httpx.codes.FORBIDDEN:
+        if status == HTTPStatus.FORBIDDEN:
             raise Unavailable(
                 f"{where}{method} is not allowed (403)",
                 hint="see the node's -rpcwhitelist for calls, and its -rpcallowip for addresses",
@@ -80,7 +77,7 @@ class HttpLine:
                 f"{where}{method}: too many requests at once ({status})",
                 hint="try again, or raise the node's -rpcworkqueue",
             )
-        if status == httpx.codes.SERVICE_UNAVAILABLE:
+        if status == HTTPStatus.SERVICE_UNAVAILABLE:
             raise Unavailable(
                 f"{where}it is shutting down (503)",
                 hint="look for the reason at the end of the node's log; the disk may be full",
@@ -111,6 +108,22 @@ class HttpLine:
         if not colon:
             raise Unavailable(f"node {self.url}: {self.cookie} holds no cookie")
         return basic(user, password)
+
+
+def _without_login(url: str) -> tuple[str, str]:
+    """Return a URL without its name and password, and their `Authorization` header, or ""."""
+    if PLAIN.fullmatch(url):
+        return url, ""
+    from grail.http_library import httpx  # slow to import
+
+    try:
+        asked = httpx.URL(url)
+    except httpx.InvalidURL:  # the text of the exception may contain a password
+        raise InvalidInput(
+            "the node's URL cannot be read", hint="write it as http://127.0.0.1:8332"
+        ) from None
+    shown = str(asked.copy_with(userinfo=b"")) if asked.userinfo else url
+    return shown, basic(asked.username, asked.password) if asked.username else ""
 
 
 def basic(user: str, password: str) -> str:

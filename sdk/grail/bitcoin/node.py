@@ -170,8 +170,7 @@ class Node:
         self.cookie = Path(cookie)
         self._ids = itertools.count(1)
         if line is None:
-            # The import is here because httpx takes 50 ms to load, and a network inside this
-            # process needs no HTTP.
+            # The import is here because a network inside this process needs no HTTP.
             from grail.bitcoin.http_line import HttpLine
 
             line = HttpLine(

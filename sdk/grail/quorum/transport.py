@@ -88,8 +88,7 @@ class HttpTransport:
         timeout: float = 30,
         transport: httpx.AsyncBaseTransport | None = None,
     ) -> None:
-        # imported here, because httpx takes 50 ms to load, and a network in this process needs no
-        # HTTP
+        # imported here, because a network in this process needs no HTTP
         from grail.http_client import HttpClient
 
         self.hosts = tuple(hosts)
