@@ -1,15 +1,24 @@
 """Compresses an app's description for the network, and decompresses it within size limits.
 
 The description is the app as data (`grail.contract.description`). Packed means compressed.
+
+There are two formats. Zstandard is six times as fast as xz, and is used where its result is small
+enough. Only xz packs the largest apps into one request. Released versions wrote only xz.
 """
 
 from __future__ import annotations
 
 import hashlib
 import lzma
+import sys
 from collections.abc import Iterator
 
 from grail.errors import DecodeError, TooLarge
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 MAX_PACKED = 3_500_000
 """Maximum number of bytes in a packed description. It has to fit into a request to an operator's
@@ -22,22 +31,32 @@ _MEMORY = 1 << 27
 
 _PIECE = 1 << 20
 
-_SMALL, _LARGE = 1 << 21, 1 << 25
-"""Sizes of the compressor's dictionary, in bytes. The circuits of an app have large parts in
-common. The fastest preset finds these repetitions only with a large dictionary. For a small app, a
-large dictionary takes twice the time, and saves nothing."""
+_WINDOW_BITS = 25
+"""Both compressors look 2^25 bytes back for repetitions: an app's circuits have much in common."""
 
-_QUICK = {"depth": 1, "nice_len": 273}
-"""Settings for small apps: the compressor uses the first repetition that it finds. This takes 20 %
-less time, and gives 8 % more bytes."""
+_MAX_ZSTD = 12 * MAX_PACKED
+"""Maximum size of a description for which Zstandard is tried. It packs circuits to a twelfth."""
+
+_ZSTD = bytes.fromhex("28b52ffd")
+"""The first bytes of a Zstandard frame (RFC 8878)."""
 
 
 def pack(raw: bytes) -> bytes:
     """Compress a description. Raises `TooLarge`."""
     _check_size("description", raw, MAX_UNPACKED)
-    small = len(raw) <= 4 * _SMALL
-    how = {"dict_size": _SMALL, **_QUICK} if small else {"dict_size": _LARGE}
-    lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, **how}
+    if len(raw) <= _MAX_ZSTD:
+        option = zstd.CompressionParameter
+        packed = zstd.compress(
+            raw,
+            options={
+                option.compression_level: 5,
+                option.window_log: _WINDOW_BITS,
+                option.checksum_flag: 1,
+            },
+        )
+        if len(packed) <= MAX_PACKED:
+            return packed
+    lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << _WINDOW_BITS}
     packed = lzma.compress(raw, format=lzma.FORMAT_XZ, filters=[lzma2])
     _check_size("compressed description", packed, MAX_PACKED)
     return packed
@@ -69,7 +88,7 @@ def _pieces(packed: bytes) -> Iterator[bytes]:
         raise TooLarge(
             f"an app's description has {len(packed):,} bytes, expected at most {MAX_PACKED:,}"
         )
-    reader, size = lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_MEMORY), 0
+    reader, size = _reader(packed), 0
     try:
         while not reader.eof:
             piece = reader.decompress(packed, max_length=_PIECE)
@@ -77,7 +96,16 @@ def _pieces(packed: bytes) -> Iterator[bytes]:
             if (not piece and reader.needs_input) or size > MAX_UNPACKED:
                 raise DecodeError("an app's description is cut short, or too long")
             yield piece
-    except lzma.LZMAError as exc:
+    except (lzma.LZMAError, zstd.ZstdError) as exc:
         raise DecodeError(f"an app's description: {exc}") from exc
     if reader.unused_data:
         raise DecodeError("an app's description has bytes after its end")
+
+
+def _reader(packed: bytes) -> lzma.LZMADecompressor | zstd.ZstdDecompressor:
+    """Return the decompressor for the format of these bytes, with a limit on its memory."""
+    if packed.startswith(_ZSTD):
+        return zstd.ZstdDecompressor(
+            options={zstd.DecompressionParameter.window_log_max: _WINDOW_BITS}
+        )
+    return lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_MEMORY)
