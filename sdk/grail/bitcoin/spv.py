@@ -10,10 +10,11 @@ from __future__ import annotations
 
 import math
 import struct
+from collections import deque
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 from operator import attrgetter
-from typing import Annotated, TypeAlias
+from typing import Annotated, Final, TypeAlias
 
 from grail.bitcoin.network import Chain
 from grail.bitcoin.tx import Tx
@@ -39,6 +40,8 @@ MAX_STALE = 20_000
 _MEDIAN_SPAN = 11
 _FIELDS = struct.Struct("<i32s32sIII")
 """A header's fields: version, previous block, Merkle root, time, target (nBits), nonce."""
+_CHECKED_FIELDS = struct.Struct("<4x32s32xII4x")
+"""The fields that the rules for headers read: previous block, time, target."""
 
 
 @lru_cache(maxsize=64)  # on most chains thousands of headers in a row have the same bits
@@ -84,8 +87,7 @@ class Header:
     @classmethod
     def parse(cls, raw: bytes) -> Header:
         """Read the 80 bytes. Raises `DecodeError`."""
-        if len(raw) != HEADER_SIZE:
-            raise DecodeError(f"header: got {len(raw)} bytes, expected {HEADER_SIZE}")
+        _check_size(len(raw))
         version, previous, merkle_root, time, bits, nonce = _FIELDS.unpack(raw)
         return cls(version, BlockHash(previous), merkle_root, time, bits, nonce)
 
@@ -99,6 +101,11 @@ class Header:
     def hash(self) -> BlockHash:
         """The block's hash, internal byte order."""
         return BlockHash(hash256(self.serialize()))
+
+
+def _check_size(size: int) -> None:
+    if size != HEADER_SIZE:
+        raise DecodeError(f"header: got {size} bytes, expected {HEADER_SIZE}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,21 +248,43 @@ def is_coinbase(tx: Tx) -> bool:
     )
 
 
-@dataclass(frozen=True, slots=True)
 class _Node:
-    """A header, with the data that the check of the next header needs.
+    """A checked header, as bytes. `work` is the sum of all work after the pinned header.
 
-    `times` has the times of this header and the ten before it, or fewer near the pinned header.
+    A node never changes, so that chains can share it. It is no frozen dataclass, because those take
+    twice as long to create.
     """
 
-    header: Header
-    height: int
-    work: int
-    times: tuple[int, ...]
+    __slots__ = ("height", "raw", "work")
+
+    def __init__(self, raw: bytes, height: int, work: int) -> None:
+        self.raw: Final = raw
+        self.height: Final = height
+        self.work: Final = work
+
+    @property
+    def header(self) -> Header:
+        return Header.parse(self.raw)
+
+    @property
+    def previous(self) -> bytes:
+        return self.raw[4:36]
+
+    @property
+    def time(self) -> int:
+        return int.from_bytes(self.raw[68:72], "little")
+
+    @property
+    def bits(self) -> int:
+        return int.from_bytes(self.raw[72:76], "little")
 
 
-Checked: TypeAlias = Mapping[BlockHash, _Node]
-"""Headers that passed all checks, with their ancestors."""
+Checked: TypeAlias = Mapping[bytes, _Node]
+"""Headers that passed all checks, by their hashes. Parents come before their children."""
+
+
+def _incorrect(block: bytes, why: str, hint: str = "") -> Incorrect:
+    return Incorrect(f"header {BlockHash(block)}: {why}", hint=hint)
 
 
 @dataclass
@@ -267,8 +296,8 @@ class HeaderChain:
 
     chain: Chain
     pinned: PinnedHeader
-    _nodes: dict[BlockHash, _Node] = field(init=False, repr=False)
-    _best: list[BlockHash] = field(init=False, repr=False)
+    _nodes: dict[bytes, _Node] = field(init=False, repr=False)
+    _best: list[bytes] = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
         """Raise `InvalidInput` unless the targets can be computed from the pinned header on."""
@@ -281,7 +310,7 @@ class HeaderChain:
                 "computed",
             )
         root = self.pinned.header.hash
-        self._nodes = {root: _Node(self.pinned.header, height, 0, (self.pinned.header.time,))}
+        self._nodes = {root: _Node(self.pinned.header.serialize(), height, 0)}
         self._best = [root]
 
     def copy(self) -> HeaderChain:
@@ -292,17 +321,17 @@ class HeaderChain:
     def tip(self) -> Tip:
         """The end of the heaviest chain."""
         node = self._nodes[self._best[-1]]
-        return Tip(node.height, self._best[-1], node.work)
+        return Tip(node.height, BlockHash(self._best[-1]), node.work)
 
     @property
     def median_time(self) -> int | None:
         """The median time past of the tip; None while fewer than eleven headers are known."""
-        return self._median_time(self._nodes[self._best[-1]])
+        return self._median(self._times(self._nodes[self._best[-1]], {}))
 
     @property
     def block_work(self) -> int:
         """The work of one block at the tip's difficulty."""
-        return work_of(self._nodes[self._best[-1]].header.bits)
+        return work_of(self._nodes[self._best[-1]].bits)
 
     def height_of(self, block: BlockHash) -> int | None:
         """The block's height when it is on the heaviest chain, else None."""
@@ -323,7 +352,7 @@ class HeaderChain:
             raise InvalidInput(f"height {height} is not between the pinned header and the tip")
         return self._nodes[block].header
 
-    def _best_at(self, height: int) -> BlockHash | None:
+    def _best_at(self, height: int) -> bytes | None:
         at = height - self.pinned.height
         return self._best[at] if 0 <= at < len(self._best) else None
 
@@ -344,21 +373,19 @@ class HeaderChain:
         knows the present time gives that time plus two hours. Known headers are skipped. Raises
         `Incorrect` if a header breaks a rule, `TooLarge` for too many headers.
         """
+        return self.extend_raw([header.serialize() for header in headers], latest)
+
+    def extend_raw(self, headers: Sequence[bytes], latest: float = math.inf) -> Tip:
+        """Do the same as `extend`, for headers as bytes. Also raises `DecodeError`."""
+        for size in dict.fromkeys(map(len, headers)):
+            _check_size(size)
         if len(headers) > MAX_HEADERS:
             raise TooLarge(f"headers: got {len(headers)}, expected at most {MAX_HEADERS}")
-        fresh: dict[BlockHash, _Node] = {}
-        lowest = self.tip.height - FORK_WINDOW
-        for header in headers:
-            block = header.hash
-            if block in self._nodes or block in fresh:
-                continue
-            fresh[block] = self._checked(header, block, fresh, lowest)
-            if header.time > latest:
-                raise Incorrect(
-                    f"header {block}: time {header.time} is above {latest:.0f}, two hours from now",
-                    hint="send the header again later: a node would not accept it yet either",
-                )
-        self.add(fresh)
+        fresh, begins = self._checked(headers, latest)
+        if begins == [self._best[-1]]:  # the usual case: one run of headers, on the tip
+            self.add(fresh)
+        else:
+            self._keep(fresh)
         return self.tip
 
     def above(self, block: BlockHash) -> Checked:
@@ -368,7 +395,93 @@ class HeaderChain:
         return {each: self._nodes[each] for each in found}
 
     def add(self, checked: Checked) -> None:
-        """Add headers that were checked here, or in another object with the same pinned header.
+        """Add the result of `above(self.tip.hash)` of another object with the same pinned header.
+
+        Raises `InvalidInput` if the headers do not begin on the tip.
+        """
+        first = next(iter(checked.values()), None)
+        if first is not None and first.previous != self._best[-1]:
+            raise InvalidInput(f"headers: the first one's parent is not the tip {self.tip.hash}")
+        self._nodes.update(checked)
+        self._best.extend(checked)
+        self._forget()
+
+    def _checked(self, headers: Sequence[bytes], latest: float) -> tuple[Checked, list[bytes]]:
+        """Check the headers that are not known yet. Raises `Incorrect`.
+
+        Returns these headers, and for each run of consecutive ones the hash of the run's parent.
+        """
+        fresh: dict[bytes, _Node] = {}
+        begins: list[bytes] = []
+        lowest = self.tip.height - FORK_WINDOW
+        last = None  # the hash of `parent`; `times` and `bits` also describe that header
+        for raw in headers:
+            block = hash256(raw)
+            if block in self._nodes or block in fresh:
+                continue
+            previous, time, claimed = _CHECKED_FIELDS.unpack(raw)
+            if previous != last:
+                found = fresh.get(previous) or self._nodes.get(previous)
+                if found is None:
+                    raise _incorrect(block, f"its parent {BlockHash(previous)} is not known")
+                parent, times, bits = found, self._times(found, fresh), found.bits
+                begins.append(previous)
+            height = parent.height + 1
+            if height <= lowest:
+                raise _incorrect(block, f"forks off more than {FORK_WINDOW} blocks below the tip")
+            if not self.chain.no_retarget and height % self.chain.retarget_interval == 0:
+                bits = self._retargeted(parent, fresh)
+            if claimed != bits:
+                raise _incorrect(block, f"bits {claimed:08x}, expected {bits:08x}")
+            if int.from_bytes(block, "little") > target_from_bits(bits):
+                raise _incorrect(block, "its hash is not below its target")
+            median = self._median(times)
+            if median is not None and time <= median:
+                raise _incorrect(block, f"time {time} is not above median {median}")
+            if time > latest:
+                raise _incorrect(
+                    block,
+                    f"time {time} is above {latest:.0f}, two hours from now",
+                    hint="send the header again later: a node would not accept it yet either",
+                )
+            fresh[block] = parent = _Node(raw, height, parent.work + work_of(bits))
+            last = block
+            times.append(time)
+        return fresh, begins
+
+    def _back(self, node: _Node, steps: int, fresh: Checked) -> list[_Node]:
+        """The node and up to `steps` ancestors, newest first; the pinned header has none."""
+        nodes = [node]
+        while len(nodes) <= steps and nodes[-1].height > self.pinned.height:
+            previous = nodes[-1].previous
+            nodes.append(fresh.get(previous) or self._nodes[previous])
+        return nodes
+
+    def _retargeted(self, parent: _Node, fresh: Checked) -> int:
+        """The bits of the retarget period that begins after `parent`."""
+        chain = self.chain
+        first = self._back(parent, chain.retarget_interval - 1, fresh)[-1]
+        wanted = chain.retarget_interval * chain.target_spacing
+        span = min(max(parent.time - first.time, wanted // 4), wanted * 4)
+        target = target_from_bits(parent.bits) * span // wanted
+        return bits_from_target(min(target, target_from_bits(chain.pow_limit_bits)))
+
+    def _times(self, node: _Node, fresh: Checked) -> deque[int]:
+        """The times of the ten headers before `node`, or fewer near the pinned one, and its own.
+
+        Appending a time drops the oldest one, once there are eleven.
+        """
+        nodes = self._back(node, _MEDIAN_SPAN - 1, fresh)
+        return deque([each.time for each in reversed(nodes)], _MEDIAN_SPAN)
+
+    def _median(self, times: Collection[int]) -> int | None:
+        """The median of a result of `_times`; None if it needs headers below the pinned one."""
+        if len(times) < _MEDIAN_SPAN and self.pinned.height > 0:
+            return None
+        return sorted(times)[len(times) // 2]
+
+    def _keep(self, checked: Checked) -> None:
+        """Store checked headers, and follow the heaviest chain.
 
         Raises `TooLarge` if side branches would have more than `MAX_STALE` headers.
         """
@@ -384,57 +497,11 @@ class HeaderChain:
             self._switch(heaviest)
         self._forget()
 
-    def _checked(
-        self, header: Header, block: BlockHash, fresh: dict[BlockHash, _Node], lowest: int
-    ) -> _Node:
-        parent = fresh.get(header.previous) or self._nodes.get(header.previous)
-        if parent is None:
-            raise Incorrect(f"header {block}: its parent {header.previous} is not known")
-        height = parent.height + 1
-        if height <= lowest:
-            raise Incorrect(
-                f"header {block}: forks off more than {FORK_WINDOW} blocks below the tip"
-            )
-        bits = self._bits_after(parent, fresh)
-        if header.bits != bits:
-            raise Incorrect(f"header {block}: bits {header.bits:08x}, expected {bits:08x}")
-        if int.from_bytes(block, "little") > target_from_bits(bits):
-            raise Incorrect(f"header {block}: its hash is not below its target")
-        median = self._median_time(parent)
-        if median is not None and header.time <= median:
-            raise Incorrect(f"header {block}: time {header.time} is not above median {median}")
-        times = (*parent.times[1 - _MEDIAN_SPAN :], header.time)
-        return _Node(header, height, parent.work + work_of(bits), times)
-
-    def _back(self, node: _Node, steps: int, fresh: dict[BlockHash, _Node]) -> list[_Node]:
-        """The node and up to `steps` ancestors, newest first; the pinned header has none."""
-        nodes = [node]
-        while len(nodes) <= steps and nodes[-1].height > self.pinned.height:
-            previous = nodes[-1].header.previous
-            nodes.append(fresh.get(previous) or self._nodes[previous])
-        return nodes
-
-    def _bits_after(self, parent: _Node, fresh: dict[BlockHash, _Node]) -> int:
-        chain = self.chain
-        if chain.no_retarget or (parent.height + 1) % chain.retarget_interval:
-            return parent.header.bits
-        first = self._back(parent, chain.retarget_interval - 1, fresh)[-1]
-        wanted = chain.retarget_interval * chain.target_spacing
-        span = min(max(parent.header.time - first.header.time, wanted // 4), wanted * 4)
-        target = target_from_bits(parent.header.bits) * span // wanted
-        return bits_from_target(min(target, target_from_bits(chain.pow_limit_bits)))
-
-    def _median_time(self, parent: _Node) -> int | None:
-        """The median time of `parent` and the ten headers before it; None if not all are known."""
-        if len(parent.times) < _MEDIAN_SPAN and self.pinned.height > 0:
-            return None
-        return sorted(parent.times)[len(parent.times) // 2]
-
     def _switch(self, node: _Node) -> None:
-        block, branch, top = node.header.hash, [], self.tip.height
+        block, branch, top = hash256(node.raw), [], self.tip.height
         while node.height > top or self._best_at(node.height) != block:
             branch.append(block)
-            block = node.header.previous
+            block = node.previous
             node = self._nodes[block]
         del self._best[node.height - self.pinned.height + 1 :]
         self._best.extend(reversed(branch))
@@ -449,6 +516,6 @@ class HeaderChain:
             block = start
             while node.height >= floor and block not in kept:
                 kept.add(block)
-                block = self._nodes[block].header.previous
+                block = self._nodes[block].previous
         for block in self._nodes.keys() - kept:
             del self._nodes[block]
