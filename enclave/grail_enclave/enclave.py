@@ -344,9 +344,9 @@ class Enclave:
         tip = self._headers.tip
         return BestHeader(tip.hash, tip.height, tip.work)
 
-    def _take_headers(self, headers: tuple[Header, ...]) -> BestHeader:
+    def _take_headers(self, headers: tuple[bytes, ...]) -> BestHeader:
         try:
-            self._headers.extend(headers, self._latest(headers))
+            self._headers.extend_raw(headers, self._latest(headers))
         except DecodeError:
             raise
         except GrailError as exc:
@@ -384,10 +384,11 @@ class Enclave:
         for acceptor in acceptors:
             acceptor.record_spends(spends, chain_checked=True)
 
-    def _latest(self, headers: Sequence[Header]) -> float:
+    def _latest(self, headers: Sequence[bytes]) -> float:
         if self._peers is None:
             return math.inf
-        return self._peers.dates.latest_for(max((header.time for header in headers), default=0))
+        times = (Header.parse(raw).time for raw in headers)
+        return self._peers.dates.latest_for(max(times, default=0))
 
     def _sign_roster(self, body: object) -> bytes:
         roster = read_roster(body)

@@ -5,7 +5,6 @@ In a real network, each operator checks everything on its own machine.
 
 from __future__ import annotations
 
-from hashlib import sha256
 from typing import Self, TypeAlias
 
 from grail.bitcoin.spv import Checked
@@ -26,7 +25,7 @@ _SHOWING = _NO_HEADERS[:-1]
 """The first bytes of every frame with headers."""
 
 ShownHeaders: TypeAlias = dict[tuple[BlockHash, bytes], Checked]
-"""Checked headers. The dict's key is the enclave's previous tip and the digest of the frame."""
+"""Checked headers. The dict's key is the enclave's previous tip and the bytes of the frame."""
 
 
 class SharingEnclave(Enclave):
@@ -63,7 +62,7 @@ class SharingEnclave(Enclave):
         if self._peers is not None or not raw.startswith(_SHOWING):
             return super().reply(raw)
         tip = self._headers.tip.hash
-        frame = tip, sha256(raw).digest()
+        frame = tip, raw
         if frame in self.shown:
             self._headers.add(self.shown[frame])
             return super().reply(_NO_HEADERS)

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 import grail
-from grail.bitcoin.spv import MAX_HEADERS, Header, HeaderChain, Tip
+from grail.bitcoin.spv import MAX_HEADERS, HeaderChain, Tip
 from grail.requests.frames import HEADERS, Frame
 from grail_devnet.local import network
 
@@ -21,9 +21,9 @@ def test_headers_are_checked_once_and_a_wrong_one_is_taken_by_nobody(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     checked: list[int] = []
-    real = HeaderChain.extend
+    real = HeaderChain.extend_raw
 
-    def extend(chain: HeaderChain, headers: Sequence[Header], latest: float = math.inf) -> Tip:
+    def extend(chain: HeaderChain, headers: Sequence[bytes], latest: float = math.inf) -> Tip:
         checked.append(len(headers))
         return real(chain, headers, latest)
 
@@ -32,7 +32,7 @@ def test_headers_are_checked_once_and_a_wrong_one_is_taken_by_nobody(
         before = enclaves[0]._headers.copy()
         net.network._mine(b"\x51", 30, chain := net.network.line.save())
         raws = [block.header for block in chain.chain.blocks[before.tip.height + 1 :]]
-        monkeypatch.setattr(HeaderChain, "extend", extend)
+        monkeypatch.setattr(HeaderChain, "extend_raw", extend)
         wrong = [*raws[:-1], raws[-1][:72] + bytes(4) + raws[-1][76:]]  # another target
         for enclave in enclaves:
             assert enclave.reply(Frame(HEADERS, wrong).raw).refusal.rule == "HeadersInvalid"
@@ -41,7 +41,7 @@ def test_headers_are_checked_once_and_a_wrong_one_is_taken_by_nobody(
         checked.clear()
         replies = [enclave.reply(Frame(HEADERS, raws).raw) for enclave in enclaves]
         assert checked == [30, 0, 0, 0]
-        tip = real(before, [Header.parse(raw) for raw in raws])
+        tip = real(before, raws)
         assert [enclave._headers.tip for enclave in enclaves] == [tip] * 4
         assert [reply.body for reply in replies] == [[tip.hash, tip.height, tip.work]] * 4
 
@@ -49,12 +49,12 @@ def test_headers_are_checked_once_and_a_wrong_one_is_taken_by_nobody(
 def test_hosts_that_look_at_different_moments_have_headers_checked_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    checked: list[Header] = []
+    checked: list[bytes] = []
     real = HeaderChain._checked
 
-    def check(chain: HeaderChain, header: Header, *given: object) -> object:
-        checked.append(header)
-        return real(chain, header, *given)
+    def check(chain: HeaderChain, headers: Sequence[bytes], latest: float) -> object:
+        checked.extend(headers)
+        return real(chain, headers, latest)
 
     with grail.local(proofs=False) as net:
         hosts = [operator.host for operator in net.network.operators]
