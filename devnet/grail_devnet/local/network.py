@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Protocol
 from grail.apps.shipped import shipped
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.node import Node
-from grail.bitcoin.script import op_return
 from grail.charms.history import HistoryKind
 from grail.charms.rules import RULES
 from grail.crypto.schnorr import KeyPair
@@ -37,7 +36,6 @@ from grail_devnet import genesis
 from grail_devnet.faucet import COINS, MATURITY, Faucet
 from grail_devnet.local.checks_trace import Traces
 from grail_devnet.local.node.bitcoin import Bitcoin
-from grail_devnet.local.node.blocks import subsidy
 from grail_devnet.local.node.line import MemoryLine, NodeHere
 from grail_devnet.local.operators import (
     EnclaveHere,
@@ -62,9 +60,6 @@ KEY = ".json"
 
 BLOCK_SECONDS = 600
 """Bitcoin's target time between two blocks."""
-
-NOBODY = op_return()
-"""Script that gets a block's reward if that is 0 sats, so that no wallet gets worthless coins."""
 
 
 class Client(Protocol):
@@ -276,14 +271,14 @@ class LocalNetwork:
 
     def _mine(self, script: bytes, blocks: int, bitcoin: Bitcoin) -> None:
         apart = BLOCK_SECONDS if self.configuration.attesting is None else 0
-        chain, mempool = bitcoin.chain, bitcoin.mempool
-        for height in range(len(chain.blocks), len(chain.blocks) + blocks):
+        while blocks and bitcoin.mempool.entries:
             self._ahead += apart
-            if mempool.entries:
-                bitcoin.mine(script)
-            else:  # faster, since there are no transactions to choose from
-                chain.extend(script if subsidy(height) else NOBODY, (), 0, bitcoin.now)
-        mempool.mined((), bitcoin.now)
+            bitcoin.mine(script)
+            blocks -= 1
+        now, step = bitcoin.now, 0 if bitcoin.stopped_at else apart
+        bitcoin.chain.extend_empty(script, [now + step * n for n in range(1, blocks + 1)])
+        self._ahead += apart * blocks
+        bitcoin.mempool.mined((), bitcoin.now)
 
     # ---- rules
 

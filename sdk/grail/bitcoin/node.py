@@ -7,7 +7,7 @@ requests and answers: over HTTP to a bitcoind, or directly to a node object in t
 from __future__ import annotations
 
 import itertools
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
@@ -128,6 +128,19 @@ class TxStatus:
     raw: bytes
     block: BlockHash | None
     confirmations: int
+
+
+@dataclass(frozen=True, slots=True)
+class IdleBlocks:
+    """Consecutive blocks that change no coin: each has only a coinbase, with only OP_RETURNs.
+
+    `txids` has the txids of each block. `coinbase` creates the coinbase of any idle block of this
+    node, from the block's height.
+    """
+
+    hashes: Sequence[BlockHash]
+    txids: Sequence[tuple[Txid, ...]]
+    coinbase: Callable[[int], Tx]
 
 
 class Line(Protocol):
@@ -323,6 +336,14 @@ class Node:
             (block, list(map(Tx.parse, transactions(read_bytes("getblock", body)))))
             for block, body in zip(hashes, blocks, strict=True)
         ]
+
+    async def idle_blocks(self, first: int, last: int) -> IdleBlocks | None:  # noqa: ARG002
+        """The blocks from height `first` on, up to `last`, that are known to change no coin.
+
+        The caller need not read them. bitcoind has no such call, so this always returns None. The
+        node of `grail.local()` overrides it, because `travel()` mines years of such blocks.
+        """
+        return None
 
     async def waitfornewblock(self, current: BlockHash, seconds: float = 10) -> BlockHash:
         """Wait up to `seconds` for a new block. Returns the newest block's hash."""

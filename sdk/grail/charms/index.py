@@ -232,8 +232,7 @@ class CharmIndex:
         charms, so the index must begin before the first spell that matters. Raises `InvalidInput`
         if `height` is not the next height.
         """
-        if self.height is not None and height != self.height + 1:
-            raise InvalidInput(f"block: got height {height}, expected {self.height + 1}")
+        self._check_next(height)
         before = self.record
         spent: list[tuple[OutPoint, Coin]] = []
         made: list[OutPoint] = []
@@ -258,6 +257,22 @@ class CharmIndex:
         del self._undo[:-MAX_UNDO]
         self.height = height
         return tuple(verdicts)
+
+    def apply_idle(self, first: int, hashes: Sequence[BlockHash]) -> None:
+        """Add the next blocks, from height `first` on. They neither spend nor create coins.
+
+        Raises `InvalidInput` if `first` is not the next height.
+        """
+        self._check_next(first)
+        skipped = max(len(hashes) - MAX_UNDO, 0)  # these blocks can never be undone
+        if skipped:
+            self.height = first + skipped - 1
+        for height, block_hash in enumerate(hashes[skipped:], first + skipped):
+            self.apply_block(height, block_hash, ())
+
+    def _check_next(self, height: int) -> None:
+        if self.height is not None and height != self.height + 1:
+            raise InvalidInput(f"block: got height {height}, expected {self.height + 1}")
 
     def undo_block(self) -> BlockHash:
         """Undo the newest block, and return its hash.

@@ -8,10 +8,10 @@ quorum signed are not checked. A ledger needs no wallet RPC.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
 from grail.bitcoin.network import Network
-from grail.bitcoin.node import NOT_FOUND, OUT_OF_RANGE, BlockReader, Node
+from grail.bitcoin.node import NOT_FOUND, OUT_OF_RANGE, BlockReader, IdleBlocks, Node
 from grail.bitcoin.node_errors import PRUNED, says
 from grail.bitcoin.spv import COINBASE_MATURITY, Inclusion, prove_inclusion
 from grail.bitcoin.tx import Tx
@@ -59,7 +59,8 @@ class Ledger:
         self._viewed: BlockHash | None = None
         self._hashes: list[BlockHash] = []
         self._txids: list[tuple[Txid, ...]] = []
-        self._transactions: dict[Txid, Tx] = {}
+        self._transactions: dict[Txid, Tx] = {}  # without the coinbases of idle blocks
+        self._idle_coinbase: Callable[[int], Tx] | None = None
         self._heights: dict[Txid, int] = {}
         self._mempool: dict[Txid, Tx] = {}
         self._verdicts: dict[Txid, Judged] = {}
@@ -145,8 +146,11 @@ class Ledger:
             self._undo()
         with all_stays():
             while self.height < height:
-                for block, txs in await self._reader.read(self.height + 1, height):
-                    self._apply(block, txs)
+                if idle := await self.node.idle_blocks(self.height + 1, height):
+                    self._apply_idle(idle)
+                else:
+                    for block, txs in await self._reader.read(self.height + 1, height):
+                        self._apply(block, txs)
 
     async def _on_best_chain(self, height: int) -> bool:
         if self.height > height:
@@ -167,13 +171,23 @@ class Ledger:
         self._hashes.append(block)
         self._txids.append(tuple([tx.txid for tx in txs]))
 
+    def _apply_idle(self, idle: IdleBlocks) -> None:
+        first = len(self._hashes)
+        self._index.apply_idle(first, idle.hashes)
+        self._idle_coinbase = idle.coinbase
+        for height, (txid,) in enumerate(idle.txids, first):
+            self._heights[txid] = height
+        self._hashes += idle.hashes
+        self._txids += idle.txids
+
     def _undo(self) -> None:
         self._index.undo_block()
         self._hashes.pop()
         for txid in self._txids.pop():
+            tx = self._transactions[txid] = self._confirmed(txid)
             del self._heights[txid]
             self._verdicts.pop(txid, None)
-            for txin in self._transactions[txid].inputs:
+            for txin in tx.inputs:
                 self._spenders.pop(txin.outpoint, None)
 
     def forget_undone(self) -> None:
@@ -340,7 +354,14 @@ class Ledger:
 
     def ever_seen(self, txid: Txid) -> Tx | None:
         """A transaction that was seen here, even if it has left the chain and the mempool."""
-        return self._transactions.get(txid) or self._mempool.get(txid)
+        tx = self._transactions.get(txid) or self._mempool.get(txid)
+        return self._confirmed(txid) if tx is None and txid in self._heights else tx
+
+    def _confirmed(self, txid: Txid) -> Tx:
+        """A transaction in a block. The coinbase of an idle block is created only now."""
+        if txid in self._transactions or self._idle_coinbase is None:
+            return self._transactions[txid]
+        return self._idle_coinbase(self._heights[txid])
 
     def is_live(self, txid: Txid) -> bool:
         """Whether a transaction is in the chain or in the mempool now."""
@@ -424,7 +445,7 @@ class Ledger:
         if height is None:
             return None
         txids = self._txids[height]
-        coinbase = self._transactions[txids[0]].serialize()
+        coinbase = self._confirmed(txids[0]).serialize()
         return prove_inclusion(self._hashes[height], txids, txid, coinbase)
 
 

@@ -85,6 +85,9 @@ class MemoryNode:
             raise TooLarge("answer: too large")
         return [(block, list(txs)) for block, txs in self.chain[first : last + 1]]
 
+    async def idle_blocks(self, _first: int, _last: int) -> None:
+        return None
+
     async def getrawmempool(self) -> list[Txid]:
         return sorted(self.pool)
 

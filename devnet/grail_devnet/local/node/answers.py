@@ -40,7 +40,7 @@ def header(chain: Chain, block: Block) -> dict[str, Any]:
         "time": block.time,
         "mediantime": block.median,
         "chainwork": work(block.height),
-        "nTx": len(block.txs),
+        "nTx": len(block.txids),
     }
     if block.height:
         told["previousblockhash"] = str(block.previous)
@@ -58,7 +58,7 @@ def raw_block(block: Block) -> bytes:
 
 def whole_block(chain: Chain, block: Block, *, decoded: bool) -> dict[str, Any]:
     """Return the answer of `getblock`, with txids or with decoded transactions."""
-    txs = _decoded(block) if decoded else [str(tx.txid) for tx in block.txs]
+    txs = _decoded(block) if decoded else list(map(str, block.txids))
     return header(chain, block) | {"tx": txs}
 
 

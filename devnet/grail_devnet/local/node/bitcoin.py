@@ -159,7 +159,7 @@ class Bitcoin:
             if undone and (block.height > old.height or block is branch[-1]):
                 # If a later block has one of these transactions, `_mined()` removes it again.
                 mined = self.chain.holds
-                self._wait_again([t for t in undone if not mined(self.chain.places[t.txid][1])])
+                self._wait_again([t for t in undone if not mined(self.chain.places[t.txid])])
                 undone = []
 
     def _wait_again(self, txs: Sequence[Tx], *, keep: bool = True) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
+from typing import Final
 
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.script import Op, number, op_return
@@ -23,10 +24,15 @@ VERSION = 0x20000000
 """Version of a block that signals no soft fork (BIP 9)."""
 NULL = OutPoint(Txid(bytes(32)), 0xFFFFFFFF)
 """The outpoint of a coinbase's only input."""
+SPAN = 11
+"""Number of blocks from which a median time is computed."""
+NOBODY = op_return()
+"""Script that gets a block's reward if that is 0 sats, so that no wallet gets worthless coins."""
 
-_TARGET = target_from_bits(REGTEST.pow_limit_bits)
-_HEADER = struct.Struct("<I32s32sII")
-"""The fields of a header without the nonce."""
+_BITS = REGTEST.pow_limit_bits
+_TARGET = target_from_bits(_BITS).to_bytes(32, "big")
+_HEADER = struct.Struct("<I32s32sIII")
+"""A header's fields: version, previous block, Merkle root, time, target (nBits), nonce."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,34 +44,34 @@ class Coin:
     coinbase: bool = False
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(slots=True, eq=False)  # not frozen, since that would double the time to create a block
 class Block:
     """A block. It never changes, so that copies of a chain can share it.
 
-    - `times`: the times of up to ten blocks before this block, and its own time.
+    - `time`: in seconds since 1970.
+    - `median`: the median time of this block and the ten blocks before it (BIP 113).
     - `number`: blocks are numbered in their order of arrival. Of two equally long branches, the
       chain follows the older one.
+    - `stored`: the block's transactions. An *idle* block stores none. It has only a coinbase that
+      pays 0 sats to `NOBODY`, and that transaction follows from the height.
     - `spent`: for each transaction after the coinbase, the coins that it spends. They are needed to
       undo the block.
     """
 
-    header: bytes = field(repr=False)
-    hash: BlockHash
-    height: int
-    times: tuple[int, ...] = field(repr=False)
-    number: int
-    txs: tuple[Tx, ...] = field(repr=False)
-    spent: tuple[tuple[Coin, ...], ...] = field(repr=False)
+    header: Final[bytes] = field(repr=False)
+    hash: Final[BlockHash]
+    height: Final[int]
+    time: Final[int]
+    median: Final[int]
+    number: Final[int]
+    txids: Final[tuple[Txid, ...]] = field(repr=False)
+    stored: Final[tuple[Tx, ...]] = field(repr=False)
+    spent: Final[tuple[tuple[Coin, ...], ...]] = field(repr=False)
 
     @property
-    def time(self) -> int:
-        """The block's time, in seconds since 1970."""
-        return self.times[-1]
-
-    @property
-    def median(self) -> int:
-        """The median time of this block and the ten blocks before it (BIP 113)."""
-        return sorted(self.times)[len(self.times) // 2]
+    def txs(self) -> tuple[Tx, ...]:
+        """The block's transactions, the coinbase first."""
+        return self.stored or (idle_coinbase(self.height),)
 
     @property
     def previous(self) -> BlockHash:
@@ -83,8 +89,8 @@ def genesis() -> Block:
         "c112de5c384df7ba0b8d578a4c702b6bf11d5fac00000000"
     )
     tx, time = Tx.parse(reward), 1_296_688_602
-    header = header_of(1, BlockHash(bytes(32)), [tx.txid], time) + (2).to_bytes(4, "little")
-    return Block(header, REGTEST.genesis_hash, 0, (time,), 0, (tx,), ())
+    header = _HEADER.pack(1, bytes(32), tx.txid, time, _BITS, 2)
+    return Block(header, REGTEST.genesis_hash, 0, time, time, 0, (tx.txid,), (tx,), ())
 
 
 def subsidy(height: int) -> int:
@@ -95,36 +101,73 @@ def subsidy(height: int) -> int:
 def coinbase(height: int, sats: int, script: bytes, txs: Sequence[Tx]) -> Tx:
     """Return the transaction that pays a block's reward, and commits to the witnesses of `txs`."""
     outputs, written = _outputs(sats, script, *map(wtxid, txs))
-    # The height makes the transaction unique (BIP 34). OP_0 pads the script to its 2-byte minimum.
-    tag = number(height) + (bytes([Op.OP_0]) if height <= 16 else b"")
-    locktime = height - 1
-    raw = b"".join((_BEGINNING, cs(tag), written, locktime.to_bytes(4, "little")))
+    tag = _tag(height)
     # Skip the checks of `Tx(...)`, which double the time: test networks mine years of blocks.
     reward = Tx.__new__(Tx)
-    inputs = (TxIn(NULL, tag, 0xFFFFFFFE, _RESERVED),)
-    vars(reward).update(
-        version=2, inputs=inputs, outputs=outputs, locktime=locktime, txid=Txid(hash256(raw))
-    )
+    inputs, txid = (TxIn(NULL, tag, 0xFFFFFFFE, _RESERVED),), _txid(height, tag, written)
+    vars(reward).update(version=2, inputs=inputs, outputs=outputs, locktime=height - 1, txid=txid)
     return reward
 
 
-def header_of(version: int, previous: BlockHash, txids: Sequence[Txid], time: int) -> bytes:
-    """Return a header without its last field, the nonce."""
-    return _HEADER.pack(version, previous, _merkle_root(txids), time, REGTEST.pow_limit_bits)
+def idle_coinbase(height: int) -> Tx:
+    """Return the only transaction of an idle block."""
+    return coinbase(height, 0, NOBODY, ())
 
 
-def work(header: bytes) -> tuple[bytes, BlockHash]:
-    """Find the first nonce with enough work. Returns the header and its hash.
+def idle_txids(heights: range) -> list[Txid]:
+    """Return the txid of `idle_coinbase()` for each height. This creates no transactions."""
+    _, written = _outputs(0, NOBODY)
+    return [_txid(height, _tag(height), written) for height in heights]
 
-    This takes two attempts on average.
+
+def _tag(height: int) -> bytes:
+    """Return the script of a coinbase's input."""
+    # The height makes the transaction unique (BIP 34). OP_0 pads the script to its 2-byte minimum.
+    return number(height) if height > 16 else number(height) + bytes([Op.OP_0])
+
+
+def _txid(height: int, tag: bytes, outputs: bytes) -> Txid:
+    """Return the txid of a coinbase. `outputs` is the second result of `_outputs()`."""
+    locktime = (height - 1).to_bytes(4, "little")
+    return Txid(hash256(_BEGINNING[len(tag)] + tag + outputs + locktime))
+
+
+def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int], list[int]]:
+    """Return the times and the median times of the blocks that follow the chain `before`.
+
+    `nows` has the clock's time for each block. A block gets a later time if the median demands it.
     """
-    nonce = 0
-    while True:
-        whole = header + nonce.to_bytes(4, "little")
-        found = hash256(whole)
-        if int.from_bytes(found, "little") <= _TARGET:
-            return whole, BlockHash(found)
-        nonce += 1
+    recent, median = [block.time for block in before[-SPAN:]], before[-1].median
+    times, medians = [], []
+    for now in nows:
+        recent.append(now if now > median else median + 1)
+        del recent[:-SPAN]
+        median = sorted(recent)[len(recent) // 2]
+        times.append(recent[-1])
+        medians.append(median)
+    return times, medians
+
+
+def work(
+    previous: bytes, roots: Sequence[bytes], times: Sequence[int]
+) -> tuple[list[bytes], list[BlockHash]]:
+    """Return consecutive headers with these Merkle roots and times, and their hashes.
+
+    Each header has the first nonce with enough work. That takes two attempts on average.
+    """
+    headers, hashes = [], []
+    for root, time in zip(roots, times, strict=True):
+        nonce = 0
+        while True:
+            header = _HEADER.pack(VERSION, previous, root, time, _BITS, nonce)
+            found = hash256(header)
+            if found[::-1] <= _TARGET:
+                break
+            nonce += 1
+        headers.append(header)
+        hashes.append(BlockHash(found))
+        previous = found
+    return headers, hashes
 
 
 def wtxid(tx: Tx) -> Txid:
@@ -132,7 +175,8 @@ def wtxid(tx: Tx) -> Txid:
     return Txid(hash256(tx.serialize()))
 
 
-def _merkle_root(hashes: Sequence[Txid]) -> bytes:
+def merkle_root(hashes: Sequence[Txid]) -> bytes:
+    """Return the root of the Merkle tree over these hashes."""
     if len(hashes) == 1:
         return hashes[0]
     return merkle_root_of(hashes[0], 0, merkle_branch(hashes, 0))
@@ -140,15 +184,15 @@ def _merkle_root(hashes: Sequence[Txid]) -> bytes:
 
 def _commitment(wtxids: Iterable[Txid]) -> TxOut:
     """Return a coinbase's commitment to the witnesses of all other transactions (BIP 141)."""
-    root = _merkle_root([Txid(bytes(32)), *wtxids])
+    root = merkle_root([Txid(bytes(32)), *wtxids])
     return TxOut(0, op_return(b"\xaa\x21\xa9\xed" + hash256(root + bytes(32))))
 
 
 _RESERVED = (bytes(32),)
 """The witness of each coinbase (BIP 141)."""
 
-_BEGINNING = b"\x02\0\0\0\x01" + NULL.serialize()
-"""The bytes of a coinbase before the script of its input."""
+_BEGINNING = [b"\x02\0\0\0\x01" + NULL.serialize() + bytes([size]) for size in range(6)]
+"""The bytes of a coinbase before the script of its input, by the length of that script."""
 
 
 @lru_cache(maxsize=16)

@@ -143,19 +143,17 @@ class Calls:
         """Return a transaction from the mempool or any block, or only from block `blockhash`."""
         name = Txid(read_hash(txid))
         entry = self._mempool.entries.get(name)
-        found: tuple[Tx, Block | None] | None = self._chain.places.get(name)
-        if blockhash is not None:
-            there = self._block(blockhash)
-            found = next(((tx, there) for tx in there.txs if tx.txid == name), None)
-        elif entry is not None:
-            found = entry.tx, None
-        if found is None:
+        block = self._chain.places.get(name) if blockhash is None else self._block(blockhash)
+        if blockhash is None and entry is not None:
+            tx, block = entry.tx, None
+        elif block is not None and name in block.txids:
+            tx = block.txs[block.txids.index(name)]
+        else:
             raise CallError(
                 -5,
                 "No such mempool or blockchain transaction. "
                 "Use gettransaction for wallet transactions.",
             )
-        tx, block = found
         if not verbosity:
             return tx.serialize().hex()
         told = answers.transaction(tx)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import count, takewhile
 from typing import Self
 
 from grail.bitcoin.script import Op
@@ -10,12 +11,13 @@ from grail.bitcoin.spv import is_coinbase
 from grail.bitcoin.tx import Tx
 from grail.types import BlockHash, OutPoint, Txid
 from grail_devnet.local.node.blocks import (
-    VERSION,
     Block,
     Coin,
+    block_times,
     coinbase,
     genesis,
-    header_of,
+    idle_txids,
+    merkle_root,
     subsidy,
     work,
 )
@@ -36,19 +38,16 @@ REWARD_WEIGHT = 1_000
 
 _RETURN = bytes([Op.RETURN])
 
-_SPAN = 11
-"""Number of blocks from which a median time is computed."""
-
 
 class Chain:
-    """Blocks, coins and branches. Every change adds or removes one block at the tip."""
+    """Blocks, coins and branches. Every change adds or removes blocks at the tip."""
 
     def __init__(self) -> None:
         first = genesis()
         self.blocks = [first]
         self.known = {first.hash: first}
         self.coins: dict[OutPoint, Coin] = {}  # nobody can spend the reward of the first block
-        self.places: dict[Txid, tuple[Tx, Block]] = {}
+        self.places: dict[Txid, Block] = {}
         self._tops = {first.hash: first}
         self._invalid: dict[BlockHash, Block] = {}
 
@@ -78,20 +77,45 @@ class Chain:
 
         Raises `Rejected` if the new block is identical to one that was invalidated before.
         """
-        tip = self.blocks[-1]
-        height, time = tip.height + 1, max(now, tip.median + 1)
+        height = len(self.blocks)
         every = (coinbase(height, subsidy(height) + fees, script, txs), *txs)
-        header, name = work(header_of(VERSION, tip.hash, [tx.txid for tx in every], time))
-        if name in self.known:
+        self._mine([tuple([tx.txid for tx in every])], [every], [now])
+        return self.tip
+
+    def extend_empty(self, script: bytes, nows: Sequence[int]) -> None:
+        """Do the same as `extend()` without transactions, once for each time in `nows`.
+
+        Once the reward is 0 sats, it goes to `NOBODY`, and the blocks are idle (see `Block`).
+        """
+        heights = range(len(self.blocks), len(self.blocks) + len(nows))
+        paid = [coinbase(each, subsidy(each), script, ()) for each in takewhile(subsidy, heights)]
+        idle = idle_txids(heights[len(paid) :])
+        txids = [(tx.txid,) for tx in paid] + [(txid,) for txid in idle]
+        self._mine(txids, [(tx,) for tx in paid] + [()] * len(idle), nows)
+
+    def _mine(
+        self,
+        txids: Sequence[tuple[Txid, ...]],
+        stored: Sequence[tuple[Tx, ...]],
+        nows: Sequence[int],
+    ) -> None:
+        """Add blocks. Each argument has one item for each block; see `Block` for the first two."""
+        if not nows:
+            return
+        first, tip = len(self.blocks), self.tip
+        times, medians = block_times(self.blocks, nows)
+        headers, hashes = work(tip.hash, list(map(merkle_root, txids)), times)
+        if hashes[0] in self.known:  # if it is new, its descendants are new too
             raise Rejected("duplicate-invalid")
-        times = (*tip.times[1 - _SPAN :], time)
-        spent = self._spend(every, height)
-        block = Block(header, name, height, times, len(self.known), every, spent)
-        self.known[name] = block
+        spent = [self._spend(txs, at) if txs else () for at, txs in enumerate(stored, first)]
+        heights, numbers = count(first), count(len(self.known))
+        new = list(
+            map(Block, headers, hashes, heights, times, medians, numbers, txids, stored, spent)
+        )
+        self.known.update(zip(hashes, new, strict=True))
         self._tops.pop(tip.hash, None)
-        self._tops[name] = block
-        self._put(block)
-        return block
+        self._tops[hashes[-1]] = new[-1]
+        self._put(new)
 
     def check(self, txs: Sequence[Tx]) -> None:
         """Raise `Rejected` unless the next block may contain exactly these transactions.
@@ -149,10 +173,11 @@ class Chain:
                     self.coins[OutPoint(tx.txid, vout)] = Coin(output, height, index == 0)
         return tuple(spent)
 
-    def _put(self, block: Block) -> None:
-        self.blocks.append(block)
-        for tx in block.txs:
-            self.places[tx.txid] = tx, block
+    def _put(self, blocks: Sequence[Block]) -> None:
+        self.blocks += blocks
+        for block in blocks:
+            for txid in block.txids:
+                self.places[txid] = block
 
     # ---- branches
 
@@ -169,7 +194,7 @@ class Chain:
     def put_back(self, block: Block) -> None:
         """Add a known block again on top of the tip, which must be the block's parent."""
         self._spend(block.txs, block.height)
-        self._put(block)
+        self._put([block])
 
     def invalidate(self, block: Block) -> None:
         """Mark a block as invalid, so that the chain never follows a branch with this block."""

@@ -10,16 +10,17 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable
+from itertools import takewhile
 from typing import TypeVar
 
 import anyio
 
-from grail.bitcoin.node import OUT_OF_RANGE, Node
+from grail.bitcoin.node import OUT_OF_RANGE, IdleBlocks, Node
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError, Unavailable
 from grail.types import BlockHash
 from grail_devnet.local.node.bitcoin import Bitcoin
-from grail_devnet.local.node.blocks import Block
+from grail_devnet.local.node.blocks import Block, idle_coinbase
 from grail_devnet.local.node.calls import Calls, answer
 
 T = TypeVar("T")
@@ -118,10 +119,11 @@ class MemoryLine:
 
         def read(bitcoin: Bitcoin) -> list[Block]:
             self._check_up("getblock")
-            heights, blocks = range(first, last + 1), bitcoin.chain.blocks
-            if heights and not 0 <= first <= last < len(blocks):
+            if first > last:
+                return []
+            if first < 0 or last > bitcoin.chain.tip.height:
                 raise NodeError("getblockhash: Block height out of range", code=OUT_OF_RANGE)
-            return [blocks[height] for height in heights]
+            return bitcoin.chain.blocks[first : last + 1]
 
         return self.use(read)
 
@@ -187,6 +189,13 @@ class NodeHere(Node):
     async def headers(self, first: int, last: int) -> list[bytes]:
         """Do the same as `Node.headers()`."""
         return [block.header for block in self._blocks(first, last)]
+
+    async def idle_blocks(self, first: int, last: int) -> IdleBlocks | None:
+        """Do the same as `Node.idle_blocks()`."""
+        if first > last or self._blocks(first, first)[0].stored:
+            return None
+        idle = list(takewhile(lambda block: not block.stored, self._blocks(first, last)))
+        return IdleBlocks([b.hash for b in idle], [b.txids for b in idle], idle_coinbase)
 
     async def blocks(self, first: int, last: int) -> list[tuple[BlockHash, list[Tx]]]:
         """Do the same as `Node.blocks()`."""
