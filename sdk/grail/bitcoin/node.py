@@ -541,6 +541,7 @@ class NodeSync(Face[Node]):
     getblock_txids = blocking(Node.getblock_txids)
     getblock_transactions = blocking(Node.getblock_transactions)
     blocks = blocking(Node.blocks)
+    idle_blocks = blocking(Node.idle_blocks)
     waitfornewblock = blocking(Node.waitfornewblock)
     invalidateblock = blocking(Node.invalidateblock)
     reconsiderblock = blocking(Node.reconsiderblock)
