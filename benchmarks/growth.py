@@ -113,7 +113,8 @@ def blocks(net: LocalConnection, many: int, timed: Timed) -> None:
     alice, bob = net.wallet("alice"), net.wallet("bob")
     with timed("travel, and issue"):
         net.travel(many)
-        alice.issue(1_000, "GOLD")  # operators read the new blocks before they sign
+        alice.issue(1_000, "GOLD")
+        mine(net)  # hosts read new headers once a second; a short journey would end before that
     with timed("mine one"):
         net.mine()
     with timed("pay"):
