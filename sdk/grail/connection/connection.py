@@ -52,6 +52,7 @@ from grail.wallet.account import Account, check_name
 from grail.wallet.names import Pool, Token
 from grail.wallet.payee import Payee, all_names, namesakes, wallet_names
 from grail.wallet.seed_words import read_words
+from grail.wallet.shortlist import Shortlist
 
 if TYPE_CHECKING:
     from grail.connection.charms_view import CharmsView
@@ -244,6 +245,7 @@ class Connection(Shown, StaysHere):
         self._shown = shown
         self._wallets: dict[str, Wallet] = {}
         self._page: Page | None = None
+        self._faucet_coins = Shortlist(session.ledger)  # the faucet has a coin for each block
         self.labels = session.labels
         self.keystore = Keystore(AsyncKeystore(session), portal)
 
@@ -397,7 +399,8 @@ class Connection(Shown, StaysHere):
     def faucet(self, to: Payee, sats: int, *, once: str | None = None) -> Receipt:
         """Let the devnet's faucet pay sats, and mine a block that confirms the payment."""
         sats = whole(sats)
-        faucet = self._opened(self.session.faucet())
+        payer = AsyncWallet(self.session, self.session.faucet(), shown=self._shown)
+        faucet = Wallet(payer.with_shortlist(self._faucet_coins), self.portal)
         for attempt in range(FAUCET_TRIES):
             try:
                 receipt = faucet.pay(sats, to, once=once)

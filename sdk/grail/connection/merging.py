@@ -14,6 +14,7 @@ from grail.submission.paid_once import intent_of, key_of
 from grail.submission.receipt import Receipt, Receipts
 from grail.submission.sender import Sender
 from grail.wallet.coins import MOST_COINS, Coin, plain
+from grail.wallet.shortlist import Shortlist
 
 WHAT = "merge"
 
@@ -43,7 +44,9 @@ class Merging:
         if done and self.once is not None:
             return done
         purse = self.sender.session.purse(self.sender.account.script)
-        coins = self._worth_merging(purse)
+        coins, for_fees = self._worth_merging(purse), Shortlist(self.sender.session.ledger)
+        if self.token is not None:
+            for_fees.fill(purse.coins)
         for start in range(0, len(coins), MOST_COINS):
             batch = coins[start : start + MOST_COINS]
             if len(batch) == 1:
@@ -54,7 +57,7 @@ class Merging:
                 if not done:
                     raise
                 break
-            done.append(await self._merge(batch, len(done)))
+            done.append(await self._merge(batch, len(done), for_fees))
         return done
 
     async def _earlier(self) -> Receipts:
@@ -105,7 +108,7 @@ class Merging:
             draft.change = Payment(purse.keep_at, sum(coin.sats for coin in batch))
         return draft
 
-    async def _merge(self, batch: Sequence[Coin], number: int) -> Receipt:
+    async def _merge(self, batch: Sequence[Coin], number: int, for_fees: Shortlist) -> Receipt:
         total = sum(coin.sats for coin in batch)
 
         def build(purse: Purse) -> Assembled:
@@ -118,7 +121,7 @@ class Merging:
             return draft.assemble()
 
         details = [batch[0].outpoint.serialize(), len(batch)]
-        return await self.sender.carry_out(
+        return await self.sender.with_shortlist(for_fees).carry_out(
             WHAT,
             [str(self.token)] if self.once else details,
             build,

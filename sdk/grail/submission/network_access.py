@@ -282,12 +282,17 @@ class NetworkAccess:
         height = self.ledger.height + 1
         return [c for c in self.held(script) if c.spendable(height, unconfirmed=False)]
 
-    def held(self, script: bytes) -> list[Coin]:
+    def held(self, script: bytes, among: Sequence[OutPoint] | None = None) -> list[Coin]:
         """Return the coins at a script, except those that are reserved for dropped transactions.
 
-        A transaction that the node dropped reserves its inputs only if it will be sent again.
+        A transaction that the node dropped reserves its inputs only if it will be sent again. With
+        `among`, only these outpoints are looked up.
         """
-        return [c for c in self.ledger.coins(script) if c.outpoint not in self._held_for_resend]
+        if among is None:
+            found = self.ledger.coins(script)
+        else:
+            found = [c for c in map(self.ledger.coin, among) if c and c.output.script == script]
+        return [coin for coin in found if coin.outpoint not in self._held_for_resend]
 
     def change_of_dropped(self, script: bytes) -> list[Coin]:
         """Return the outputs to a script in dropped transactions that will be sent again."""
@@ -311,6 +316,7 @@ class NetworkAccess:
         intent: bytes = b"",
         give_up: bool = False,
         empty: bool = False,
+        among: Sequence[OutPoint] | None = None,
     ) -> Purse:
         """Return the coins with which the owner of a script can pay.
 
@@ -325,6 +331,7 @@ class NetworkAccess:
         - `give_up`: include the coins of unfinished transactions. The new transaction then pays a
           fee rate that is high enough that no unfinished transaction can replace it.
         - `empty`: include only the coins that the new transaction must spend.
+        - `among`: apart from the coins that it must spend, include only coins at these outpoints.
         """
         height = self.ledger.height + 1
         first = self.reserved.must_respend(intent, script)
@@ -334,7 +341,7 @@ class NetworkAccess:
         reserved = self.reserved.coins(intent, give_up=give_up)
         coins, waiting = list[Coin](), list[Coin]()
         own, here = dict[Txid, bool](), set[bytes]()
-        for coin in self.held(script):
+        for coin in self.held(script, among):
             txid = coin.outpoint.txid
             if coin.outpoint in reserved or coin in first:
                 continue

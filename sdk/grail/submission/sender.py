@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from typing import Self
 
 import anyio
 
@@ -27,7 +30,9 @@ from grail.submission.paid_once import intent_of
 from grail.submission.receipt import Receipt, Receipts
 from grail.submission.session import Session
 from grail.submission.unfinished import Unfinished
+from grail.types import OutPoint
 from grail.wallet.account import Account
+from grail.wallet.shortlist import Shortlist
 
 STEPS = 4
 """Number of steps of a call: build, prove, sign, publish."""
@@ -48,6 +53,13 @@ class Sender:
         self.account = account
         self.labels = session.labels
         self._shown = shown
+        self._shortlist: Shortlist | None = None
+
+    def with_shortlist(self, shortlist: Shortlist) -> Self:
+        """Return a copy that lists the wallet only if the shortlist's largest coin cannot pay."""
+        other = copy.copy(self)
+        other._shortlist = shortlist  # noqa: SLF001 -- of the same class
+        return other
 
     async def carry_out(
         self,
@@ -90,6 +102,17 @@ class Sender:
                 return False
             return fee_limit.allows(job.fee, job.psbt.tx.vsize)
 
+        def purse(among: Sequence[OutPoint] | None) -> Purse:
+            return session.purse(
+                script,
+                unconfirmed=unconfirmed,
+                foreign=foreign,
+                intent=intent,
+                give_up=give_up,
+                empty=funded,
+                among=among,
+            )
+
         session, script = self.session, self.account.script
         intent = intent_of(what, details, once)
         give_up, winner, warned = False, "", False
@@ -105,16 +128,7 @@ class Sender:
                     return begun[1]
                 allowed()
                 step("build")
-                purse = session.purse(
-                    script,
-                    unconfirmed=unconfirmed,
-                    foreign=foreign,
-                    intent=intent,
-                    give_up=give_up,
-                    empty=funded,
-                )
-                last = session.configuration.max_unconfirmed
-                built = await ancestor_fees.built(session.ledger, build, purse, fee_limit, last)
+                built = await self._built(build, purse, fee_limit)
                 if not warned:
                     warned = True
                     stopped_calls.warn_of_others(session, script, intent, built)
@@ -160,6 +174,23 @@ class Sender:
             if app is None:
                 return await attempts()
             return await in_turn(session, app, attempts, patience=patience, step=step)
+
+    async def _built(
+        self,
+        build: Callable[[Purse], Assembled],
+        purse: Callable[[Sequence[OutPoint] | None], Purse],
+        fee_limit: FeeLimit,
+    ) -> Assembled:
+        """Build a transaction. `purse` returns the usable coins among some outpoints, or all."""
+        ledger, last = self.session.ledger, self.session.configuration.max_unconfirmed
+        if self._shortlist is not None:
+            with suppress(InsufficientFunds):
+                few = purse(self._shortlist.largest())
+                return await ancestor_fees.built(ledger, build, few, fee_limit, last)
+        whole = purse(None)
+        if self._shortlist is not None:
+            self._shortlist.fill(whole.coins)
+        return await ancestor_fees.built(ledger, build, whole, fee_limit, last)
 
 
 async def _winner(session: Session, tx: Tx, refusal: Refused | NodeError) -> str:

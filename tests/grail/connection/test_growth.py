@@ -15,6 +15,7 @@ import grail
 from grail import Call, Guarded, Owner, PooledApp, Token, action
 from grail.charms.index import MempoolCharms
 from grail.connection import merging
+from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput
 from grail.quorum.pool_queue import Turns
 from grail.types import OutPoint
@@ -146,3 +147,51 @@ def test_each_transaction_of_a_merge_handles_only_its_own_coins(
     assert (
         many <= 4.5 * few
     )  # a little over 4, since a merge reads all its transactions but the last
+
+
+def test_the_faucet_lists_its_coins_once_for_many_wallets(local: LocalConnection) -> None:
+    local.wallet("first")
+    assert coins_read(lambda: [local.wallet(f"user{number}") for number in range(5)]) == []
+
+
+def test_the_faucet_pays_more_than_its_largest_coin(local: LocalConnection) -> None:
+    alice = local.wallet("alice")
+    local.mine(5)
+    largest = max(coin.sats for coin in local.session.usable(local.session.faucet().script))
+    local.faucet(alice, 2 * largest)
+    assert alice.balance().sats == local.funds + 2 * largest
+
+
+def test_the_faucet_leaves_a_listed_coin_to_the_call_that_claimed_it(
+    local: LocalConnection,
+) -> None:
+    alice = local.wallet("alice")
+    [claimed] = local._faucet_coins.largest()
+    with local.session.claims.claiming([claimed]):
+        local.faucet(alice, 1_000)
+    assert local.session.ledger.coin(claimed) is not None
+
+
+def scatter(net: LocalConnection, wallet: Any, many: int) -> Any:
+    """Issue a token, and put each of its units on a coin of its own."""
+    token, session = wallet.issue(many, f"T{wallet.name}").token, net.session
+    net.mine()
+    draft, purse = Draft(session.context()), session.purse(wallet.script)
+    draft.spend_units(purse, token, many)
+    for _ in range(many):
+        draft.pay(wallet.script, CARRIER, {token: 1})
+    draft.fund(purse)
+    net.portal.call(session.complete, "scatter", draft.assemble(), wallet.inner.account)
+    net.mine()
+    return token
+
+
+def test_a_merge_of_tokens_lists_the_wallet_once(
+    local: LocalConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(merging, "MOST_COINS", 4)
+    alice = local.wallet("alice")
+    token = scatter(local, alice, 24)
+    read = [coin for coin in coins_read(lambda: alice.merge(token)) if coin.script == alice.script]
+    assert len(read) == 24 + 1  # and the coin of sats
+    assert [coin.units(token) for coin in alice.coins() if coin.charms] == [4] * 6
