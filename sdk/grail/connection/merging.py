@@ -10,6 +10,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
+from grail.gc_pause import all_stays
 from grail.submission.paid_once import intent_of, key_of
 from grail.submission.receipt import Receipt, Receipts
 from grail.submission.sender import Sender
@@ -57,7 +58,8 @@ class Merging:
                 if not done:
                     raise
                 break
-            done.append(await self._merge(batch, len(done), for_fees))
+            with all_stays():  # the outbox and the ledger keep the transaction
+                done.append(await self._merge(batch, len(done), for_fees))
         return done
 
     async def _earlier(self) -> Receipts:
@@ -121,7 +123,7 @@ class Merging:
             return draft.assemble()
 
         details = [batch[0].outpoint.serialize(), len(batch)]
-        return await self.sender.with_shortlist(for_fees).carry_out(
+        receipt = await self.sender.with_shortlist(for_fees).carry_out(
             WHAT,
             [str(self.token)] if self.once else details,
             build,
@@ -129,3 +131,6 @@ class Merging:
             funded=self.token is None,
             once=self._key(number),
         )
+        if not receipt.earlier:
+            self.sender.session.claims.shrink(batch[0].outpoint)
+        return receipt

@@ -58,8 +58,7 @@ class Claims:
         If the `with` block raises, the claim ends at once. Raises `CoinsTaken` if another call has
         claimed one of the coins. In this case, none of them is claimed.
         """
-        call = f"{os.getpid()} {start_time(os.getpid())} {secrets.token_hex(8)}"
-        _CALLS.add(call)
+        call = _new_call()
         try:
             with self._store.locked():
                 held = self._read()
@@ -71,6 +70,24 @@ class Claims:
             self._release(call)
             raise
         open_payments.at_end(partial(self._release, call))
+
+    def shrink(self, coin: OutPoint) -> None:
+        """Reduce the running call's claim that has this coin to this coin alone.
+
+        Use this after the claim's transaction was published, so that the file stays small during a
+        long call. One coin is enough to show other calls that the transaction's call is running.
+        """
+        call = _new_call()  # a new name, because readers cache the coins of each claim
+        try:
+            # A full disk is ignored: the whole claim then stays.
+            with contextlib.suppress(Unavailable), self._store.locked():
+                held = self._read()
+                old = held.get(str(coin))
+                if old in _CALLS:
+                    others = {text: by for text, by in held.items() if by != old}
+                    self._write(others | {str(coin): call})
+        finally:
+            open_payments.at_end(partial(self._release, call))
 
     def _release(self, call: str) -> None:
         _CALLS.discard(call)
@@ -101,6 +118,13 @@ class Claims:
             self._store.write(CLAIMS, json.dumps({"format": FORMAT, "coins": held}).encode())
         else:
             self._store.remove(CLAIMS)
+
+
+def _new_call() -> str:
+    """Return the name for a new claim, which counts as running until it is released."""
+    call = f"{os.getpid()} {start_time(os.getpid())} {secrets.token_hex(8)}"
+    _CALLS.add(call)
+    return call
 
 
 def _coins_of(call: str, held: Mapping[str, str]) -> frozenset[OutPoint]:

@@ -106,17 +106,21 @@ class UnfinishedFolder:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._read: dict[Txid, Unfinished] = {}
+        self._read: dict[
+            Txid, tuple[bytes, Unfinished]
+        ] = {}  # each file's bytes, and their content
 
     def keep(self, job: Unfinished) -> Txid:
         """Store a transaction, synced to disk. Returns its txid. Raises `Unavailable`."""
-        txid = job.psbt.tx.txid
-        self._store.write(f"{UNFINISHED}/{txid}", job.serialize(), lasting=True)
+        txid, raw = job.psbt.tx.txid, job.serialize()
+        self._store.write(f"{UNFINISHED}/{txid}", raw, lasting=True)
+        self._read[txid] = raw, job
         return txid
 
     def drop(self, txid: Txid) -> None:
         """Delete a transaction that has completed, or can no longer complete."""
         self._store.remove(f"{UNFINISHED}/{txid}")
+        self._read.pop(txid, None)
 
     def get(self, txid: Txid) -> Unfinished | None:
         """Return the unfinished transaction with this txid, or None.
@@ -130,7 +134,8 @@ class UnfinishedFolder:
         if raw is None:
             self._read.pop(txid, None)
             return None
-        if txid not in self._read:
+        known = self._read.get(txid)
+        if known is None or known[0] != raw:
             try:
                 job = Unfinished.parse(raw)
                 fits = job.psbt.tx.txid == txid
@@ -140,8 +145,8 @@ class UnfinishedFolder:
                 raise _damaged(
                     self._store.shown(name), "it holds another transaction than its name says"
                 )
-            self._read[txid] = job
-        return self._read[txid]
+            known = self._read[txid] = raw, job
+        return known[1]
 
     def __iter__(self) -> Iterator[Txid]:
         open_payments.settle()

@@ -5,6 +5,7 @@ These tests count calls of functions. `benchmarks/growth.py` measures the time.
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
@@ -18,6 +19,7 @@ from grail.connection import merging
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput
 from grail.quorum.pool_queue import Turns
+from grail.store import CLAIMS, MemoryStore
 from grail.types import OutPoint
 from grail.wallet.ledger import Tokens
 from grail_devnet.faucet import Faucet
@@ -195,3 +197,45 @@ def test_a_merge_of_tokens_lists_the_wallet_once(
     read = [coin for coin in coins_read(lambda: alice.merge(token)) if coin.script == alice.script]
     assert len(read) == 24 + 1  # and the coin of sats
     assert [coin.units(token) for coin in alice.coins() if coin.charms] == [4] * 6
+
+
+def with_coins(net: LocalConnection, name: str, many: int) -> Any:
+    wallet, faucet = net.wallet(name), Faucet(net.network.node, net.session.faucet())
+    net.portal.call(faucet.pay, [(wallet.address, 20_000)] * (many - 1))
+    return wallet
+
+
+def test_a_merge_writes_the_claim_of_each_coin_once(
+    local: LocalConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(merging, "MOST_COINS", 100)
+    alice, written, write = with_coins(local, "alice", 600), list[int](), MemoryStore.write
+
+    def counted(store: MemoryStore, name: str, data: bytes, *, lasting: bool = False) -> None:
+        if name == CLAIMS:
+            written.append(data.count(b":") // 2)  # the number of coins
+        write(store, name, data, lasting=lasting)
+
+    monkeypatch.setattr(MemoryStore, "write", counted)
+    assert len(alice.merge()) == 6
+    assert local.session.claims.claimed() == set()
+    assert 600 <= sum(written) < 700  # and one coin of each earlier transaction
+
+
+def test_the_garbage_collector_does_not_search_the_transactions_of_a_merge(
+    local: LocalConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Objects that survive its runs trigger full runs, which read all objects of the program."""
+    monkeypatch.setattr(merging, "MOST_COINS", 200)
+    alice, runs = with_coins(local, "alice", 1_000), list[str]()
+    alice.balance()
+    before = gc.get_threshold()
+    gc.set_threshold(700, 10, 10)  # as in a user's program
+    gc.callbacks.append(lambda phase, _: runs.append(phase))
+    try:
+        alice.merge()
+    finally:
+        gc.callbacks.pop()
+        gc.set_threshold(*before)
+    assert runs.count("start") < 20  # 38 if the collector is never paused
+    assert gc.isenabled()

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from grail.errors import CoinsTaken, DecodeError, TooNew
+from grail.open_payments import answered
 from grail.store import CLAIMS, DiskStore
 from grail.submission.claims import Claims
 from grail.types import OutPoint, Txid
@@ -96,3 +97,20 @@ def test_claimed_coins_are_those_of_the_running_calls(store: DiskStore, seed: in
         assert asked.claimed() == set().union(*expected)
     for _, stack in running:
         stack.close()
+
+
+def test_a_shrunk_claim_keeps_one_coin_until_its_call_ends(store: DiskStore) -> None:
+    claims, other = Claims(store), Claims(store)
+
+    @answered
+    def call() -> None:
+        with claims.claiming([ONE, TWO]), claims.claiming([THREE]):
+            assert other.claimed() == {ONE, TWO, THREE}
+        claims.shrink(ONE)
+        assert other.claimed() == claims.claimed() == {ONE, THREE}
+        with pytest.raises(CoinsTaken), other.claiming([ONE, TWO]):
+            pass
+
+    call()
+    assert other.claimed() == set()
+    assert store.read(CLAIMS) is None

@@ -116,3 +116,14 @@ def test_one_that_fails_is_in_no_others_way(folder: UnfinishedFolder) -> None:
         anyio.run(wallet.retry)
     assert asked == txids
     assert list(folder) == txids[:1]
+
+
+def test_own_file_is_not_parsed_again_unless_it_changes(
+    folder: UnfinishedFolder, tmp_path: Path
+) -> None:
+    kept = job()
+    txid = folder.keep(kept)
+    assert folder.get(txid) is kept
+    (tmp_path / "unfinished" / str(txid)).write_bytes(b"\x80")
+    with pytest.raises(DecodeError):
+        folder.get(txid)
