@@ -2,9 +2,11 @@
 
     python benchmarks/growth.py                 everything
     python benchmarks/growth.py coins apps      some of it
+    python benchmarks/growth.py --calls         count calls of functions in place of seconds
 
 The last column is how many times longer the larger network takes. Ten is in proportion; more is a
-fault. Proofs are off: their cost does not depend on the size of the network.
+fault. Proofs are off: their cost does not depend on the size of the network. Counts are almost
+the same in each run, while times vary with the machine's load and with its processor's caches.
 
 Both networks must do the same kinds of work. So the operators audit each block's uses of apps at
 once (`mine`), and a connection begins with empty caches, as in a new process (`empty_caches`).
@@ -14,6 +16,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -192,15 +195,30 @@ SMALL = {coins: 1_000, blocks: 10_000, users: 20, apps: 5, guarded: 100}
 """What is measured, and the smaller size of each."""
 
 
-def measured(what: Callable[[LocalConnection, int, Timed], None], many: int) -> dict[str, float]:
-    """CPU seconds of each step, in a network of its own."""
+def count_calls() -> Callable[[], float]:
+    """Count calls of Python and C functions, here and in new threads. Returns the counter."""
+    calls = 0
+
+    def count(_frame: object, event: str, _argument: object) -> None:
+        nonlocal calls
+        calls += event in ("call", "c_call")
+
+    threading.setprofile(count)
+    sys.setprofile(count)
+    return lambda: calls
+
+
+def measured(
+    what: Callable[[LocalConnection, int, Timed], None], many: int, clock: Callable[[], float]
+) -> dict[str, float]:
+    """How far the clock advances in each step, in a network of its own."""
     spent: dict[str, float] = {}
 
     @contextmanager
     def timed(name: str) -> Iterator[None]:
-        before = time.process_time()
+        before = clock()
         yield
-        spent[name] = time.process_time() - before
+        spent[name] = clock() - before
 
     with grail.local(proofs=False) as net:
         what(net, many, timed)
@@ -212,19 +230,24 @@ def main() -> None:
     names = {what.__name__: what for what in SMALL}
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("what", nargs="*", metavar=f"{{{','.join(names)}}}")
-    chosen = parser.parse_args().what or list(names)
+    parser.add_argument("--calls", action="store_true", help="count calls in place of seconds")
+    given = parser.parse_args()
+    chosen = given.what or list(names)
     for name in chosen:
         if name not in names:
             parser.error(f"got {name!r}, expected {', '.join(names)}")
     with grail.local(proofs=False) as net:  # load all modules first: that is not measured
         guarded(net, 1, lambda _: contextmanager(lambda: (yield))())
+    clock = count_calls() if given.calls else time.process_time
+    shown = "{:12,}" if given.calls else "{:11.3f}s"
     for name in chosen:
         few = SMALL[names[name]]
-        small, large = (measured(names[name], many) for many in (few, 10 * few))
-        print(f"\n{name:24}{few:>10,}{10 * few:>10,}     times")
+        small, large = (measured(names[name], many, clock) for many in (few, 10 * few))
+        print(f"\n{name:24}{few:>12,}{10 * few:>12,}     times")
         for step, before in small.items():
             after = large[step]
-            print(f"  {step:22}{before:9.3f}s{after:9.3f}s{after / before:10.1f}", flush=True)
+            both = shown.format(before) + shown.format(after)
+            print(f"  {step:22}{both}{after / before:10.1f}", flush=True)
 
 
 if __name__ == "__main__":
