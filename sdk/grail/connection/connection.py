@@ -47,10 +47,10 @@ from grail.submission.receipt import Receipt, Receipts, txid_of
 from grail.submission.session import Session
 from grail.sync_calls import Face, Portal, StaysHere, blocking
 from grail.types import Txid
-from grail.user_input import at_a_glance, nearest, whole
+from grail.user_input import nearest, whole
 from grail.wallet.account import Account, check_name
 from grail.wallet.names import Pool, Token
-from grail.wallet.payee import Payee, all_names, namesakes, wallet_names
+from grail.wallet.payee import Payee, all_names, has_wallet, namesakes, wallet_alike, wallet_names
 from grail.wallet.seed_words import read_words
 from grail.wallet.shortlist import Shortlist
 
@@ -300,9 +300,8 @@ class Connection(Shown, StaysHere):
                 if self.funds:
                     self.session.store.write(f"{WALLETS}/{name}{UNFUNDED}", b"")
                 funds = f", with {amount(self.funds)}" if self.funds else ""
-                shape = at_a_glance(name)
-                names = wallet_names(self.session.store, lambda each: at_a_glance(each) == shape)
-                alike = f", not {names[0]}" if names else ""
+                other = wallet_alike(self.session.store, name)
+                alike = f", not {other}" if other else ""
                 notebook.note(f"{name} is a new wallet{funds}{alike}")
             self._wallets[name] = self._opened(found or self.new_account(name))
         self._fund(name)
@@ -359,8 +358,8 @@ class Connection(Shown, StaysHere):
     def existing(self, name: str) -> Wallet:
         """The wallet with this name. Raises `InvalidInput` if there is none."""
         check_name(name)
-        others = wallet_names(self.session.store)
-        if name not in others:
+        if not has_wallet(self.session.store, name):
+            others = wallet_names(self.session.store)
             make = f"make it: grail address --wallet {name}"
             raise InvalidInput(
                 f"no wallet is called {name!r} here",

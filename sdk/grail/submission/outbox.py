@@ -80,6 +80,7 @@ class Outbox:
         self._store = store
         self._sent: dict[Txid, Sent] = {}
         self._why: dict[Txid, str] = {}
+        self._txids: dict[str, Txid] = {}  # by the names of the files, each parsed only once
         self.read()
 
     def read(self) -> None:
@@ -89,15 +90,16 @@ class Outbox:
         payment.
         """
         found: dict[Txid, Sent] = {}
+        known, txids = self._txids, dict[str, Txid]()
         for name in self._store.names(SENT):
-            if len(name) != 64:
+            if name not in known and len(name) != 64:
                 continue  # the name is not a txid
-            txid = Txid.from_hex(name)
+            txid = txids[name] = known[name] if name in known else Txid.from_hex(name)
             if txid in self._sent:
                 found[txid] = self._sent[txid]
             elif (raw := self._store.read(f"{SENT}/{name}")) is not None:  # None if deleted
                 found[txid] = _read(raw, txid, self._store.shown(f"{SENT}/{name}"))
-        self._sent = found
+        self._sent, self._txids = found, txids
         self._why = {txid: why for txid, why in self._why.items() if txid in found}
 
     def __iter__(self) -> Iterator[Sent]:
@@ -132,9 +134,8 @@ class Outbox:
         Raises `Unavailable` if the node is down.
         """
         missing: dict[Txid, Tx] = {}
-        for sent in self:
-            txid = sent.tx.txid
-            fate = self.fate(ledger, txid)
+        for txid in [*ledger.buried(self._sent, depth), *ledger.absent(self._sent)]:
+            sent, fate = self._sent[txid], self.fate(ledger, txid)
             if fate.state == CONFIRMED and fate.depth >= depth:
                 if True not in sent.replaces.values():
                     self.drop(txid)
@@ -201,7 +202,7 @@ class Outbox:
 
     def waiting(self, ledger: Ledger) -> list[Sent]:
         """Return the transactions that wait for room in the mempool, each after its parents."""
-        gone = [s.tx for s in self if not ledger.is_live(s.tx.txid)]
+        gone = [self._sent[txid].tx for txid in ledger.absent(self._sent)]
         dropped = [tx for tx in gone if self.fate(ledger, tx.txid).state == DROPPED]
         waiting: dict[Txid, Sent] = {}
         for txid, tx in parents_first({tx.txid: tx for tx in dropped}).items():

@@ -292,6 +292,8 @@ class Ledger:
 
     def owner_script(self, owner: int) -> bytes | None:
         """The script with this hash; None if never seen. Apps store owners as such hashes."""
+        if owner in self._owners:
+            return self._owners[owner]
         for txs in (self._transactions, self._mempool):
             for txid in txs.keys() - self._owners_of:
                 self._owners_of.add(txid)
@@ -366,6 +368,15 @@ class Ledger:
     def is_live(self, txid: Txid) -> bool:
         """Whether a transaction is in the chain or in the mempool now."""
         return txid in self._heights or txid in self._mempool
+
+    def absent(self, txids: Iterable[Txid]) -> list[Txid]:
+        """Those of these transactions that are neither in the chain nor in the mempool now."""
+        return [txid for txid in txids if txid not in self._heights and txid not in self._mempool]
+
+    def buried(self, txids: Iterable[Txid], depth: int) -> list[Txid]:
+        """Those of these transactions that have at least `depth` confirmations."""
+        heights, highest = self._heights, self.height - depth + 1
+        return [txid for txid in txids if txid in heights and heights[txid] <= highest]
 
     def unconfirmed_ancestors(self, tx: Tx) -> set[Txid]:
         """The unconfirmed ancestors of a transaction."""

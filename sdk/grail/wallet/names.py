@@ -68,6 +68,8 @@ class Labels:
         self._zkbtc = _called("zkBTC", zkbtc)
         self._apps: dict[str, App] = {}
         self._first: dict[App, tuple[int, str]] = {}  # position and text of an app's oldest name
+        self._lower: dict[str, tuple[str, App]] = {}  # by the name in lower case
+        self._raw: bytes | None = None  # the file that `_apps` agrees with
         self.owners: dict[bytes, str] = {}
         """Names by script: those of wallets on this machine, and those of deposits and orders that
         this program made."""
@@ -86,18 +88,27 @@ class Labels:
     def read(self) -> None:
         """Load the names from the store. Raises `DecodeError`."""
         raw = self.store.read(FILE)
+        if self._apps and raw == self._raw:
+            return
         try:
             listed = {} if raw is None else json.loads(raw)
             given = {str(name): _called(name, App.from_text(text)) for name, text in listed.items()}
         except (ValueError, AttributeError, TypeError, RecursionError) as exc:
             raise DecodeError(f"{self.store.shown(FILE)}: not a list of names") from exc
-        self._use({"zkBTC": self._zkbtc, **given})
+        self._use({"zkBTC": self._zkbtc, **given}, raw)
 
-    def _use(self, apps: dict[str, App]) -> None:
+    def _write(self, apps: dict[str, App]) -> None:
+        raw = self._file(apps)
+        self.store.write(FILE, raw)
+        self._use(apps, raw)
+
+    def _use(self, apps: dict[str, App], raw: bytes | None) -> None:
         first: dict[App, tuple[int, str]] = {}
+        lower: dict[str, tuple[str, App]] = {}
         for position, (name, app) in enumerate(apps.items()):
             first.setdefault(app, (position, name))
-        self._apps, self._first = apps, first
+            lower.setdefault(name.lower(), (name, app))
+        self._apps, self._first, self._lower, self._raw = apps, first, lower, raw
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -147,9 +158,7 @@ class Labels:
                 raise InvalidInput(
                     f"the name {name!r} means another token already", hint="choose another name"
                 )
-            apps = {**self._apps, name: _called(name, app)}
-            self.store.write(FILE, self._file(apps))
-            self._use(apps)
+            self._write({**self._apps, name: _called(name, app)})
 
     def pass_on(self, name: str) -> None:
         """Free a name for a newer app. The older app is renamed, such as LOCK to LOCK.1."""
@@ -157,9 +166,9 @@ class Labels:
             self.read()
             numbered = (f"{name[: 15 - len(str(i))]}.{i}" for i in count(1))
             free = next(each for each in numbered if self._held(each) is None)
-            app = self._apps.pop(name)
-            self._use({**self._apps, free: _called(free, app)})
-            self.store.write(FILE, self._file(self._apps))
+            apps = dict(self._apps)
+            apps[free] = _called(free, apps.pop(name))
+            self._write(apps)
 
     def show(self, app: App) -> str:
         """The app's name on this machine, or else its whole id."""
@@ -184,7 +193,7 @@ class Labels:
         )
 
     def _held(self, name: str) -> tuple[str, App] | None:
-        return next((held for held in self._apps.items() if held[0].lower() == name.lower()), None)
+        return self._lower.get(name.lower())
 
     def token(self, which: Token) -> App:
         """The app of a token, given in any form of `Token`. Raises `InvalidInput`."""

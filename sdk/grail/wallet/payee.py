@@ -44,6 +44,21 @@ def wallet_names(store: Store, such: Callable[[str], bool] = lambda _: True) -> 
     return [name for name in named if not _is_copy(store, name)]
 
 
+def has_wallet(store: Store, name: str) -> bool:
+    """Whether `wallet_names` has this name. Reads only the file of this wallet."""
+    listed = f"{name}.json" in store.names(WALLETS)
+    return listed and NAME.fullmatch(name) is not None and not _is_copy(store, name)
+
+
+def wallet_alike(store: Store, name: str) -> str:
+    """The first name of a wallet that looks like `name`, as b0b looks like bob; else empty."""
+    shape = user_input.at_a_glance(name)
+    # Search all file names as one text first, because a machine can have thousands of wallets.
+    if f"/{shape}.json" not in user_input.at_a_glance("/".join(["", *store.names(WALLETS)])):
+        return ""
+    return next(iter(wallet_names(store, lambda each: user_input.at_a_glance(each) == shape)), "")
+
+
 def _is_copy(store: Store, name: str) -> bool:
     """Whether the file is a copy, such as `alice-backup.json`: it names another wallet inside."""
     raw = store.read(f"{WALLETS}/{name}.json")
@@ -122,11 +137,11 @@ def script_of(payee: Payee, store: Store, chain: Chain) -> bytes:
         if len(name) > LONGEST_NAME:
             exc.hint = _of_another_network(address, chain) or exc.hint
             raise
-    names = wallet_names(store)
-    if name in names:
+    if has_wallet(store, name):
         found = Account.find(store, f"{WALLETS}/{name}.json", chain)
         if found is not None:
             return found.script
+    names = wallet_names(store)
     here = f"wallets here: {', '.join(names) or 'none'}; or give an address"
     raise InvalidInput(
         f"no wallet is called {name!a} here{user_input.foreign(name)}",

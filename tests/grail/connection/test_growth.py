@@ -5,6 +5,7 @@ These tests count calls of functions. `benchmarks/growth.py` measures the time.
 
 from __future__ import annotations
 
+import cProfile
 import gc
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -14,14 +15,16 @@ import pytest
 
 import grail
 from grail import Call, Guarded, Owner, PooledApp, Token, action
+from grail.charms.app import script_fe
 from grail.charms.index import MempoolCharms
 from grail.connection import merging
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput
 from grail.quorum.pool_queue import Turns
 from grail.store import CLAIMS, MemoryStore
-from grail.types import OutPoint
-from grail.wallet.ledger import Tokens
+from grail.submission.outbox import Outbox
+from grail.types import OutPoint, Txid
+from grail.wallet.ledger import Ledger, Tokens
 from grail_devnet.faucet import Faucet
 from grail_devnet.local.connection import LocalConnection
 
@@ -239,3 +242,62 @@ def test_the_garbage_collector_does_not_search_the_transactions_of_a_merge(
         gc.set_threshold(*before)
     assert runs.count("start") < 20  # 38 if the collector is never paused
     assert gc.isenabled()
+
+
+def calls_of(owner: Any, name: str, call: Callable[[], object]) -> int:
+    """How often a call uses a function of a module or of a class."""
+    uses, plain = list[None](), getattr(owner, name)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(owner, name, lambda *a, **k: uses.append(None) or plain(*a, **k))
+        call()
+    return len(uses)
+
+
+def test_a_refresh_does_not_examine_payments_that_only_wait_for_blocks(
+    local: LocalConnection,
+) -> None:
+    alice, session = local.wallet("alice"), local.session
+    for _ in range(5):
+        alice.pay(1_000, alice)
+    alice.balance()
+    assert len(list(session.outbox)) == 6
+    for owner, name in ((Outbox, "fate"), (Ledger, "is_live"), (Txid, "from_hex")):
+        only_mempool = 5 if owner is Txid else 0  # the node names its transactions as text
+        assert calls_of(owner, name, lambda: local.height) <= only_mempool + 2
+
+
+def test_a_payment_leaves_the_outbox_exactly_when_it_is_final(local: LocalConnection) -> None:
+    alice, session = local.wallet("alice"), local.session
+    txid = alice.pay(1_000, alice).txid
+    local.mine(session.network.k - 1)
+    assert session.outbox.get(txid) is not None
+    local.mine()
+    assert session.outbox.get(txid) is None
+
+
+def calls_here(call: Callable[[], object], name: str) -> int:
+    """How often a call uses functions of this name in this thread, however they were imported."""
+    with cProfile.Profile() as profile:
+        call()
+    return sum(s.callcount for s in profile.getstats() if getattr(s.code, "co_name", "") == name)
+
+
+def test_other_wallets_are_not_read_to_create_or_to_pay_one(local: LocalConnection) -> None:
+    def work(name: str) -> tuple[int, int, int]:
+        shapes = calls_here(lambda: local.wallet(name), "at_a_glance")
+        paid = calls_of(MemoryStore, "read", lambda: local.wallet(name).pay(1_000, name))
+        return shapes, paid, calls_of(MemoryStore, "read", lambda: local.existing(name))
+
+    first = work("first")
+    for number in range(5):
+        local.wallet(f"user{number}")
+    assert work("last") == first
+
+
+def test_a_known_owner_is_found_without_reading_new_transactions(local: LocalConnection) -> None:
+    alice, ledger = local.wallet("alice"), local.session.ledger
+    assert ledger.owner_script(script_fe(alice.script)) == alice.script
+    bob, read = local.wallet("bob"), len(ledger._owners_of)
+    assert ledger.owner_script(script_fe(alice.script)) == alice.script
+    assert len(ledger._owners_of) == read
+    assert ledger.owner_script(script_fe(bob.script)) == bob.script

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -46,6 +47,12 @@ class Chain:
 
     def is_live(self, txid: Txid) -> bool:
         return txid in self.places
+
+    def absent(self, txids: Iterable[Txid]) -> list[Txid]:
+        return [txid for txid in txids if not self.is_live(txid)]
+
+    def buried(self, txids: Iterable[Txid], depth: int) -> list[Txid]:
+        return [txid for txid in txids if self.confirmations(txid) >= depth]
 
     def ever_seen(self, txid: Txid) -> Tx | None:
         return self.places[txid][0] if txid in self.places else None

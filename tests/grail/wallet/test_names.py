@@ -175,3 +175,16 @@ def test_an_app_is_shown_by_the_first_name_that_fits(seed: int) -> None:
         else:
             labels.give(f"T{number}", dice.choice(apps))
         assert [labels.show(app) for app in apps] == [scanned(app) for app in apps]
+
+
+def test_the_file_is_parsed_only_after_another_program_changed_it(
+    labels: Labels, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    other, parsed, parse = Labels(DiskStore.open(tmp_path), ZKBTC), list[str](), App.from_text
+    monkeypatch.setattr(App, "from_text", lambda text: parsed.append(text) or parse(text))
+    for name in ("A", "B", "C"):
+        assert labels.taken(name) is None
+        labels.give(name, TOKEN)
+    assert parsed == []
+    other.give("D", LOOKALIKE)
+    assert labels.taken("d") == ("D", LOOKALIKE)
