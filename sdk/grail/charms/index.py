@@ -62,7 +62,7 @@ class Unspent:
         self.all: dict[OutPoint, Coin] = {}
         self.at: dict[bytes, dict[OutPoint, Coin]] = {}
         self.holding: dict[App, dict[OutPoint, Coin]] = {}
-        self.of_kind: dict[tuple[App, int], dict[OutPoint, Coin]] = {}
+        self.of_kind: dict[tuple[object, ...], dict[OutPoint, Coin]] = {}
         self.met: dict[int, set[App]] = {}
 
     def add(self, outpoint: OutPoint, coin: Coin) -> None:
@@ -97,10 +97,15 @@ class Unspent:
         return coin
 
 
-def _kinds(coin: Coin) -> Sequence[tuple[App, int]]:
-    if not coin.charms:
-        return ()
-    return [(app, kind) for app, data in coin.charms.items() if (kind := kind_of(data)) is not None]
+def _kinds(coin: Coin) -> Sequence[tuple[object, ...]]:
+    """The keys for `of_kind`: (app, kind) for a state, (app, kind, position, value) for a field."""
+    keys: list[tuple[object, ...]] = []
+    for app, data in coin.charms.items() if coin.charms else ():
+        if (kind := kind_of(data)) is not None:
+            keys.append((app, kind))
+            fields = enumerate(data[1:], 1)
+            keys += [(app, kind, at, value) for at, value in fields if type(value) in (int, bytes)]
+    return keys
 
 
 def _drop(table: dict[K, dict[OutPoint, Coin]], key: K, outpoint: OutPoint) -> None:
@@ -149,10 +154,15 @@ class MempoolCharms:
         """The unspent coins that hold charms of this app."""
         return self._left(*(source.holding.get(app, {}) for source in (self.coins, self.made)))
 
-    def of_kind(self, app: App, kind: int) -> Iterator[tuple[OutPoint, Coin]]:
-        """The unspent coins that hold a state of this app and of this kind."""
-        sources = self.coins, self.made
-        return self._left(*(source.of_kind.get((app, kind), {}) for source in sources))
+    def of_kind(
+        self, app: App, kind: int, having: tuple[int, int | bytes] | None = None
+    ) -> Iterator[tuple[OutPoint, Coin]]:
+        """The unspent coins that hold a state of this app and of this kind.
+
+        `having` is a position in the state, and the number or the bytes that must be there.
+        """
+        key = app, kind, *(having or ())
+        return self._left(*(source.of_kind.get(key, {}) for source in (self.coins, self.made)))
 
     def apps(self) -> set[App]:
         """The apps that have charms on unspent coins."""

@@ -356,6 +356,10 @@ def _check_lookups(view: MempoolCharms) -> None:
             scanned = [at for at, app, data in held if (app, kind_of(data)) == (contract.nft, kind)]
             found = sorted(view.of_kind(contract.nft, kind), key=lambda pair: pair[0])
             assert found == [(at, view.coin(at)) for at in sorted(scanned)]
+            states = {at: view.charms(at)[contract.nft] for at in scanned}
+            for value in (0, 7):
+                having = {at for at, _ in view.of_kind(contract.nft, kind, (1, value))}
+                assert having == {at for at, state in states.items() if state[1:2] == [value]}
 
 
 def _supplies(index: CharmIndex) -> Iterator[int]:
