@@ -257,16 +257,18 @@ class AsyncDeployedApp:
 
     def _or_undone(self) -> AppOnChain:
         """As `now`, but also for an app whose deployment was undone by a reorganisation."""
-        return self.now() if self._guarded() else self._on_chain(None)
+        return self.now() if self._guarded(kind=0) or self._guarded() else self._on_chain(None)
 
     def _on_chain(self, pool: Coin | None) -> AppOnChain:
         tokens = Tokens(self.session.ledger)
         context, shown = self.session.context(), self.labels.show
         return AppOnChain(self.description, self.contract, context, pool, tokens, shown)
 
-    def _guarded(self, kind: int | None = None) -> list[Coin]:
+    def _guarded(
+        self, kind: int | None = None, having: tuple[int, int | bytes] | None = None
+    ) -> list[Coin]:
         scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
-        found = self.session.ledger.holders(self.contract.nft, kind)
+        found = self.session.ledger.holders(self.contract.nft, kind, having)
         return [coin for coin in found if coin.output.script in scripts]
 
     def views(self, chain: AppOnChain) -> CoinViews:
@@ -282,11 +284,10 @@ class AsyncDeployedApp:
                 hint=f"choose from the positions of {self.name}",
             )
         at = 1 + [name for name, _ in held.fields].index("serial")
-        for coin in self._guarded(handle.kind):
-            if coin.charms[self.contract.nft][at] == handle.serial:
-                if handle.seen is not None:
-                    self._check_unchanged(handle.seen, coin)
-                return coin
+        for coin in self._guarded(handle.kind, (at, handle.serial)):
+            if handle.seen is not None:
+                self._check_unchanged(handle.seen, coin)
+            return coin
         raise InvalidInput(
             f"{self.name} has no {held.name} {handle.serial}: it was closed, or never existed",
             hint="choose from app.positions",
@@ -535,11 +536,10 @@ class AsyncDeployedApp:
     def _warn_of_sealed(self, method: Method, arguments: Arguments) -> None:
         """Warn if a coin of the app already stores the seal (hash) of a secret in `arguments`."""
         given = [arguments.private[n] for n, type_ in method.parameters.items() if type_ == "Seal"]
-        for coin in self._guarded() if given else ():
-            kind, *fields = coin.charms[self.contract.nft]
-            held = self.description.coins[kind]
-            seals = [v for v, means in zip(fields, held.means, strict=True) if means == "Seal"]
-            if any(seal.to_bytes(32, "big") in seals for seal in given):
+        seals = [seal.to_bytes(32, "big") for seal in given]
+        for kind, held in enumerate(self.description.coins):
+            places = [at for at, means in enumerate(held.means, 1) if means == "Seal"]
+            if any(self._guarded(kind, (at, seal)) for at in places for seal in seals):
                 warnings.warn(
                     f"{self.name} {method.name}: another {held.name} has the same sealed secret. "
                     "Revealing the secret for one of the two reveals it for both: use a "

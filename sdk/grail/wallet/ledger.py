@@ -278,12 +278,15 @@ class Ledger:
             found |= {output.script for output in after if output.script.startswith(begins)}
         return found
 
-    def holders(self, app: App, kind: int | None = None) -> list[Coin]:
+    def holders(
+        self, app: App, kind: int | None = None, having: tuple[int, int | bytes] | None = None
+    ) -> list[Coin]:
         """The coins, confirmed or not, with a charm of this app.
 
         With `kind`, only the coins whose charm is a state of this kind, without a scan of the rest.
+        `having` narrows these to the states that have a value at a position: (position, value).
         """
-        found = self._view.holding(app) if kind is None else self._view.of_kind(app, kind)
+        found = self._view.holding(app) if kind is None else self._view.of_kind(app, kind, having)
         return sorted((self._coin(at, coin) for at, coin in found), key=place)
 
     def meet(self, script: bytes) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 import grail
-from grail import Call, Guarded, Owner, PooledApp, Token, action
+from grail import Call, Guarded, Owner, PooledApp, Seal, Secret, Token, action
 from grail.charms.app import script_fe
 from grail.charms.index import MempoolCharms
 from grail.connection import merging
@@ -301,3 +301,33 @@ def test_a_known_owner_is_found_without_reading_new_transactions(local: LocalCon
     assert ledger.owner_script(script_fe(alice.script)) == alice.script
     assert len(ledger._owners_of) == read
     assert ledger.owner_script(script_fe(bob.script)) == bob.script
+
+
+class Envelopes(PooledApp):
+    """Keeps seals in coins of their own."""
+
+    class Envelope(Guarded):
+        seal: Seal
+
+    @action
+    def put(self, tx: Call, seal: Seal) -> None:
+        tx.open(self.Envelope(seal=seal))
+
+    @action
+    def drop(self, tx: Call, envelope: Envelope) -> None:
+        tx.close(envelope)
+
+
+def test_seals_and_serials_are_found_without_reading_other_coins(local: LocalConnection) -> None:
+    alice = local.wallet("alice")
+    app = alice.deploy(Envelopes)
+
+    def read(what: Any, *given: object) -> int:
+        local.mine()
+        return len(coins_read(lambda: alice.use(what, *given)))
+
+    put = [read(app.put, Secret(7)) for _ in range(5)]
+    dropped = [read(app.drop, each.serial) for each in app.positions[:4]]
+    assert put[-1] == put[1]
+    assert dropped[-1] == dropped[0]
+    assert len(app.positions) == 1
