@@ -245,7 +245,7 @@ class Connection(Shown, StaysHere):
         self._shown = shown
         self._wallets: dict[str, Wallet] = {}
         self._page: Page | None = None
-        self._faucet_coins = Shortlist(session.ledger)  # the faucet has a coin for each block
+        self._faucet_coins = Shortlist()  # the faucet has a coin for each block
         self.labels = session.labels
         self.keystore = Keystore(AsyncKeystore(session), portal)
 

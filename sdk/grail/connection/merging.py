@@ -45,7 +45,7 @@ class Merging:
         if done and self.once is not None:
             return done
         purse = self.sender.session.purse(self.sender.account.script)
-        coins, for_fees = self._worth_merging(purse), Shortlist(self.sender.session.ledger)
+        coins, for_fees = self._worth_merging(purse), Shortlist()
         if self.token is not None:
             for_fees.fill(purse.coins)
         for start in range(0, len(coins), MOST_COINS):

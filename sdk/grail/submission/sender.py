@@ -185,7 +185,7 @@ class Sender:
         ledger, last = self.session.ledger, self.session.configuration.max_unconfirmed
         if self._shortlist is not None:
             with suppress(InsufficientFunds):
-                few = purse(self._shortlist.largest())
+                few = purse(self._shortlist.largest(ledger))
                 return await ancestor_fees.built(ledger, build, few, fee_limit, last)
         whole = purse(None)
         if self._shortlist is not None:

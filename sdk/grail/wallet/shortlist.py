@@ -16,16 +16,15 @@ class Shortlist:
     missing. So a transaction that cannot pay with `largest()` lists the wallet again.
     """
 
-    def __init__(self, ledger: Ledger) -> None:
-        self._ledger = ledger
+    def __init__(self) -> None:
         self._left: list[OutPoint] = []  # the largest coin is the last
 
     def fill(self, coins: Iterable[Coin]) -> None:
         """Replace the list by the confirmed coins without charms among `coins`."""
         self._left = [coin.outpoint for coin in reversed(plain(coins)) if coin.height is not None]
 
-    def largest(self) -> list[OutPoint]:
+    def largest(self, ledger: Ledger) -> list[OutPoint]:
         """The largest listed coin that is still unspent; an empty list if there is none."""
-        while self._left and self._ledger.coin(self._left[-1]) is None:
+        while self._left and ledger.coin(self._left[-1]) is None:
             self._left.pop()
         return self._left[-1:]

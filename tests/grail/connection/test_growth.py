@@ -171,7 +171,7 @@ def test_the_faucet_leaves_a_listed_coin_to_the_call_that_claimed_it(
     local: LocalConnection,
 ) -> None:
     alice = local.wallet("alice")
-    [claimed] = local._faucet_coins.largest()
+    [claimed] = local._faucet_coins.largest(local.session.ledger)
     with local.session.claims.claiming([claimed]):
         local.faucet(alice, 1_000)
     assert local.session.ledger.coin(claimed) is not None
