@@ -40,7 +40,7 @@ def measure(*, travel: bool) -> dict[str, float]:
         import grail
 
         net = grail.local()
-    from growth import Lockers
+    from growth import Lockers, mine
 
     with timed("a second one"):
         grail.local()
@@ -63,6 +63,7 @@ def measure(*, travel: bool) -> dict[str, float]:
     if travel:
         with timed("a year of blocks"):
             net.travel(YEAR)
+            mine(net)  # until all enclaves have the headers
     return spent
 
 
