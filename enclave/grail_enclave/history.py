@@ -7,6 +7,8 @@ For a transaction with a spell, the charms come from one of these sources:
 - The cache, if the transaction has been checked before.
 - The spell itself, if a quorum signed the transaction. Such a transaction is called an anchor.
 - A full check of the spell. The charms of the transaction's inputs must be known first.
+
+An output after those that the spell lists, such as the change, has no charms and needs no check.
 """
 
 from __future__ import annotations
@@ -154,9 +156,20 @@ class History:
 
     def charms(self, outpoint: OutPoint) -> Mapping[App, Data]:
         """Return the charms of an output. Raises `Refused` HistoryMissing or HistoryInvalid."""
+        if self._is_past(outpoint):
+            return NO_CHARMS
         self.resolve([outpoint.txid])
         held = self._verdicts[outpoint.txid].charms
         return held[outpoint.vout] if outpoint.vout < len(held) else NO_CHARMS
+
+    def sources(self, tx: Tx) -> list[Txid]:
+        """Return the parents of a transaction whose results decide the charms of its inputs."""
+        return [txin.outpoint.txid for txin in tx.inputs if not self._is_past(txin.outpoint)]
+
+    def _is_past(self, outpoint: OutPoint) -> bool:
+        """Return whether an output comes after those that its transaction's spell lists."""
+        item = self._items.get(outpoint.txid)
+        return item is not None and outpoint.vout >= spell.listed(item.tx)
 
     def resolve(self, wanted: Iterable[Txid]) -> None:
         """Find the charms of these transactions. All proofs are verified in one batch.
@@ -196,7 +209,7 @@ class History:
                 continue
             verdict = self._directly(txid)
             if verdict is None:
-                above = [txin.outpoint.txid for txin in self.tx(txid).inputs]
+                above = self.sources(self.tx(txid))
                 below = [each for each in above if each not in self._verdicts and each not in found]
                 if below:
                     stack.extend(below)
@@ -242,7 +255,8 @@ class History:
             made, place = self.tx(txin.outpoint.txid).outputs, txin.outpoint.vout
             if place >= len(made):
                 raise _invalid(txid, f"its input {txin.outpoint} does not exist")
-            held = above[txin.outpoint.txid].charms[place]
+            past = self._is_past(txin.outpoint)
+            held = NO_CHARMS if past else above[txin.outpoint.txid].charms[place]
             coins.append(Coin(made[place].sats, made[place].script, held, None))
         judged = Judge(self._trusted.configuration.network, verify=batch.verify).judge(
             tx, coins, self._bundles, self._trusted.record, height, spell=self._spells[txid]
@@ -250,7 +264,7 @@ class History:
         known = tuple(charms for charms in judged.charms if charms is not None)
         if len(known) != len(judged.charms):
             raise _invalid(txid, str(judged.refusal))
-        return Verdict(known, whole=all(above[i.outpoint.txid].whole for i in tx.inputs))
+        return Verdict(known, whole=all(above[parent].whole for parent in self.sources(tx)))
 
     def _contradicts(self, txid: Txid, verdict: Verdict) -> bool:
         """Return whether a quorum signed the transaction although a full check found it incorrect.

@@ -230,7 +230,7 @@ def spell_invalid(case: RequestCase) -> Spell:
 def history_missing(case: RequestCase) -> Charmed:
     """Step 7: all inputs' charms are known, checked here or vouched for by a quorum's signature."""
     spent, tx = case.got(Spent), case.got(Extracted).tx
-    spent.history.resolve(spent.parents)
+    spent.history.resolve(spent.history.sources(tx))
     return Charmed(
         tuple(
             Prevout(out.sats, out.script, spent.history.charms(txin.outpoint))

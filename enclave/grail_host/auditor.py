@@ -36,7 +36,7 @@ from grail.errors import (
 from grail.requests.evidence import KnownChain, SigningRequest, has_spell
 from grail.requests.frames import HISTORY, MAX_FRAME, Frame
 from grail.requests.full_history import parents_first, parts
-from grail.types import BlockHash, Txid
+from grail.types import BlockHash, OutPoint, Txid
 from grail_host.enclave_line import EnclaveLine
 from grail_host.off_loop import off_loop
 from grail_host.periodic import run_periodically
@@ -189,15 +189,23 @@ class Auditor:
     async def _back(self, tip: Txid) -> dict[Txid, _Step] | None:
         """The unchecked history of a transaction, or None if the transaction is unconfirmed."""
         steps: dict[Txid, _Step] = {}
-        stack, seen = [tip], {tip}
+        listed: dict[Txid, int] = {}  # for each transaction, the outputs that need its history
+        stack = [OutPoint(tip, 0)]
         while stack:
-            txid = stack.pop()
+            spent = stack.pop()
+            txid = spent.txid
             if txid in self._whole:
                 self._whole.move_to_end(txid)
                 continue
+            if txid in steps or (txid in listed and spent.vout >= listed[txid]):
+                continue
             status = await self.node.transaction_status(txid)
             tx = Tx.parse(status.raw)
-            if not has_spell(tx) or is_coinbase(tx):
+            spelled = has_spell(tx) and not is_coinbase(tx)
+            listed[txid] = spell.listed(tx) if spelled else 0
+            if len(listed) > MAX_WALK:
+                raise TooLarge(f"its history has more than {MAX_WALK} transactions")
+            if not spelled or (txid != tip and spent.vout >= listed[txid]):
                 continue
             if status.block is None or not status.confirmations:
                 if txid == tip:
@@ -205,10 +213,7 @@ class Auditor:
                 raise InvalidInput(f"transaction {txid} is in no block")
             above = tuple(dict.fromkeys(txin.outpoint.txid for txin in tx.inputs))
             steps[txid] = _Step(status.block, above)
-            stack += [each for each in above if each not in seen]
-            seen.update(above)
-            if len(seen) > MAX_WALK:
-                raise TooLarge(f"its history has more than {MAX_WALK} transactions")
+            stack += [txin.outpoint for txin in tx.inputs]
         return steps
 
     async def _show(self, judged: Sequence[Txid], steps: dict[Txid, _Step]) -> None:

@@ -10,6 +10,7 @@ from enclave_world import ALICE, BOB, RATE, ROSTER, World, ask, rule, sign, vote
 from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms import history as spell_history
+from grail.charms import spell as spells
 from grail.charms.anchor import check_anchor
 from grail.charms.app import App
 from grail.charms.roster_record import Record
@@ -299,3 +300,19 @@ def test_G13_no_verdict_is_made_without_a_record(settled: World) -> None:
     back.mine_many(3)
     ask(enclave, frames.HEADERS, [header.serialize() for header in back.headers]).unwrap()
     assert sign(enclave, request, votes).refusal is None
+
+
+def test_change_needs_no_history_and_listed_outputs_still_do(settled: World) -> None:
+    """With the last transfer alone, its change is known to be plain; its tokens are not known."""
+    tx = settled.known.transactions[settled.steps[-1].outpoint.txid]  # type: ignore[attr-defined]
+    trusted = settled.enclave().trusted_state()
+    item = TxEvidence.of(tx, settled.known.inclusions[tx.txid])
+    history = History({tx.txid: item}, RequestBundles((), trusted.bundles), trusted)
+    listed = len(spells.parse(tx).outs)
+    assert 0 < listed < len(tx.outputs)
+    for vout in range(listed, len(tx.outputs)):
+        assert history.charms(tx.outpoint(vout)) == {}
+    for vout in range(listed):
+        with pytest.raises(Refused) as refused:
+            history.charms(tx.outpoint(vout))
+        assert refused.value.rule == "HistoryMissing"

@@ -387,6 +387,7 @@ def test_G13_a_flooded_cache_says_what_a_fresh_run_says() -> None:
     assert any(expected.values())
     small = VerdictCache(20_000)
     random.Random(13).shuffle(outpoints)
+    looked(small).resolve([made.swaps[0].txid])  # the first outpoint may need no verdict
     for outpoint in outpoints:
         assert dict(looked(small).charms(outpoint)) == expected[outpoint]
         assert 0 < len(small) < 8 < len(made.swaps)

@@ -253,6 +253,20 @@ def readable(tx: Tx) -> Spell | None:
         return None
 
 
+def listed(tx: Tx) -> int:
+    """The number of first outputs whose charms may depend on the transaction's history.
+
+    These are the outputs that its spell lists, or all outputs if it has no readable spell. A later
+    output, usually the change, has no charms even if the spell is correct. So nobody needs the
+    history to spend that output (docs/protocol.md, section 11). The result is cached.
+    """
+    if "_listed" not in tx.__dict__:
+        found = readable(tx)
+        tx.__dict__["_listed"] = len(tx.outputs if found is None else found.outs)
+    count: int = tx.__dict__["_listed"]
+    return count
+
+
 def _parse(tx: Tx) -> Spell | None:
     index = envelope.one_spell(tx)
     if index is None:

@@ -17,7 +17,8 @@ The evidence has the following transactions, each of them once and in any order:
   an anchor if a quorum signed it, that is, if the operators' common key signed an input at a
   guarded or escrow address. An anchor comes with its `prevouts`, and needs no history. For any
   other transaction with a spell, the evidence also has the transactions that created its inputs.
-  This continues back to anchors, and to transactions without a spell.
+  This continues back to anchors, to transactions without a spell, and to outputs after those that
+  a spell lists, such as the change.
 - The parents of each unconfirmed transaction. An unconfirmed transaction must be an anchor. Each
   parent is either confirmed, and comes with its inclusion, or is an unconfirmed anchor, too.
 
@@ -214,6 +215,15 @@ class KnownChain:
                 outputs.append(parent.outputs[txin.outpoint.vout])
         return tuple(outputs), lacking
 
+    def sources(self, tx: Tx) -> list[Txid]:
+        """Return the parents from which a transaction may get charms, and all unknown parents."""
+        return [
+            spent.txid
+            for spent in (txin.outpoint for txin in tx.inputs)
+            if (parent := self.transactions.get(spent.txid)) is None
+            or spent.vout < spell.listed(parent)
+        ]
+
     def anchored(self, tx: Tx) -> tuple[bool, frozenset[Txid]]:
         """Return whether a transaction is an anchor.
 
@@ -302,19 +312,21 @@ def _walk(
     """
     needed: dict[Txid, tuple[TxOut, ...] | None] = {}
     absent: set[Txid] = set()
-    # Each transaction comes with a flag: True if its history is needed for the charms of its
-    # outputs, False if only the transaction itself is needed.
-    queue = [(txin.outpoint.txid, True) for txin in psbt.tx.inputs]
+    # Each outpoint comes with a flag: True if its charms are needed, False if only its transaction
+    # is needed.
+    queue = [(txin.outpoint, True) for txin in psbt.tx.inputs]
     seen: set[tuple[Txid, bool]] = set()
     while queue:
-        txid, history = queue.pop()
-        if (txid, history) in seen:
-            continue
-        seen.add((txid, history))
+        outpoint, charms = queue.pop()
+        txid = outpoint.txid
         tx = known.transactions.get(txid)
         if tx is None:
             absent.add(txid)
             continue
+        history = charms and outpoint.vout < spell.listed(tx)
+        if (txid, history) in seen:
+            continue
+        seen.add((txid, history))
         needed.setdefault(txid, None)
         if txid in judged:
             continue
@@ -330,5 +342,5 @@ def _walk(
                 needed[txid] = prevouts
         below_history = history and not anchor and has_spell(tx)
         if below_history or not confirmed:
-            queue += [(txin.outpoint.txid, below_history) for txin in tx.inputs]
+            queue += [(txin.outpoint, below_history) for txin in tx.inputs]
     return needed, frozenset(absent)

@@ -56,7 +56,7 @@ def fitted(
     ):
         return request, []
     psbt = Psbt.parse(request.psbt)
-    parents = [txin.outpoint.txid for txin in psbt.tx.inputs]
+    parents = known.sources(psbt.tx)
     order = ancestors((t for t in parents if t in known.inclusions), known, anchored=True)
     shown = list(parts(order, known, request.bundles, most, anchored=True))
     own = named(request.bundles, [psbt.tx])
@@ -64,7 +64,7 @@ def fitted(
 
 
 def ancestors(wanted: Iterable[Txid], known: KnownChain, *, anchored: bool = False) -> list[Txid]:
-    """Return the ancestors that may have a spell, back to where the charms were minted.
+    """Return the ancestors that may have passed charms on, back to where these were minted.
 
     Parents come first. The search begins with `wanted`, which are included. With `anchored`, it
     ends at transactions that a quorum signed. Raises `InvalidInput` if a transaction is unknown.
@@ -77,7 +77,7 @@ def ancestors(wanted: Iterable[Txid], known: KnownChain, *, anchored: bool = Fal
         if not has_spell(tx) or is_coinbase(tx):
             return None
         ends = anchored and known.anchored(tx)[0]
-        return [] if ends else [txin.outpoint.txid for txin in tx.inputs]
+        return [] if ends else known.sources(tx)
 
     return parents_first(wanted, above)
 

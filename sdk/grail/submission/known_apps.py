@@ -168,5 +168,4 @@ async def _answers(hosts: HostTransport, body: bytes, vk: bytes) -> AsyncIterato
 
 def needed_bundles(known: Mapping[bytes, Bundle], txs: Iterable[Tx]) -> tuple[bytes, ...]:
     """Return the known bundles that operators need to check these transactions."""
-    wanted = vks(txs)
-    return tuple(sorted(bundle.serialize() for vk, bundle in known.items() if vk in wanted))
+    return tuple(sorted(known[vk].serialize() for vk in vks(txs) if vk in known))

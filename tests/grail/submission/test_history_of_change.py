@@ -1,0 +1,54 @@
+"""Plain change brings no history with it, however many spells the wallet has paid for before."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+import pytest
+
+import grail
+from grail.requests.evidence import SigningRequest, has_spell
+from grail.submission import session
+
+pytestmark = pytest.mark.devnet
+
+
+def test_requests_and_audits_leave_out_the_spells_that_only_gave_change(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    with grail.local(proofs=False) as net:
+        alice, bob = net.wallet("alice"), net.wallet("bob")
+        for name in ("GOLD", "SILVER"):
+            bob.issue(10**6, name)
+            net.mine()
+        bob.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
+        net.mine()
+        bob.transfer("GOLD", 10_000, alice)
+        net.mine()
+        issued = []
+        for number in range(6):  # each issue spends the change of the one before
+            issued.append(alice.issue(1, f"T{number}").txid)
+            net.mine()
+        shown, collect = set(), session.collect
+
+        async def noted(job: Any, *given: Any, **named: Any) -> Any:
+            evidence = SigningRequest.parse(job.proposal.body).evidence
+            shown.update(item.tx.txid for item in evidence if has_spell(item.tx))
+            return await collect(job, *given, **named)
+
+        monkeypatch.setattr(session, "collect", noted)
+        first = alice.swap("POOL", "GOLD", 1_000)
+        assert shown & set(issued) == {issued[-1]}
+
+        net.mine()
+        bob.swap("POOL", "GOLD", 1_000)  # names the first swap as an anchor, which hosts audit
+        audited = 0
+        for operator in net.network.operators:
+            net.portal.call(operator.host.service.conflicts.look)
+            net.portal.call(operator.host.service.auditor.look)
+            trusted = operator.line.enclave.trusted_state()
+            known = partial(trusted.verdicts.known, on_chain=trusted.headers.height_of)
+            audited += bool(known(first.txid) and known(first.txid).whole)
+            assert not any(map(known, issued))
+        assert audited >= net.session.configuration.quorum
