@@ -40,7 +40,7 @@ def measure(*, travel: bool) -> dict[str, float]:
         import grail
 
         net = grail.local()
-    from growth import Lockers, mine
+    from growth import Lockers
 
     with timed("a second one"):
         grail.local()
@@ -61,9 +61,9 @@ def measure(*, travel: bool) -> dict[str, float]:
     with timed("undo"), net.undo():
         pass
     if travel:
-        with timed("a year of blocks"):
+        with timed("a year of blocks, and a use"):
             net.travel(YEAR)
-            mine(net)  # until all enclaves have the headers
+            alice.use(app.lock, 10)  # operators read the new blocks before they sign
     return spent
 
 
