@@ -91,7 +91,7 @@ def test_the_program_makes_the_witness(prover: groth16.Prover) -> None:
 
 
 def test_Z21_two_proofs_of_one_witness_differ(prover: groth16.Prover) -> None:
-    """r and s are fresh: A, B and C all change."""
+    """The randomness is fresh: A, B and C all change."""
     proofs = [prover.prove([5, 6, 3, 11]).proof for _ in range(8)]
     for start, end in ((0, 32), (32, 96), (96, 128)):
         assert len({proof[start:end] for proof in proofs}) == 8

@@ -1,8 +1,8 @@
 //! From a witness to a proof (Groth16, ePrint 2016/260, section 3.2).
 
-use ark_bn254::{Bn254, Fr, G1Projective};
+use ark_bn254::{Bn254, Fr, G1Projective, G2Affine, G2Projective};
 use ark_ec::CurveGroup;
-use ark_ff::{FftField, Field, UniformRand};
+use ark_ff::{FftField, Field, UniformRand, Zero};
 use ark_groth16::Proof;
 use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
 use rand::rngs::OsRng;
@@ -95,6 +95,28 @@ impl Prover {
     }
 }
 
+/// Makes a proof without randomness (r = s = 0 in the paper) into one that hides the witness.
+///
+/// The result is uniform among all valid proofs of the statement, like a proof with random r and s
+/// (Baghery, Kohlweiss, Siim, Volkhov, ePrint 2020/811). But it needs no sum for B in G1, which
+/// saves an eighth of the work. None if A is the identity, which no factor hides; only a key that
+/// was made for that purpose gives such an A.
+fn randomized(
+    a: G1Projective,
+    b: G2Projective,
+    c: G1Projective,
+    delta: G2Affine,
+) -> Option<Proof<Bn254>> {
+    // fresh for every proof: two proofs that shared them would give the witness away (Z21)
+    let (factor, s) = (Fr::rand(&mut OsRng), Fr::rand(&mut OsRng));
+    let inverse = factor.inverse()?;
+    (!a.is_zero()).then(|| Proof {
+        a: (a * factor).into_affine(),
+        b: ((b + delta * s) * inverse).into_affine(),
+        c: (c + a * s).into_affine(),
+    })
+}
+
 /// A proof from its sums, and its public inputs; `h` makes the scalars of the key's H from the
 /// constant and the public wires.
 ///
@@ -104,14 +126,12 @@ pub fn assemble(
     wires: &[Fr],
     h: impl FnOnce(&[Fr]) -> Vec<Fr> + Send,
 ) -> Outcome<Option<(Proof<Bn254>, Vec<Fr>)>> {
-    // fresh for every proof: two proofs that shared them would give the witness away (Z21)
-    let (r, s) = (Fr::rand(&mut OsRng), Fr::rand(&mut OsRng));
     let (public, _) = wires
         .split_at_checked(key.vk.vk.gamma_abc_g1.len())
         .ok_or_else(|| Fault::input("witness: no wires"))?;
     let instance = public.len();
     let scalars = Scalars::new(wires);
-    let ((b_g2, l_h), (a, b_g1)) = join(
+    let ((b, l_h), a) = join(
         || {
             join(
                 || multi_scalar_product(&key.b_g2, &scalars),
@@ -121,24 +141,44 @@ pub fn assemble(
                 },
             )
         },
-        || {
-            join(
-                || multi_scalar_product(&key.a, &scalars),
-                || multi_scalar_product(&key.b_g1, &scalars),
-            )
-        },
+        || multi_scalar_product(&key.a, &scalars),
     );
-    let a = a + key.vk.vk.alpha_g1 + key.delta_g1 * r;
-    let b_g1 = b_g1 + key.beta_g1 + key.delta_g1 * s;
-    let b_g2 = b_g2 + key.vk.vk.beta_g2 + key.vk.vk.delta_g2 * s;
-    let c: G1Projective = l_h + a * s + b_g1 * r - key.delta_g1 * (r * s);
-    let proof: Proof<Bn254> = Proof {
-        a: a.into_affine(),
-        b: b_g2.into_affine(),
-        c: c.into_affine(),
+    let vk = &key.vk.vk;
+    let Some(proof) = randomized(a + vk.alpha_g1, b + vk.beta_g2, l_h, vk.delta_g2) else {
+        return Ok(None);
     };
     let publics = public.get(1..).unwrap_or_default().to_vec();
     let holds = |proof: &CheckedProof| check(&key.vk, &publics, proof).is_ok();
     let proof = CheckedProof::new(proof).filter(holds);
     Ok(proof.map(|proof| (proof.points, publics)))
+}
+
+#[cfg(test)]
+mod tests {
+    use ark_ec::pairing::Pairing;
+
+    use super::*;
+
+    #[test]
+    fn a_randomized_proof_holds_as_before_and_shares_no_point_with_another() {
+        let rng = &mut OsRng;
+        let (a, b) = (G1Projective::rand(rng), G2Projective::rand(rng));
+        let (c, delta) = (G1Projective::rand(rng), G2Affine::rand(rng));
+        let before = Bn254::pairing(a, b) - Bn254::pairing(c, delta);
+        let draw = || randomized(a, b, c, delta).expect("A is not the identity");
+        let (one, other) = (draw(), draw());
+        for proof in [&one, &other] {
+            let after = Bn254::pairing(proof.a, proof.b) - Bn254::pairing(proof.c, delta);
+            assert_eq!(after, before);
+            // a guess of the witness gives a and b; their pairing must not confirm the guess
+            assert_ne!(Bn254::pairing(proof.a, proof.b), Bn254::pairing(a, b));
+        }
+        assert!(one.a != other.a && one.b != other.b && one.c != other.c);
+    }
+
+    #[test]
+    fn no_proof_shows_that_a_is_the_identity() {
+        let (b, c) = (G2Projective::rand(&mut OsRng), G1Projective::zero());
+        assert!(randomized(G1Projective::zero(), b, c, b.into_affine()).is_none());
+    }
 }

@@ -26,14 +26,8 @@ pub const POINTS_PER_TASK: usize = 64;
 pub struct Bases {
     /// The prepared verifying key.
     pub vk: PreparedKey,
-    /// beta in G1.
-    pub beta_g1: G1Affine,
-    /// delta in G1.
-    pub delta_g1: G1Affine,
     /// Over all wires.
     pub a: Query<g1::Config>,
-    /// Over all wires.
-    pub b_g1: Query<g1::Config>,
     /// Over all wires.
     pub b_g2: Query<g2::Config>,
     /// Over the private wires, then over the powers of tau: L and H, whose sums are only used
@@ -101,19 +95,17 @@ impl Bases {
             gamma_abc_g1: list(&mut raw, "IC", system.instance())?,
         };
         check_key(&vk, system.publics())?;
-        let (beta_g1, delta_g1) = (single(&mut raw)?, single(&mut raw)?);
+        // the prover needs neither beta, delta nor B in G1 (see `prover::randomized`)
+        let _: (G1Affine, G1Affine) = (single(&mut raw)?, single(&mut raw)?);
         let a = list(&mut raw, "A", system.wires)?;
-        let b_g1 = list(&mut raw, "B in G1", system.wires)?;
+        list::<g1::Config>(&mut raw, "B in G1", system.wires)?;
         let b_g2 = list(&mut raw, "B in G2", system.wires)?;
         let h = list(&mut raw, "H", domain - 1)?;
         let l = list(&mut raw, "L", system.wires - system.instance())?;
         raw.end()?;
         Ok(Self {
             vk: vk.into(),
-            beta_g1,
-            delta_g1,
             a: Query::new(a),
-            b_g1: Query::new(b_g1),
             b_g2: Query::new(b_g2),
             l_h: Query::new([l, h].concat()),
         })

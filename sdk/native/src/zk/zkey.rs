@@ -62,10 +62,8 @@ struct Header {
     publics: usize,
     domain: usize,
     alpha_g1: G1Affine,
-    beta_g1: G1Affine,
     beta_g2: G2Affine,
     gamma_g2: G2Affine,
-    delta_g1: G1Affine,
     delta_g2: G2Affine,
 }
 
@@ -82,19 +80,19 @@ impl Header {
             let text = format!("{wires} wires, {publics} of them public, {domain} rows");
             return Err(raw.fault(text));
         }
-        let header = Self {
+        let (alpha_g1, _beta_g1) = (g1(&mut raw)?, g1(&mut raw)?);
+        let (beta_g2, gamma_g2) = (g2_in_subgroup(&mut raw)?, g2_in_subgroup(&mut raw)?);
+        let (_delta_g1, delta_g2) = (g1(&mut raw)?, g2_in_subgroup(&mut raw)?);
+        raw.end()?;
+        Ok(Self {
             wires,
             publics,
             domain,
-            alpha_g1: g1(&mut raw)?,
-            beta_g1: g1(&mut raw)?,
-            beta_g2: g2_in_subgroup(&mut raw)?,
-            gamma_g2: g2_in_subgroup(&mut raw)?,
-            delta_g1: g1(&mut raw)?,
-            delta_g2: g2_in_subgroup(&mut raw)?,
-        };
-        raw.end()?;
-        Ok(header)
+            alpha_g1,
+            beta_g2,
+            gamma_g2,
+            delta_g2,
+        })
     }
 }
 
@@ -150,7 +148,7 @@ impl Zkey {
         let (wires, instance) = (header.wires, 1 + header.publics);
         let mut g1s = |kind, count| list(required(NAME, &mut sections, kind)?, count, G1_SIZE, g1);
         let gamma_abc_g1 = g1s(3, instance)?;
-        let (a, b_g1) = (g1s(5, wires)?, g1s(6, wires)?);
+        let (a, _b_g1) = (g1s(5, wires)?, g1s(6, wires)?);
         let (l, h) = (g1s(8, wires - instance)?, g1s(9, header.domain)?);
         let b_g2 = list(required(NAME, &mut sections, 7)?, wires, G2_SIZE, g2)?;
         let vk = VerifyingKey {
@@ -163,10 +161,7 @@ impl Zkey {
         check_key(&vk, header.publics)?;
         let bases = Bases {
             vk: vk.into(),
-            beta_g1: header.beta_g1,
-            delta_g1: header.delta_g1,
             a: Query::new(a),
-            b_g1: Query::new(b_g1),
             b_g2: Query::new(b_g2),
             l_h: Query::new([l, h].concat()),
         };
