@@ -176,6 +176,20 @@ class Auditor:
         steps = await self._back(txid)
         if steps is None:
             return False
+        try:
+            await self._show_all(txid, steps)
+        except Refused as exc:
+            # The enclaves of earlier versions also demand the history of change.
+            more = await self._back(txid, of_change=True)
+            if more is None or more.keys() <= steps.keys():
+                raise
+            try:
+                await self._show_all(txid, more)
+            except Refused:
+                raise exc from None
+        return True
+
+    async def _show_all(self, txid: Txid, steps: dict[Txid, _Step]) -> None:
         order = parents_first([txid], lambda t: steps[t].parents if t in steps else None)
         for first in range(0, len(order), PART):
             if first:
@@ -184,10 +198,12 @@ class Auditor:
         log.info(
             "%d transactions of the history of %s were sent for a full check", len(order), txid
         )
-        return True
 
-    async def _back(self, tip: Txid) -> dict[Txid, _Step] | None:
-        """The unchecked history of a transaction, or None if the transaction is unconfirmed."""
+    async def _back(self, tip: Txid, *, of_change: bool = False) -> dict[Txid, _Step] | None:
+        """The unchecked history of a transaction, or None if the transaction is unconfirmed.
+
+        Without `of_change`, it ends at outputs that no spell lists, which have no charms.
+        """
         steps: dict[Txid, _Step] = {}
         listed: dict[Txid, int] = {}  # for each transaction, the outputs that need its history
         stack = [OutPoint(tip, 0)]
@@ -202,7 +218,8 @@ class Auditor:
             status = await self.node.transaction_status(txid)
             tx = Tx.parse(status.raw)
             spelled = has_spell(tx) and not is_coinbase(tx)
-            listed[txid] = spell.listed(tx) if spelled else 0
+            needed = len(tx.outputs) if of_change else spell.listed(tx)
+            listed[txid] = needed if spelled else 0
             if len(listed) > MAX_WALK:
                 raise TooLarge(f"its history has more than {MAX_WALK} transactions")
             if not spelled or (txid != tip and spent.vout >= listed[txid]):

@@ -172,7 +172,7 @@ class RosterSpellWatcher:
         txs = {found.tx.txid: found.tx}
         inclusions = {found.tx.txid: await self._node.inclusion(found.tx.txid, found.block)}
         while True:
-            known = KnownChain(txs, inclusions, record, self._configuration.network)
+            known = KnownChain(txs, inclusions, record, self._configuration.network, of_change=True)
             absent = missing(Psbt.of(found.tx), known)
             if not absent:
                 return known

@@ -57,7 +57,7 @@ from grail.charms.roster_record import Record
 from grail.charms.spell import MAX_CONTRACTS
 from grail.dataclasses import dataclass
 from grail.errors import DecodeError, InvalidInput, TooLarge
-from grail.types import MAX_MONEY, Txid, TxOut
+from grail.types import MAX_MONEY, OutPoint, Txid, TxOut
 from grail.wire import Most, Named, Wired
 
 MAX_TRANSACTION = MAX_STANDARD_WEIGHT // 4
@@ -197,12 +197,21 @@ class KnownChain:
 
     With `record` (all rosters) and `network`, the client recognises transactions that a quorum
     signed. Without them, it sends the whole history of every transaction with a spell.
+
+    With `of_change`, the client also sends the history of outputs that no spell lists. The protocol
+    does not need that history, but the enclaves of earlier versions demand it.
     """
 
     transactions: Mapping[Txid, Tx]
     inclusions: Mapping[Txid, Inclusion]
     record: Record | None = None
     network: Network | None = None
+    of_change: bool = False
+
+    def needs_history(self, outpoint: OutPoint) -> bool:
+        """Return whether an output's charms may depend on its history. True if it is unknown."""
+        tx = self.transactions.get(outpoint.txid)
+        return self.of_change or tx is None or outpoint.vout < spell.listed(tx)
 
     def spent(self, tx: Tx) -> tuple[tuple[TxOut, ...], set[Txid]]:
         """Return the outputs that a transaction spends, and the txids of its unknown parents."""
@@ -217,12 +226,7 @@ class KnownChain:
 
     def sources(self, tx: Tx) -> list[Txid]:
         """Return the parents from which a transaction may get charms, and all unknown parents."""
-        return [
-            spent.txid
-            for spent in (txin.outpoint for txin in tx.inputs)
-            if (parent := self.transactions.get(spent.txid)) is None
-            or spent.vout < spell.listed(parent)
-        ]
+        return [txin.outpoint.txid for txin in tx.inputs if self.needs_history(txin.outpoint)]
 
     def anchored(self, tx: Tx) -> tuple[bool, frozenset[Txid]]:
         """Return whether a transaction is an anchor.
@@ -323,7 +327,7 @@ def _walk(
         if tx is None:
             absent.add(txid)
             continue
-        history = charms and outpoint.vout < spell.listed(tx)
+        history = charms and known.needs_history(outpoint)
         if (txid, history) in seen:
             continue
         seen.add((txid, history))

@@ -19,7 +19,7 @@ V = TypeVar("V")
 
 
 async def request_for(
-    psbt: Psbt, bundles: Iterable[bytes], ledger: Ledger, most: int
+    psbt: Psbt, bundles: Iterable[bytes], ledger: Ledger, most: int, *, of_change: bool = False
 ) -> tuple[SigningRequest, list[HistoryPart]]:
     """Return the signing request for a PSBT, and the history that does not fit into the request.
 
@@ -28,20 +28,22 @@ async def request_for(
     - `bundles`: further bundles, in case the ledger lacks them. Operators refuse unnecessary
       bundles, so the request gets only the bundles of apps that its transactions use.
     - `most`: maximum number of ancestors in a request.
+    - `of_change`: see `KnownChain`.
 
     Raises `NodeError` for an input that neither the chain nor the mempool has.
     """
-    known = await _known(psbt, ledger)
+    known = await _known(psbt, ledger, of_change=of_change)
     request = evidence.assemble(psbt, (), known)
     txs = [psbt.tx, *(item.tx for item in request.evidence)]
     needed = {*named(set(bundles), txs), *needed_bundles(ledger.bundles, txs)}
     return fitted(replace(request, bundles=tuple(sorted(needed))), known, most)
 
 
-async def _known(psbt: Psbt, ledger: Ledger) -> KnownChain:
+async def _known(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> KnownChain:
     fetched: dict[Txid, Tx] = {}
     transactions = _Asked(lambda txid: ledger.ever_seen(txid) or fetched.get(txid))
-    known = KnownChain(transactions, _Asked(ledger.inclusion), ledger.record, ledger.network)
+    inclusions = _Asked(ledger.inclusion)
+    known = KnownChain(transactions, inclusions, ledger.record, ledger.network, of_change)
     while absent := evidence.missing(psbt, known):
         fetched |= {txid: await ledger.transaction(txid) for txid in absent}
     return known

@@ -123,6 +123,10 @@ ROOM_HINT = "wait for a block; on a devnet: net.mine(), or `grail devnet mine`"
 class Session(NetworkAccess):
     """One user's connection to a network, which gets transactions signed and publishes them."""
 
+    _of_change = False
+    """Whether requests have the history of change too (see `KnownChain`). They do after operators
+    have missed a history, because their enclaves may be of an earlier version."""
+
     async def complete(
         self,
         what: str,
@@ -548,6 +552,8 @@ class Session(NetworkAccess):
                     slow=self.slow,
                 )
             except QuorumNotReached as exc:
+                if report.refusing("HistoryMissing"):
+                    self._of_change = True
                 if anyio.current_time() >= started + self._patience(exc.rule):
                     error = self.in_names(exc, scope)
                     self.request_log.keep(told(why=str(error)))
@@ -581,7 +587,8 @@ class Session(NetworkAccess):
     async def _prepared(self, psbt: Psbt, bundles: Iterable[bytes]) -> bytes:
         """Return a PSBT's signing request. Sends operators the history that does not fit in it."""
         most = self.configuration.max_ancestors
-        request, first = await request_for(psbt, bundles, self.ledger, most)
+        of_change = self._of_change
+        request, first = await request_for(psbt, bundles, self.ledger, most, of_change=of_change)
         if first:
             scope = self.scope()
             await show(first, scope, self.ranked(scope.keys), self.limits)

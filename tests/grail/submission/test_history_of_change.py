@@ -10,13 +10,18 @@ import pytest
 import grail
 from grail.requests.evidence import SigningRequest, has_spell
 from grail.submission import session
+from grail_enclave.history import History
 
 pytestmark = pytest.mark.devnet
 
 
-def test_requests_and_audits_leave_out_the_spells_that_only_gave_change(
-    monkeypatch: pytest.MonkeyPatch,
+@pytest.mark.parametrize("earlier", [False, True], ids=["enclaves of today", "earlier enclaves"])
+def test_requests_and_audits_have_the_history_of_change_only_for_enclaves_that_demand_it(
+    monkeypatch: pytest.MonkeyPatch, earlier: bool
 ) -> None:
+    """A stored network goes on with the enclaves that it was made with, until it is upgraded."""
+    if earlier:
+        monkeypatch.setattr(History, "_is_past", lambda *_: False)
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
         for name in ("GOLD", "SILVER"):
@@ -39,7 +44,7 @@ def test_requests_and_audits_leave_out_the_spells_that_only_gave_change(
 
         monkeypatch.setattr(session, "collect", noted)
         first = alice.swap("POOL", "GOLD", 1_000)
-        assert shown & set(issued) == {issued[-1]}
+        assert shown & set(issued) == set(issued if earlier else issued[-1:])
 
         net.mine()
         bob.swap("POOL", "GOLD", 1_000)  # names the first swap as an anchor, which hosts audit
@@ -50,5 +55,5 @@ def test_requests_and_audits_leave_out_the_spells_that_only_gave_change(
             trusted = operator.line.enclave.trusted_state()
             known = partial(trusted.verdicts.known, on_chain=trusted.headers.height_of)
             audited += bool(known(first.txid) and known(first.txid).whole)
-            assert not any(map(known, issued))
+            assert earlier or not any(map(known, issued))
         assert audited >= net.session.configuration.quorum
