@@ -18,7 +18,11 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA384
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    PublicFormat,
+    load_der_public_key,
+)
 from cryptography.x509.oid import ExtensionOID, SignatureAlgorithmOID
 
 from grail.attestation.root import AWS, AWS_ROOT, Root  # noqa: F401 -- re-exported
@@ -26,8 +30,8 @@ from grail.dataclasses import dataclass
 from grail.errors import AttestationInvalid
 
 MAX_AUTHORITIES: Final = 256
-"""Maximum number of certificate authorities that are cached once they are verified: four for each
-of 64 operators."""
+"""Maximum number of certificate authorities whose verified signatures are cached: four for each of
+64 operators."""
 
 Extension = TypeVar("Extension", bound=x509.ExtensionType)
 
@@ -152,8 +156,12 @@ class ChainLink:
         except x509.ExtensionNotFound:
             return None
 
-    def check_issued_by(self, issuer: ChainLink) -> None:
-        """Raise `AttestationInvalid` unless the issuer's key signed this certificate."""
+    def check_issued_by(self, issuer: ChainLink, *, authority: bool) -> None:
+        """Raise `AttestationInvalid` unless the issuer's key signed this certificate.
+
+        With `authority`, this certificate signs other certificates. Its successful check is then
+        cached, because many documents have the same authorities.
+        """
         if self.issuer != issuer.subject:
             raise AttestationInvalid(
                 "ChainOrder",
@@ -191,34 +199,32 @@ class ChainLink:
                 got=named.key_identifier.hex(),
                 expected=subject.digest.hex(),
             )
-        signed = self.certificate.tbs_certificate_bytes
+        verify = verify_once if authority else verify_signature
+        key = issuer.key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
         try:
-            verify_signature(issuer.key, self.certificate.signature, signed)
+            verify(key, self.certificate.signature, self.certificate.tbs_certificate_bytes)
         except InvalidSignature as exc:
             raise AttestationInvalid(
                 "ChainSignature", f"{self.place} was not signed by {issuer.place}"
             ) from exc
 
 
-def verify_signature(key: ec.EllipticCurvePublicKey, signature: bytes, signed: bytes) -> None:
-    """Raise `InvalidSignature` unless this P-384 key signed these bytes."""
-    key.verify(signature, signed, ec.ECDSA(SHA384()))
+def verify_signature(key: bytes, signature: bytes, signed: bytes) -> None:
+    """Raise `InvalidSignature` unless this P-384 key signed these bytes. The key is in DER form."""
+    read = load_der_public_key(key)
+    assert isinstance(read, ec.EllipticCurvePublicKey)
+    read.verify(signature, signed, ec.ECDSA(SHA384()))
 
 
 @lru_cache(maxsize=MAX_AUTHORITIES)
-def _authority(ders: tuple[bytes, ...]) -> ChainLink:
-    """Parse the last of these certificates, and check that the one before it has issued it.
+def verify_once(key: bytes, signature: bytes, signed: bytes) -> None:
+    """Do the same as `verify_signature()`, and cache successful checks.
 
-    Successful checks are cached. Anybody can put a leaf certificate of his own below genuine
-    authorities. Because of the cache, such a chain costs this enclave one signature check, not one
-    for each authority (threat A18). Only certificates that lead back to the pinned root enter the
-    cache. Raises `AttestationInvalid`.
+    Anybody can put a leaf certificate of his own below genuine authorities. Because of the cache,
+    such a chain costs this enclave one signature check, not one for each authority (threat A18).
+    Only signatures that lead back to the pinned root enter the cache.
     """
-    above = ders[:-1]
-    link = ChainLink(ders[-1], f"certificate {len(above)}" if above else "root")
-    if above:
-        link.check_issued_by(_authority(above))
-    return link
+    verify_signature(key, signature, signed)
 
 
 def _key(certificate: x509.Certificate, place: str) -> ec.EllipticCurvePublicKey:
@@ -273,11 +279,15 @@ class Chain:
         The root is trusted because it is pinned. Each other certificate is verified with the key of
         the certificate above it. Raises `AttestationInvalid`.
         """
-        count = len(self.ders) - 1
-        links = []
-        for depth in range(count):
-            links.append(_authority(self.ders[: depth + 1]))
-            links[-1].check(signs=True, below=count - depth - 1, time=time)
-        self.leaf.check_issued_by(links[-1])
-        self.leaf.check(signs=False, below=0, time=time)
-        return tuple(link.name for link in (*links, self.leaf))
+        last = len(self.ders) - 1
+        above: ChainLink | None = None
+        names = []
+        for depth, der in enumerate(self.ders):
+            place = "root" if above is None else f"certificate {depth}"
+            link = self.leaf if depth == last else ChainLink(der, place)
+            if above is not None:
+                link.check_issued_by(above, authority=depth < last)
+            link.check(signs=depth < last, below=max(0, last - depth - 1), time=time)
+            names.append(link.name)
+            above = link
+        return tuple(names)

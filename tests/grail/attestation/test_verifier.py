@@ -259,7 +259,7 @@ def test_A18_a_self_made_leaf_costs_one_signature_of_the_chain(
     verified: list[bytes] = []
     verify = chain_module.verify_signature
 
-    def counted(key, signature: bytes, signed: bytes) -> None:
+    def counted(key: bytes, signature: bytes, signed: bytes) -> None:
         verified.append(signed)
         verify(key, signature, signed)
 
