@@ -104,8 +104,17 @@ def _kinds(coin: Coin) -> Sequence[tuple[object, ...]]:
         if (kind := kind_of(data)) is not None:
             keys.append((app, kind))
             fields = enumerate(data[1:], 1)
-            keys += [(app, kind, at, value) for at, value in fields if type(value) in (int, bytes)]
+            keys += [_having(app, kind, at, v) for at, v in fields if type(v) in (int, bytes)]
     return keys
+
+
+def _having(app: App, kind: int, at: int, value: int | bytes) -> tuple[object, ...]:
+    """The key of a field with this value.
+
+    A number becomes text, because strangers could choose numbers with equal hashes, which make a
+    dict very slow (see `codec.MAX_KEY`).
+    """
+    return app, kind, at, hex(value) if isinstance(value, int) else value
 
 
 def _drop(table: dict[K, dict[OutPoint, Coin]], key: K, outpoint: OutPoint) -> None:
@@ -161,7 +170,7 @@ class MempoolCharms:
 
         `having` is a position in the state, and the number or the bytes that must be there.
         """
-        key = app, kind, *(having or ())
+        key = (app, kind) if having is None else _having(app, kind, *having)
         return self._left(*(source.of_kind.get(key, {}) for source in (self.coins, self.made)))
 
     def apps(self) -> set[App]:

@@ -17,12 +17,12 @@ from spellbook import NETWORK, ROSTERS, TOKEN, ZKBTC, Draft, coin, guard, person
 from grail.bitcoin.tx import Tx, TxIn
 from grail.charms import envelope
 from grail.charms.app import units
-from grail.charms.history import COINBASE, Judge, Judged
-from grail.charms.index import CharmIndex, MempoolCharms
+from grail.charms.history import COINBASE, Coin, Judge, Judged
+from grail.charms.index import CharmIndex, MempoolCharms, Unspent
 from grail.charms.roster_record import roster_state
 from grail.charms.state import kind_of
 from grail.errors import InvalidInput, SpellIncorrect
-from grail.types import BlockHash, OutPoint, TxOut
+from grail.types import BlockHash, OutPoint, Txid, TxOut
 
 
 def new_index() -> CharmIndex:
@@ -401,3 +401,12 @@ def test_C20_a_block_of_hostile_spells_is_scanned() -> None:
 
 def envelope_of(payload: bytes) -> bytes:
     return book.script.op_return(envelope.WORD, payload)
+
+
+def test_fields_that_python_hashes_alike_do_not_collide_in_the_index() -> None:
+    """An app's author chooses the numbers, and every wallet indexes them."""
+    coins = Unspent()
+    for at in range(50):
+        state = [0, at * (2**61 - 1)]
+        coins.add(OutPoint(Txid(bytes(32)), at), Coin(330, b"Q", {ZKBTC.nft: state}, 1))
+    assert len(set(map(hash, coins.of_kind))) == len(coins.of_kind) == 51
