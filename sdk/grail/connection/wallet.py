@@ -288,7 +288,8 @@ class AsyncWallet(Sender):
         A wallet with thousands of small coins needs this, because one payment cannot spend them
         all. Coins of sats that cost more to spend than they are worth are left out. Raises
         `InvalidInput` if the fees would be more than half of the merged sats, and the same errors
-        as `pay`.
+        as `pay`. With `once`, a repeated call only finishes the transactions that the first call
+        began, so an interrupted merge may leave coins unmerged.
         """
         app = None if token is None else self.labels.token(token)
         return await Merging(self, app, limit(fee_limit), once).run()
