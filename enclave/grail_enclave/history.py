@@ -24,7 +24,7 @@ from grail.charms.app import App, Data
 from grail.charms.bundle import Bundle
 from grail.charms.history import NO_CHARMS, Coin, Judge
 from grail.charms.spell import Spell
-from grail.errors import GrailError, Incorrect, Refused, SpellIncorrect
+from grail.errors import GrailError, Incorrect, Refused
 from grail.requests.evidence import HistoryPart, TxEvidence
 from grail.types import OutPoint, Txid
 from grail_enclave.caches import Charms, RequestBundles, Verdict
@@ -224,6 +224,7 @@ class History:
         if cached is not None and (cached.whole or self._anchored):
             return cached
         tx = self.tx(txid)
+        self.height(txid)  # refuses a made-up transaction before its spell is read, which is slow
         found = None if is_coinbase(tx) else self._spelled(txid)
         if found is None:
             return Verdict((NO_CHARMS,) * len(tx.outputs), whole=True)
@@ -292,10 +293,7 @@ class History:
         return True
 
     def _spelled(self, txid: Txid) -> Spell | None:
-        try:
-            return self._spells.get(txid) or spell.parse(self.tx(txid))
-        except SpellIncorrect:
-            return None
+        return self._spells.get(txid) or spell.readable(self.tx(txid))
 
     def _keep(self, txid: Txid, verdict: Verdict) -> None:
         if self._contradicts(txid, verdict):

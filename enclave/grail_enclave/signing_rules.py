@@ -160,7 +160,7 @@ def _check_bundles(case: RequestCase) -> None:
     own = {contract.vk for contract in case.got(Spell).contracts}
     unnamed = set(case.got(Spent).bundles) - own
     if unnamed:
-        unnamed -= vks(item.tx for item in case.request.evidence)
+        unnamed -= vks(item.tx for item in case.request.spelled_ancestors())
     if unnamed:
         previous = (known.non_witness_utxo for known in case.got(Psbt).inputs)
         unnamed -= vks(filter(None, previous))
@@ -169,7 +169,7 @@ def _check_bundles(case: RequestCase) -> None:
             "BundleMismatch",
             "the request has a bundle that no transaction of the request names",
             got=f"{len(unnamed)} such bundles, among them {min(unnamed).hex()}",
-            expected="the bundles of apps in the transaction and in its evidence",
+            expected="the bundles of apps in the transaction and in its ancestors",
         )
 
 

@@ -103,7 +103,8 @@ class Auditor:
         _remember(self._read, name, None, MAX_READ)
         try:
             parsed = await off_loop(len(request), SigningRequest.parse, request)
-            anchors = [item.tx.txid for item in parsed.evidence if item.prevouts is not None]
+            above = await off_loop(len(request), parsed.spelled_ancestors)
+            anchors = [item.tx.txid for item in above if item.prevouts is not None]
         except InvalidInput:
             return
         self.learn(parsed.bundles)

@@ -8,17 +8,18 @@ from dataclasses import replace
 from types import ModuleType
 
 import pytest
-from enclave_world import ALICE, World, rule, vote
+from enclave_world import ALICE, World, ask, rule, vote
 
 from grail import native
 from grail.bitcoin import spv
 from grail.bitcoin.psbt import Psbt
+from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx, TxIn
-from grail.charms import anchor
+from grail.charms import anchor, spell
 from grail.crypto import schnorr
 from grail.errors import TooLarge
-from grail.requests import signing_job
-from grail.requests.evidence import MAX_TRANSACTION, SigningRequest, TxEvidence
+from grail.requests import frames, signing_job
+from grail.requests.evidence import MAX_TRANSACTION, HistoryPart, SigningRequest, TxEvidence
 from grail.requests.signing_job import SigningJob
 from grail.rounds.messages import MAX_OUTPOINTS
 from grail.types import OutPoint, Txid, TxOut
@@ -183,3 +184,44 @@ def test_S33_a_client_looks_at_no_more_outputs_than_operators_sign(
 def made(tx: Tx) -> TxEvidence:
     """Evidence of an unconfirmed transaction."""
     return TxEvidence(tx.serialize())
+
+
+def made_up(count: int) -> list[Tx]:
+    """Transactions with spells, which are in no block."""
+    outputs = (TxOut(1, ALICE.script), TxOut(0, op_return(b"spell", b"made up")))
+    return [Tx(2, (TxIn(OutPoint(Txid(bytes([7]) * 32), at)),), outputs, 0) for at in range(count)]
+
+
+@pytest.fixture
+def spells_read(monkeypatch: pytest.MonkeyPatch) -> list[Txid]:
+    """The transactions whose spells were parsed. One spell can take a third of a second."""
+    read, real = [], spell._parse
+    monkeypatch.setattr(spell, "_parse", lambda tx: read.append(tx.txid) or real(tx))
+    return read
+
+
+def test_G14_the_spells_below_a_false_inclusion_are_not_read(spells_read: list[Txid]) -> None:
+    world, parents = World.begun(), made_up(5)
+    real, _ = world.served()
+    child = replace(real, inputs=tuple(TxIn(tx.outpoint(0)) for tx in parents))
+    false = TxEvidence.of(child, world.chain.prove(world.deploy.txid))
+    part = HistoryPart((), (*map(TxEvidence.of, parents), false))
+    enclave = world.enclave()
+    spells_read.clear()
+    assert rule(ask(enclave, frames.ANCESTORS, part.fields())) == "NotConfirmed"
+    assert not spells_read
+
+
+def test_G14_the_spells_of_unrelated_evidence_are_not_read(spells_read: list[Txid]) -> None:
+    world, unrelated = World.begun(), made_up(5)
+    request = world.request(world.peg_in(*world.paid()))
+    evidence = (*request.evidence, *map(TxEvidence.of, unrelated))
+    stuffed = replace(request, evidence=evidence, bundles=(*request.bundles, b"of no app"))
+    assert rule(vote(world.enclave(), stuffed)) == "BundleMismatch"
+    assert not {tx.txid for tx in unrelated} & set(spells_read)
+
+
+def test_G14_an_unreadable_spell_is_parsed_once(spells_read: list[Txid]) -> None:
+    (tx,) = made_up(1)
+    assert (spell.readable(tx), spell.listed(tx), spell.vks([tx])) == (None, 2, set())
+    assert spells_read == [tx.txid]

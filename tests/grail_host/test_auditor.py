@@ -14,13 +14,13 @@ from enclave_world import ALICE, World, vote
 from made_pool import TRADERS, MadePool
 from quorum import signed_by_quorum
 
-from grail.bitcoin.tx import Tx
+from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import NodeError, Refused
 from grail.requests import frames
-from grail.requests.evidence import HistoryPart, SigningRequest, assemble
+from grail.requests.evidence import HistoryPart, SigningRequest, TxEvidence, assemble
 from grail.requests.frames import Frame, Reply
 from grail.requests.full_history import ancestors
-from grail.types import Txid
+from grail.types import OutPoint, Txid, TxOut
 from grail_enclave.enclave import Enclave
 from grail_host import auditor
 
@@ -302,3 +302,46 @@ def test_G14_a_walk_has_an_end_and_the_queue_a_size(
 
     asyncio.run(main())
     assert len(warnings(caplog)) == 1
+
+
+def alarm_after(hosted: Hosted, world: World, request: SigningRequest) -> Txid | None:
+    """The enclave's alarm, after it has voted for a request and its host has audited it."""
+
+    async def main() -> Txid | None:
+        async with hosted(world) as (host, _):
+            assert (await asked(host, request)).refusal is None
+            await host.auditor.look()
+            return host.auditor._alarm
+
+    return asyncio.run(main())
+
+
+def test_G13_made_up_anchors_do_not_push_a_real_one_out_of_the_queue(
+    hosted: Hosted, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(auditor, "MAX_QUEUED", 4)
+    world = World.begun()
+    tx = betray(world)
+    held = world.coin(tx, 1, {world.zkbtc.token: tx.outputs[0].sats})
+    request = world.request(world.peg_out(world.coin(tx, 0), held, 100_000), ALICE)
+    junk = [replace(tx, inputs=(TxIn(OutPoint(Txid(bytes(32)), at)),)) for at in range(5)]
+    evidence = (*request.evidence, *(TxEvidence.of(each, None, ()) for each in junk))
+    assert alarm_after(hosted, world, replace(request, evidence=evidence)) == tx.txid
+
+
+def test_G13_an_anchor_is_audited_even_if_only_an_output_past_its_spell_is_spent(
+    hosted: Hosted,
+) -> None:
+    world = World.begun()
+    good, minted = world.served()
+    world.confirm(good)
+    mint = world.peg_in(*world.paid())
+    vault, held = mint.tx.outputs[:2]
+    built = mint.with_proofs([replace(mint.spell.proofs[0], proof=bytes(128))])
+    false = replace(built.spell, outs=({world.zkbtc.token: 10**12},))
+    tx = replace(built.signed_by(ALICE), outputs=(held, TxOut(0, false.op_return()), vault))
+    tx = signed_by_quorum(tx, built.spent_outputs, built.check_unproven().quorum_inputs)
+    world.confirm(tx)
+    honest = world.coin(good, 1, {world.zkbtc.token: minted})
+    request = world.request(world.peg_out(world.coin(tx, 2), honest, 100_000), ALICE)
+    assert alarm_after(hosted, world, request) == tx.txid

@@ -247,10 +247,11 @@ def parse(tx: Tx) -> Spell | None:
 
 def readable(tx: Tx) -> Spell | None:
     """The same as `parse()`, but returns None if `parse()` raises `SpellIncorrect`."""
-    try:
-        return parse(tx)
-    except SpellIncorrect:
-        return None
+    if "_unreadable" not in tx.__dict__:  # `parse` does not cache its errors
+        with contextlib.suppress(SpellIncorrect):
+            return parse(tx)
+        tx.__dict__["_unreadable"] = True
+    return None
 
 
 def listed(tx: Tx) -> int:
@@ -258,13 +259,10 @@ def listed(tx: Tx) -> int:
 
     These are the outputs that its spell lists, or all outputs if it has no readable spell. A later
     output, usually the change, has no charms even if the spell is correct. So nobody needs the
-    history to spend that output (docs/protocol.md, section 11). The result is cached.
+    history to spend that output (docs/protocol.md, section 11).
     """
-    if "_listed" not in tx.__dict__:
-        found = readable(tx)
-        tx.__dict__["_listed"] = len(tx.outputs if found is None else found.outs)
-    count: int = tx.__dict__["_listed"]
-    return count
+    found = readable(tx)
+    return len(tx.outputs if found is None else found.outs)
 
 
 def _parse(tx: Tx) -> Spell | None:
@@ -282,12 +280,8 @@ def _parse(tx: Tx) -> Spell | None:
 
 def vks(txs: Iterable[Tx]) -> set[bytes]:
     """The vk (the hash of the rules) of each app that the spells of these transactions list."""
-    found: set[bytes] = set()
-    for tx in txs:
-        with contextlib.suppress(SpellIncorrect):
-            spell = parse(tx)
-            found |= {contract.vk for contract in (() if spell is None else spell.contracts)}
-    return found
+    found = (spell for spell in map(readable, txs) if spell is not None)
+    return {contract.vk for spell in found for contract in spell.contracts}
 
 
 def check_counts(apps: Collection[App]) -> None:

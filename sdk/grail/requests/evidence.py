@@ -151,6 +151,21 @@ class SigningRequest(Named):
         """
         return _read_request(raw)
 
+    def spelled_ancestors(self) -> list[TxEvidence]:
+        """Return the evidence from which the PSBT descends by a chain of transactions with spells.
+
+        A sender can make up any other evidence for free. Raises `InvalidInput`.
+        """
+        items = {item.tx.txid: item for item in self.evidence}
+        found, stack = [], [self.read_psbt().tx]
+        while stack:
+            for txin in stack.pop().inputs:
+                item = items.pop(txin.outpoint.txid, None)
+                if item is not None and has_spell(item.tx):
+                    found.append(item)
+                    stack.append(item.tx)
+        return found
+
     @cached_property
     def digest(self) -> bytes:
         """SHA-256 of the canonical bytes. Refusals name the request by this digest."""
@@ -319,7 +334,7 @@ def _walk(
     # Each outpoint comes with a flag: True if its charms are needed, False if only its transaction
     # is needed.
     queue = [(txin.outpoint, True) for txin in psbt.tx.inputs]
-    seen: set[tuple[Txid, bool]] = set()
+    seen: set[tuple[Txid, bool, bool]] = set()
     while queue:
         outpoint, charms = queue.pop()
         txid = outpoint.txid
@@ -328,14 +343,15 @@ def _walk(
             absent.add(txid)
             continue
         history = charms and known.needs_history(outpoint)
-        if (txid, history) in seen:
+        if (txid, charms, history) in seen:
             continue
-        seen.add((txid, history))
+        seen.add((txid, charms, history))
         needed.setdefault(txid, None)
         if txid in judged:
             continue
         confirmed = txid in known.inclusions
-        anchor, unseen = known.anchored(tx) if history or not confirmed else (False, ())
+        # An anchor is shown as one even if only its change is spent, so that hosts audit it.
+        anchor, unseen = known.anchored(tx) if charms or not confirmed else (False, ())
         if unseen:
             absent |= unseen
             continue
