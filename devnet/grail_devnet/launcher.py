@@ -158,17 +158,13 @@ class Launcher:
             arguments += ["--module", str(self.folder.module(name))]
         return Hosted(tuple(arguments), fork_server.NSM)
 
-    def enclaves(self, nodes: Sequence[str]) -> list[Command]:
-        """Return the commands that run these nodes' enclaves.
+    def enclave(self, node: str) -> Command:
+        """Return the command that runs a node's enclave.
 
-        Raises `InvalidInput` if files of their images have changed.
+        Raises `InvalidInput` if files of the image have changed.
         """
-        for image in {each.folder: each for each in map(self.image_of, nodes)}.values():
-            image.check()
-        return [self._enclave(node) for node in nodes]
-
-    def _enclave(self, node: str) -> Command:
         image = self.image_of(node)
+        image.check()
         socket, module = self.folder.socket(node), self.folder.module_socket(node)
         private_folder(socket.parent)
         if not self.sandbox.confines:

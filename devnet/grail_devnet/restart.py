@@ -102,8 +102,7 @@ async def _start_enclave_again(backend: ProcessBackend, file: NetworkFile, name:
     """Start a node's enclave from the same build as before, and wait until it has its key."""
     operator = file.operator(operator_of(name))
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), [name])
-    (command,) = launcher.enclaves([name])
-    backend.start(name, {ENCLAVE[1:]: command}, behind=True)
+    backend.start(name, {ENCLAVE[1:]: launcher.enclave(name)}, behind=True)
     await _has_its_key(backend, operator, [name])
 
 

@@ -207,7 +207,7 @@ class Auditor:
         """
         steps: dict[Txid, _Step] = {}
         listed: dict[Txid, int] = {}  # for each transaction, the outputs that need its history
-        stack = [OutPoint(tip, 0)]
+        stack, seen = [OutPoint(tip, 0)], {tip}
         while stack:
             spent = stack.pop()
             txid = spent.txid
@@ -221,8 +221,6 @@ class Auditor:
             spelled = has_spell(tx) and not is_coinbase(tx)
             needed = len(tx.outputs) if of_change else spell.listed(tx)
             listed[txid] = needed if spelled else 0
-            if len(listed) > MAX_WALK:
-                raise TooLarge(f"its history has more than {MAX_WALK} transactions")
             if not spelled or (txid != tip and spent.vout >= listed[txid]):
                 continue
             if status.block is None or not status.confirmations:
@@ -232,6 +230,9 @@ class Auditor:
             above = tuple(dict.fromkeys(txin.outpoint.txid for txin in tx.inputs))
             steps[txid] = _Step(status.block, above)
             stack += [txin.outpoint for txin in tx.inputs]
+            seen.update(above)
+            if len(seen) > MAX_WALK:
+                raise TooLarge(f"its history has more than {MAX_WALK} transactions")
         return steps
 
     async def _show(self, judged: Sequence[Txid], steps: dict[Txid, _Step]) -> None:
