@@ -180,7 +180,7 @@ class Auditor:
         try:
             await self._show_all(txid, steps)
         except Refused as exc:
-            # The enclaves of earlier versions also demand the history of change.
+            # The enclaves of earlier versions also demand the ancestors of change outputs.
             more = await self._back(txid, of_change=True)
             if more is None or more.keys() <= steps.keys():
                 raise
@@ -203,10 +203,10 @@ class Auditor:
     async def _back(self, tip: Txid, *, of_change: bool = False) -> dict[Txid, _Step] | None:
         """The unchecked history of a transaction, or None if the transaction is unconfirmed.
 
-        Without `of_change`, it ends at outputs that no spell lists, which have no charms.
+        Without `of_change`, it ends at change outputs: no spell lists them, so they have no charms.
         """
         steps: dict[Txid, _Step] = {}
-        listed: dict[Txid, int] = {}  # for each transaction, the outputs that need its history
+        listed: dict[Txid, int] = {}  # for each transaction, how many outputs need its history
         stack, seen = [OutPoint(tip, 0)], {tip}
         while stack:
             spent = stack.pop()

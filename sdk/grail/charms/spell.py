@@ -255,7 +255,7 @@ def readable(tx: Tx) -> Spell | None:
 
 
 def listed(tx: Tx) -> int:
-    """The number of first outputs whose charms may depend on the transaction's history.
+    """How many outputs, from the first on, have charms that may depend on earlier transactions.
 
     These are the outputs that its spell lists, or all outputs if it has no readable spell. A later
     output, usually the change, has no charms even if the spell is correct. So nobody needs the

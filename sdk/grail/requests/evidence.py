@@ -213,8 +213,8 @@ class KnownChain:
     With `record` (all rosters) and `network`, the client recognises transactions that a quorum
     signed. Without them, it sends the whole history of every transaction with a spell.
 
-    With `of_change`, the client also sends the history of outputs that no spell lists. The protocol
-    does not need that history, but the enclaves of earlier versions demand it.
+    With `of_change`, the client also sends the ancestors of change outputs, which no spell lists.
+    The protocol does not need them, but the enclaves of earlier versions demand them.
     """
 
     transactions: Mapping[Txid, Tx]

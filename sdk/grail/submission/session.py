@@ -124,8 +124,8 @@ class Session(NetworkAccess):
     """One user's connection to a network, which gets transactions signed and publishes them."""
 
     _of_change = False
-    """Whether requests have the history of change too (see `KnownChain`). They do after operators
-    have missed a history, because their enclaves may be of an earlier version."""
+    """Whether requests also carry the ancestors of change outputs (see `KnownChain`). They do once
+    an operator has answered HistoryMissing, because its enclave may be of an earlier version."""
 
     async def complete(
         self,

@@ -106,9 +106,7 @@ class UnfinishedFolder:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._read: dict[
-            Txid, tuple[bytes, Unfinished]
-        ] = {}  # each file's bytes, and their content
+        self._read: dict[Txid, tuple[bytes, Unfinished]] = {}  # each file, raw and parsed
 
     def keep(self, job: Unfinished) -> Txid:
         """Store a transaction, synced to disk. Returns its txid. Raises `Unavailable`."""
