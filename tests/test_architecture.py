@@ -35,6 +35,7 @@ LAYERS = [
         "grail.user_input",
         "grail.progress",
     ],
+    ["grail.native"],
     [
         "grail.codec",
         "grail.http_library",
@@ -43,7 +44,6 @@ LAYERS = [
         "grail.http_url",
         "grail.wire",
     ],
-    ["grail.native"],
     ["grail.crypto"],
     ["grail.attestation"],
     ["grail.bitcoin"],

@@ -3,7 +3,8 @@
 The CBOR encoding is that of RFC 8949, section 4.2.1: shortest forms, definite lengths, map keys
 sorted by the bytes of their encodings, and no duplicate keys. The project writes only canonical
 CBOR. For any other encoding, `decode` raises `NotCanonical`. The library `cbor2` does the encoding
-and decoding. This module allows only integers, bytes, text, arrays, maps, true, false and null.
+and decoding, except that the crate encodes the most common values, which is much faster. This
+module allows only integers, bytes, text, arrays, maps, true, false and null.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from grail.errors import (
     TrailingBytes,
     Truncated,
 )
+from grail.native import cbor_simple
 
 MAX_DEPTH = 32
 """Maximum depth of nested values. The protocol's deepest object needs 8."""
@@ -66,6 +68,8 @@ def encode(value: Any, *, any_order: bool = False) -> bytes:
     `any_order`, map keys keep their order, as formats of other projects require. Raises
     `InvalidInput`.
     """
+    if (raw := cbor_simple(value, MAX_DEPTH)) is not None:
+        return raw
     try:
         return cbor2.dumps(_plain(value, 0, any_order))
     except (cbor2.CBOREncodeError, UnicodeEncodeError) as exc:

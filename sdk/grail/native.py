@@ -1,7 +1,7 @@
 """Calls the functions of the Rust crate, and converts their exceptions to this project's errors.
 
-Only this module and `grail.crypto.frost` import `grail._native`. Every function but `hash256`
-releases the GIL while it works. Arguments of a wrong type raise `TypeError`, since they are bugs.
+Only this module and `grail.crypto.frost` import `grail._native`. Every function but `hash256` and
+`cbor_simple` releases the GIL. Arguments of a wrong type raise `TypeError`, since they are bugs.
 In Python, elements of BN254's scalar field are integers below the field's order r. The crate gets
 them as 32 big-endian bytes. Larger integers are refused, never reduced modulo r.
 """
@@ -71,6 +71,13 @@ def mapped(other: type[InvalidInput] = DecodeError) -> Iterator[None]:
 
 plain = mapped(InvalidInput)
 """Decorates functions of the crate, so that they raise this project's errors."""
+
+cbor_simple = _native.cbor_simple
+"""The canonical CBOR of a simple value with at most `depth` levels of arrays, or else None.
+
+Simple values are None, bools, integers from 0 to 2^64 - 1, bytes, text, and lists and tuples of
+simple values. Subclasses of these types are not simple.
+"""
 
 
 # ------------------------------------------------------------------------------------------ Bitcoin
@@ -487,9 +494,11 @@ class Prover:
 class Simulator:
     """Makes valid proofs quickly, for tests, from the secret seed of a circuit's setup."""
 
-    def __init__(self, r1cs: bytes, vk: bytes, program: bytes, seed: bytes) -> None:
+    def __init__(
+        self, r1cs: bytes, vk: bytes, program: bytes, seed: bytes, sha256: bytes | None = None
+    ) -> None:
         with mapped(InvalidInput):
-            self._simulator = _native.Simulator(r1cs, vk, program, seed)
+            self._simulator = _native.Simulator(r1cs, vk, program, seed, sha256)
 
     def prove(self, inputs: Sequence[int]) -> tuple[bytes, tuple[int, ...]]:
         """Return a proof and its public inputs. Raises `Unsatisfied` or `InvalidInput`."""

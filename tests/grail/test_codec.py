@@ -7,10 +7,10 @@ from enum import IntEnum
 import cbor2
 import cpu
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
-from grail import codec
+from grail import codec, native
 from grail.errors import (
     DecodeError,
     DuplicateKey,
@@ -327,6 +327,40 @@ def test_round_trip(value):
 def test_agrees_with_cbor2(value):
     """cbor2 reads what we write as the same value."""
     assert cbor2.loads(codec.encode(value)) == value
+
+
+EDGES = [edge + step for edge in (1, 24, 2**8, 2**16, 2**32) for step in (-1, 0)] + [2**64 - 1]
+simple = st.recursive(
+    st.none()
+    | st.booleans()
+    | st.integers(0, 2**64 - 1)
+    | st.sampled_from(EDGES)
+    | st.text()
+    | st.binary(),
+    lambda inner: st.lists(inner, max_size=30) | st.lists(inner, max_size=3).map(tuple),
+    max_leaves=40,
+)
+
+
+@given(simple)
+@example(EDGES)
+@example([[bytes(size), "ü" * size, [0] * size] for size in EDGES if size <= 2**16])
+def test_the_crate_writes_simple_values_as_cbor2_does(value):
+    assert native.cbor_simple(value, 100) == cbor2.dumps(value)
+
+
+@pytest.mark.parametrize(
+    "item", [-1, 2**64, 1.0, {}, "\ud800", bytearray(1), Txid(bytes(32)), [[]]], ids=ascii
+)
+def test_the_crate_leaves_all_other_values_to_the_library(item):
+    assert native.cbor_simple([0, [item]], 3) is None
+
+
+def test_a_list_that_contains_itself_is_refused():
+    endless = []
+    endless.append(endless)
+    with pytest.raises(InvalidInput, match="deeper"):
+        codec.encode(endless)
 
 
 @given(st.binary(max_size=60))

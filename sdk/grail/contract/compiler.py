@@ -107,13 +107,18 @@ class Files:
         name = f"{tagged_hash('grail/keys', _crate() + seed).hex()}.pk"
         pk = self._cache.load(name)
         if pk is None:
-            pk, _ = groth16.setup(r1cs, seed)
+            pk, _ = groth16.setup(r1cs, seed, sha256=self._hash(r1cs))
             self._cache.store(name, pk)
         return pk
 
     def vk(self, r1cs: bytes) -> bytes:
         """Return the circuit's verifying key."""
-        return groth16.verifying_key(r1cs, self.circuit_seed(r1cs))
+        return groth16.verifying_key(r1cs, self.circuit_seed(r1cs), sha256=self._hash(r1cs))
+
+    def simulator(self, r1cs: bytes, vk: bytes, program: bytes) -> groth16.Simulator:
+        """Return the circuit's simulator, which makes proofs from the secrets of the setup."""
+        seed = self.circuit_seed(r1cs)
+        return groth16.Simulator(r1cs, vk, program, seed, sha256=self._hash(r1cs))
 
 
 class KnownFiles(Files):
@@ -179,9 +184,7 @@ class CompiledCircuit:
     @cached_property
     def simulator(self) -> groth16.Simulator:
         """The circuit loaded for tests, which forge proofs quickly with the setup's secrets."""
-        return groth16.Simulator(
-            self.r1cs, self.vk, self.program, self._files.circuit_seed(self.r1cs)
-        )
+        return self._files.simulator(self.r1cs, self.vk, self.program)
 
     def inputs(self, digest: bytes, facts: Sequence[int], private: Private) -> list[int]:
         """Return the witness program's inputs in order. Raises: InvalidInput for wrong inputs."""

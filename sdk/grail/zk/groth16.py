@@ -120,21 +120,24 @@ def failing(statements: Sequence[Statement]) -> dict[int, GrailError]:
     return found
 
 
-def setup(r1cs: bytes, seed: bytes) -> KeyPair:
+def setup(r1cs: bytes, seed: bytes, *, sha256: bytes | None = None) -> KeyPair:
     """Make keys for development. They depend only on the circuit and the 32-byte seed.
+
+    A caller that has the SHA-256 of `r1cs` can pass it, which saves time. A wrong hash gives other
+    keys for the same circuit.
 
     Raises: DecodeError when `r1cs` is malformed, InvalidInput when the seed does not have 32 bytes.
     """
     if len(seed) != SEED_SIZE:
         raise InvalidInput(f"setup seed: got {len(seed)} bytes, expected {SEED_SIZE}")
-    return KeyPair(*native.groth16_setup(r1cs, seed))
+    return KeyPair(*native.groth16_setup(r1cs, seed, sha256))
 
 
-def verifying_key(r1cs: bytes, seed: bytes) -> bytes:
+def verifying_key(r1cs: bytes, seed: bytes, *, sha256: bytes | None = None) -> bytes:
     """Return the verifying key of `setup()` in a fraction of the time. Raises the same errors."""
     if len(seed) != SEED_SIZE:
         raise InvalidInput(f"setup seed: got {len(seed)} bytes, expected {SEED_SIZE}")
-    return native.groth16_verifying_key(r1cs, seed)
+    return native.groth16_verifying_key(r1cs, seed, sha256)
 
 
 def prove_witness(pk: bytes, r1cs: bytes, wtns: bytes) -> Proved:
@@ -178,11 +181,13 @@ class Simulator:
     """Makes valid proofs of a circuit from the seed of its setup, without a proving key.
 
     This class is for tests. A proof takes a millisecond, and verifies like any other proof. The
-    constraints are checked, as in `Prover`.
+    constraints are checked, as in `Prover`. `sha256` is as for `setup()`.
     """
 
-    def __init__(self, r1cs: bytes, vk: bytes, program: bytes, seed: bytes) -> None:
-        self._native = native.Simulator(r1cs, vk, program, seed)
+    def __init__(
+        self, r1cs: bytes, vk: bytes, program: bytes, seed: bytes, *, sha256: bytes | None = None
+    ) -> None:
+        self._native = native.Simulator(r1cs, vk, program, seed, sha256)
 
     def prove(self, inputs: Sequence[int]) -> Proved:
         """Compute and check the witness, and make a proof. Raises: Unsatisfied, InvalidInput."""

@@ -28,9 +28,7 @@ pub fn from_le(raw: &[u8]) -> Outcome<Fr> {
     }
     let mut limbs = [0u64; 4];
     for (limb, chunk) in limbs.iter_mut().zip(raw.chunks_exact(8)) {
-        for (place, byte) in chunk.iter().enumerate() {
-            *limb |= u64::from(*byte) << (8 * place);
-        }
+        *limb = u64::from_le_bytes(chunk.try_into().unwrap_or_default());
     }
     Fr::from_bigint(BigInteger256::new(limbs))
         .ok_or_else(|| Fault::decode(Kind::NotCanonical, "field element: not below the modulus"))
@@ -58,10 +56,11 @@ pub fn write_le(element: &Fr, to: &mut Vec<u8>) {
 }
 
 /// The 32 bytes, most significant first.
-pub fn to_be(element: &Fr) -> Vec<u8> {
-    let mut raw = Vec::with_capacity(SIZE);
-    write_le(element, &mut raw);
-    raw.reverse();
+pub fn to_be(element: &Fr) -> [u8; SIZE] {
+    let mut raw = [0; SIZE];
+    for (chunk, limb) in raw.rchunks_exact_mut(8).zip(element.into_bigint().0) {
+        chunk.copy_from_slice(&limb.to_be_bytes());
+    }
     raw
 }
 

@@ -124,7 +124,7 @@ mod tests {
     /// A key and a proof of ours for 3 * 11 = 33, as gnark would write them.
     fn stated() -> (Vec<u8>, Vec<Fr>, Vec<u8>) {
         let circuit = r1cs::tests::multiplier();
-        let keys = setup::keys(&circuit, &[7; 32]).unwrap();
+        let keys = setup::keys(&circuit, &[7; 32], None).unwrap();
         let prover = Prover::new(&circuit, &proving_key::serialize(&keys).unwrap()).unwrap();
         let (proof, publics) = prover.prove(&[1, 33, 3, 11].map(Fr::from)).unwrap();
         let vk = &keys.vk;

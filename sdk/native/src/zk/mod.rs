@@ -228,13 +228,15 @@ fn program_run<'py>(
 
 /// The proving key and the verifying key that follow from a circuit and a seed.
 #[pyfunction]
+#[pyo3(signature = (r1cs, seed, sha256=None))]
 fn groth16_setup<'py>(
     py: Python<'py>,
     r1cs: PyBackedBytes,
     seed: PyBackedBytes,
+    sha256: Option<setup::Digest>,
 ) -> PyResult<(Raw<'py>, Raw<'py>)> {
     let (pk, vk) = outside(py, || {
-        let keys = setup::keys(&r1cs, &seed)?;
+        let keys = setup::keys(&r1cs, &seed, sha256)?;
         Ok((proving_key::serialize(&keys)?, points::serialize(&keys.vk)?))
     })?;
     Ok((PyBytes::new(py, &pk), PyBytes::new(py, &vk)))
@@ -242,13 +244,15 @@ fn groth16_setup<'py>(
 
 /// The verifying key alone, which follows from a circuit and a seed.
 #[pyfunction]
+#[pyo3(signature = (r1cs, seed, sha256=None))]
 fn groth16_verifying_key<'py>(
     py: Python<'py>,
     r1cs: PyBackedBytes,
     seed: PyBackedBytes,
+    sha256: Option<setup::Digest>,
 ) -> PyResult<Raw<'py>> {
     let raw = outside(py, || {
-        points::serialize(&setup::verifying_key(&r1cs, &seed)?)
+        points::serialize(&setup::verifying_key(&r1cs, &seed, sha256)?)
     })?;
     Ok(PyBytes::new(py, &raw))
 }
@@ -476,16 +480,18 @@ struct Simulator {
 #[pymethods]
 impl Simulator {
     #[new]
+    #[pyo3(signature = (r1cs, vk, program, seed, sha256=None))]
     fn new(
         py: Python<'_>,
         r1cs: PyBackedBytes,
         vk: PyBackedBytes,
         program: PyBackedBytes,
         seed: PyBackedBytes,
+        sha256: Option<setup::Digest>,
     ) -> PyResult<Self> {
         outside(py, || {
             let program = program::Program::parse(&program)?;
-            let simulator = simulator::Simulator::new(&r1cs, &vk, &seed)?;
+            let simulator = simulator::Simulator::new(&r1cs, &vk, &seed, sha256)?;
             fits(&program, simulator.wires())?;
             Ok(Self { simulator, program })
         })

@@ -9,9 +9,9 @@
 use std::sync::OnceLock;
 
 use ark_bn254::Fr;
-use ark_ff::{AdditiveGroup, Field, PrimeField};
+use ark_ff::{batch_inversion, AdditiveGroup, Field, PrimeField};
 
-use super::sparse::{unrolled, Matrix, Partial};
+use super::sparse::{dot, unrolled, Matrix, Partial};
 use crate::edge::{Fault, Outcome};
 
 /// Rounds in which every element goes through the S-box.
@@ -40,7 +40,7 @@ pub struct Constants {
 /// The register of the paper's appendix E.
 struct Grain {
     state: u128,
-    /// New bits that were not read yet. The oldest is the lowest bit.
+    /// Bits of the output that were not read yet, in the lowest places. The oldest is the highest.
     ready: u128,
     /// How many bits `ready` has.
     left: u32,
@@ -74,42 +74,41 @@ impl Grain {
             ready: 0,
             left: 0,
         };
-        for _ in 0..160 {
-            grain.step();
+        for _ in 0..160 / Self::STEPS {
+            grain.steps();
         }
         grain
     }
 
-    fn step(&mut self) -> u128 {
-        if self.left == 0 {
-            let taps = [0, 13, 23, 38, 51, 62].iter();
-            let new = taps.fold(0, |sum, tap| sum ^ (self.state >> tap));
-            self.ready = new & ((1 << Self::STEPS) - 1);
-            self.left = Self::STEPS;
-            self.state = (self.state >> Self::STEPS) | (self.ready << (Self::WIDTH - Self::STEPS));
-        }
-        let bit = self.ready & 1;
-        self.ready >>= 1;
-        self.left -= 1;
-        bit
+    /// Makes `STEPS` steps. Returns the new bits, of which the oldest is the lowest.
+    fn steps(&mut self) -> u32 {
+        let taps = [0, 13, 23, 38, 51, 62].iter();
+        let new = taps.fold(0, |sum, tap| sum ^ (self.state >> tap)) & ((1 << Self::STEPS) - 1);
+        self.state = (self.state >> Self::STEPS) | (new << (Self::WIDTH - Self::STEPS));
+        new as u32
     }
 
-    fn bit(&mut self) -> u128 {
-        while self.step() == 0 {
-            self.step();
+    /// The next `count` bits of the output, at most 64, as a number whose highest bit is the oldest.
+    fn bits(&mut self, count: u32) -> u64 {
+        while self.left < count {
+            let (new, mut kept, mut length) = (self.steps(), 0, 0);
+            for pair in 0..Self::STEPS / 2 {
+                // without a branch, which the processor would mispredict every second time
+                let counts = (new >> (2 * pair)) & 1;
+                kept = (kept << counts) | ((new >> (2 * pair + 1)) & counts);
+                length += counts;
+            }
+            self.ready = (self.ready << length) | u128::from(kept);
+            self.left += length;
         }
-        self.step()
+        self.left -= count;
+        ((self.ready >> self.left) & ((1 << count) - 1)) as u64
     }
 
     /// A number of `FIELD_BITS` bits, most significant first, as limbs.
     fn number(&mut self) -> [u64; 4] {
-        let mut limbs = [0u64; 4];
-        for place in (0..FIELD_BITS).rev() {
-            let bit = self.bit();
-            if let Some(limb) = limbs.get_mut(place / 64) {
-                *limb |= (bit as u64) << (place % 64);
-            }
-        }
+        let mut limbs = [FIELD_BITS as u32 - 192, 64, 64, 64].map(|count| self.bits(count));
+        limbs.reverse();
         limbs
     }
 
@@ -147,14 +146,13 @@ fn derive(t: usize, partial: usize) -> Outcome<Constants> {
         .collect();
     let xs: Vec<Fr> = (0..t).map(|_| grain.element_reduced()).collect();
     let ys: Vec<Fr> = (0..t).map(|_| grain.element_reduced()).collect();
-    let mut mds = Vec::with_capacity(t * t);
-    for x in &xs {
-        for y in &ys {
-            let entry = (*x + y).inverse();
-            mds.push(entry.ok_or_else(|| Fault::input("poseidon: singular matrix"))?);
-        }
-    }
     let singular = || Fault::input("poseidon: singular matrix");
+    let sums = xs.iter().flat_map(|x| ys.iter().map(move |y| *x + y));
+    let mut mds: Vec<Fr> = sums.collect();
+    if mds.contains(&Fr::ZERO) {
+        return Err(singular());
+    }
+    batch_inversion(&mut mds);
     let inner = inner(&rounds, t, partial);
     let sparse = Partial::derive(&mds, t, inner).ok_or_else(singular)?;
     Ok(Constants {
@@ -198,7 +196,7 @@ fn mixed(known: &Constants, state: &[Fr]) -> Vec<Fr> {
     known
         .mds
         .chunks_exact(known.t)
-        .map(|row| row.iter().zip(state).map(|(m, x)| *m * x).sum())
+        .map(|row| dot(row, state))
         .collect()
 }
 

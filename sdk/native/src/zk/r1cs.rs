@@ -15,21 +15,23 @@ const TERM: usize = 4 + field::SIZE;
 pub const MAX_CONSTRAINTS: usize = 1 << 22;
 /// More wires than a machine of this project proves; a bound for allocations.
 pub const MAX_WIRES: usize = 1 << 23;
-/// Rows that one task of the thread pool computes.
-const ROWS_PER_TASK: usize = 256;
+/// Linear combinations that one task of the thread pool computes.
+const PER_TASK: usize = 768;
+/// A combination with more terms than this is compared with the last such combination.
+const FEW_TERMS: usize = 2;
 
-/// One of A, B and C: linear combinations one after the other.
+/// The linear combinations of a system, one after the other.
 #[derive(Default)]
-pub struct Matrix {
-    /// Where each row's terms end.
+struct Combinations {
+    /// Where each combination's terms end.
     ends: Vec<usize>,
     terms: Vec<(u32, Fr)>,
 }
 
-impl Matrix {
-    fn push_row(&mut self, body: &mut Reader<'_>, wires: usize) -> Outcome<()> {
-        let count = body.count()?;
-        for term in body.take_many(count, TERM)?.chunks_exact(TERM) {
+impl Combinations {
+    /// Reads the terms of a combination, and returns its number.
+    fn push(&mut self, raw: &[u8], wires: usize) -> Outcome<usize> {
+        for term in raw.chunks_exact(TERM) {
             let mut term = Reader::new(NAME, term);
             let wire = term.u32()?;
             if wire as usize >= wires {
@@ -39,30 +41,22 @@ impl Matrix {
                 .push((wire, field::from_le(term.take(field::SIZE)?)?));
         }
         self.ends.push(self.terms.len());
-        Ok(())
+        Ok(self.ends.len() - 1)
     }
 
-    /// The terms of each row in order.
-    pub fn rows(&self) -> impl Iterator<Item = &[(u32, Fr)]> {
-        let starts = std::iter::once(&0).chain(&self.ends);
-        starts
-            .zip(&self.ends)
-            .map(|(start, end)| self.terms.get(*start..*end).unwrap_or_default())
-    }
-
-    fn row(&self, index: usize) -> &[(u32, Fr)] {
-        let start = match index.checked_sub(1) {
+    fn terms(&self, number: usize) -> &[(u32, Fr)] {
+        let start = match number.checked_sub(1) {
             None => 0,
             Some(before) => self.ends.get(before).copied().unwrap_or(0),
         };
-        let end = self.ends.get(index).copied().unwrap_or(start);
+        let end = self.ends.get(number).copied().unwrap_or(start);
         self.terms.get(start..end).unwrap_or_default()
     }
 
-    /// This row's linear combination of the wires.
-    fn value(&self, index: usize, wires: &[Fr]) -> Fr {
+    /// The value of a combination for these wires.
+    fn value(&self, number: usize, wires: &[Fr]) -> Fr {
         let mut sum = Fr::ZERO;
-        for (wire, coefficient) in self.row(index) {
+        for (wire, coefficient) in self.terms(number) {
             if let Some(value) = wires.get(*wire as usize) {
                 sum += *value * coefficient;
             }
@@ -70,6 +64,10 @@ impl Matrix {
         sum
     }
 }
+
+/// One of A, B and C: for each row, the number of its linear combination.
+#[derive(Default)]
+pub struct Matrix(Vec<usize>);
 
 /// A constraint system: for each row, (A w) (B w) = C w.
 pub struct R1cs {
@@ -91,6 +89,7 @@ pub struct R1cs {
     pub b: Matrix,
     /// Products.
     pub c: Matrix,
+    combinations: Combinations,
 }
 
 /// (A w), (B w) and (C w) of every row.
@@ -131,6 +130,7 @@ impl R1cs {
             a: Matrix::default(),
             b: Matrix::default(),
             c: Matrix::default(),
+            combinations: Combinations::default(),
         };
         header.end()?;
         // private inputs that no constraint uses are counted, and have a label but no wire any more
@@ -158,13 +158,38 @@ impl R1cs {
             }
         }
         let mut body = required(NAME, &mut sections, 2)?;
-        for _ in 0..system.constraints {
-            system.a.push_row(&mut body, system.wires)?;
-            system.b.push_row(&mut body, system.wires)?;
-            system.c.push_row(&mut body, system.wires)?;
-        }
+        system.read_rows(&mut body)?;
         body.end()?;
         Ok(system)
+    }
+
+    /// Reads all rows. A long combination that repeats the last long one is stored only once.
+    ///
+    /// A fifth power in Poseidon has the same combination three times, and such combinations are
+    /// most of a circuit's bytes.
+    fn read_rows(&mut self, body: &mut Reader<'_>) -> Outcome<()> {
+        let mut last: Option<(&[u8], usize)> = None;
+        for _ in 0..self.constraints {
+            for matrix in [&mut self.a, &mut self.b, &mut self.c] {
+                let count = body.count()?;
+                let raw = body.take_many(count, TERM)?;
+                let number = match last {
+                    Some((same, number)) if same == raw => number,
+                    _ => self.combinations.push(raw, self.wires)?,
+                };
+                if count > FEW_TERMS {
+                    last = Some((raw, number));
+                }
+                matrix.0.push(number);
+            }
+        }
+        Ok(())
+    }
+
+    /// The terms of each row of this system's A, B or C, in order.
+    pub fn rows<'a>(&'a self, matrix: &'a Matrix) -> impl Iterator<Item = &'a [(u32, Fr)]> {
+        let numbers = matrix.0.iter();
+        numbers.map(|number| self.combinations.terms(*number))
     }
 
     /// How many public inputs a proof has.
@@ -180,13 +205,14 @@ impl R1cs {
     /// Computes both sides of every row; `room` is how many elements each list has space for.
     pub fn products(&self, wires: &[Fr], room: usize) -> Outcome<Products> {
         wires_fit(wires, self.wires)?;
+        let all: Vec<Fr> = (0..self.combinations.ends.len())
+            .into_par_iter()
+            .with_min_len(PER_TASK)
+            .map(|number| self.combinations.value(number, wires))
+            .collect();
         let column = |matrix: &Matrix| {
             let mut values = Vec::with_capacity(room.max(self.constraints));
-            (0..self.constraints)
-                .into_par_iter()
-                .with_min_len(ROWS_PER_TASK)
-                .map(|row| matrix.value(row, wires))
-                .collect_into_vec(&mut values);
+            values.extend(matrix.0.iter().filter_map(|number| all.get(*number)));
             values
         };
         Ok(Products {
@@ -271,6 +297,27 @@ pub mod tests {
         assert_eq!(failing([1, 33, 3, 11]), Ok(None));
         assert_eq!(failing([1, 34, 3, 11]), Ok(Some(0)));
         assert!(system.products(&[Fr::from(1u64)], 0).is_err());
+    }
+
+    #[test]
+    fn a_repeated_combination_is_stored_once_and_every_row_keeps_its_own_value() {
+        let long: &[(u32, u64)] = &[(0, 2), (1, 3), (2, 5)];
+        let other: &[(u32, u64)] = &[(0, 2), (1, 3), (2, 6)];
+        let rows: [Row<'_>; 4] = [
+            [long, long, &[(3, 1)]],
+            [&[(3, 1)], &[], long],
+            [other, long, other],
+            [other, &long[..2], other],
+        ];
+        let system = R1cs::parse(&file([4, 1, 0, 2], &rows)).expect("well formed");
+        assert_eq!(system.combinations.ends.len(), 8);
+        let wires = [1u64, 10, 100, 1000];
+        let found = system
+            .products(&wires.map(Fr::from), 0)
+            .expect("four wires");
+        let term = |(wire, factor): &(u32, u64)| Fr::from(wires[*wire as usize] * factor);
+        let side = |side: usize| rows.map(|row| row[side].iter().map(term).sum::<Fr>());
+        assert_eq!([found.a, found.b, found.c], [0, 1, 2].map(side));
     }
 
     #[test]

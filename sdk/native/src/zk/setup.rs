@@ -40,18 +40,24 @@ pub struct Secrets {
     pub delta: Fr,
 }
 
+/// The SHA-256 of a circuit's bytes.
+pub type Digest = [u8; 32];
+
+/// The digest of a circuit, unless the caller has it: hashing takes longer than a verifying key.
+pub fn digest(raw: &[u8], known: Option<Digest>) -> Digest {
+    known.unwrap_or_else(|| sha256::Hash::hash(raw).to_byte_array())
+}
+
 /// Draws the secrets of a circuit's setup, and returns the stream for later draws.
 ///
-/// The draws depend on the circuit's bytes, `raw`, too. So different circuits get unrelated keys
-/// from one seed.
-pub fn secrets(raw: &[u8], seed: &[u8]) -> Outcome<(Secrets, ChaCha20Rng)> {
+/// The draws depend on the circuit, too. So different circuits get unrelated keys from one seed.
+pub fn secrets(circuit: Digest, seed: &[u8]) -> Outcome<(Secrets, ChaCha20Rng)> {
     if seed.len() != 32 {
         return Err(Fault::input(format!(
             "setup seed: got {} bytes, expected 32",
             seed.len()
         )));
     }
-    let circuit = sha256::Hash::hash(raw).to_byte_array();
     let own = sha256::Hash::hash(&[TAG, seed, &circuit].concat());
     let mut stream = ChaCha20Rng::from_seed(own.to_byte_array());
     let [alpha, beta, gamma, delta] = [(); 4].map(|()| draw(&mut stream));
@@ -83,7 +89,7 @@ impl Wires {
         let at_tau = domain.evaluate_all_lagrange_coefficients(tau);
         let sums = |matrix: &Matrix| {
             let mut sums = vec![Fr::ZERO; count];
-            for (row, value) in matrix.rows().zip(&at_tau) {
+            for (row, value) in system.rows(matrix).zip(&at_tau) {
                 for (wire, coefficient) in row {
                     if let Some(sum) = sums.get_mut(*wire as usize) {
                         *sum += *value * coefficient;
@@ -121,9 +127,9 @@ impl Wires {
 }
 
 /// Makes the keys of a circuit.
-pub fn keys(raw: &[u8], seed: &[u8]) -> Outcome<ProvingKey<Bn254>> {
+pub fn keys(raw: &[u8], seed: &[u8], known: Option<Digest>) -> Outcome<ProvingKey<Bn254>> {
     let system = R1cs::parse(raw)?;
-    let (drawn, mut stream) = secrets(raw, seed)?;
+    let (drawn, mut stream) = secrets(digest(raw, known), seed)?;
     let wires = Wires::new(&system, &mut stream, system.wires)?;
     let joined = wires.joined(&drawn);
     let hidden = joined.get(system.instance()..).unwrap_or_default();
@@ -147,9 +153,13 @@ pub fn keys(raw: &[u8], seed: &[u8]) -> Outcome<ProvingKey<Bn254>> {
 }
 
 /// The verifying key alone, in a small part of the time: it has a point for each public wire.
-pub fn verifying_key(raw: &[u8], seed: &[u8]) -> Outcome<VerifyingKey<Bn254>> {
+pub fn verifying_key(
+    raw: &[u8],
+    seed: &[u8],
+    known: Option<Digest>,
+) -> Outcome<VerifyingKey<Bn254>> {
     let system = R1cs::parse(raw)?;
-    let (drawn, mut stream) = secrets(raw, seed)?;
+    let (drawn, mut stream) = secrets(digest(raw, known), seed)?;
     let joined = Wires::new(&system, &mut stream, system.instance())?.joined(&drawn);
     shown(&system, &drawn, &joined)
 }
@@ -217,8 +227,8 @@ mod tests {
                     sum
                 })
             };
-            let rows = self.0.a.rows().zip(self.0.b.rows()).zip(self.0.c.rows());
-            for ((a, b), c) in rows {
+            let [a, b, c] = [&self.0.a, &self.0.b, &self.0.c].map(|each| self.0.rows(each));
+            for ((a, b), c) in a.zip(b).zip(c) {
                 cs.enforce_constraint(combination(a), combination(b), combination(c))?;
             }
             Ok(())
@@ -230,7 +240,7 @@ mod tests {
         let row: Row<'_> = [&[(2, 1), (0, 5)], &[(3, 7), (1, 2)], &[(1, 1), (2, 3)]];
         for circuit in [multiplier(), file([4, 1, 0, 2], &[row; 300])] {
             let system = R1cs::parse(&circuit).unwrap();
-            let (drawn, mut stream) = secrets(&circuit, &[5; 32]).unwrap();
+            let (drawn, mut stream) = secrets(digest(&circuit, None), &[5; 32]).unwrap();
             let theirs = Groth16::<Bn254>::generate_parameters_with_qap(
                 Restated(&system),
                 drawn.alpha,
@@ -241,7 +251,7 @@ mod tests {
                 G2Projective::generator(),
                 &mut stream,
             );
-            assert!(keys(&circuit, &[5; 32]).unwrap() == theirs.unwrap());
+            assert!(keys(&circuit, &[5; 32], None).unwrap() == theirs.unwrap());
         }
     }
 
@@ -250,7 +260,7 @@ mod tests {
         let rows: Vec<Row<'_>> = vec![row; 300];
         let circuit = file([4, 1, 0, 2], &rows);
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
-        let keys = pool.unwrap().install(|| keys(&circuit, &[seed; 32]));
+        let keys = pool.unwrap().install(|| keys(&circuit, &[seed; 32], None));
         proving_key::serialize(&keys.unwrap()).unwrap()
     }
 
@@ -266,7 +276,7 @@ mod tests {
     fn every_public_input_has_its_own_point() {
         // wires 1 to 3 are public and only the third is used: the added rows hold the others
         let circuit = file([5, 3, 0, 1], &[[&[(4, 1)], &[(4, 1)], &[(3, 1)]]]);
-        let key = keys(&circuit, &[0; 32]).unwrap().vk;
+        let key = keys(&circuit, &[0; 32], None).unwrap().vk;
         assert_eq!(key.gamma_abc_g1.len(), 4);
         assert!(key.gamma_abc_g1.iter().all(|point| !point.is_zero()));
         assert_eq!(crate::zk::points::check_key(&key, 3), Ok(()));
@@ -277,15 +287,15 @@ mod tests {
     fn the_verifying_key_alone_is_that_of_both() {
         let row: Row<'_> = [&[(2, 1), (0, 5)], &[(3, 7), (1, 2)], &[(1, 1), (2, 3)]];
         for circuit in [multiplier(), file([4, 1, 0, 2], &[row; 37])] {
-            let both = keys(&circuit, &[3; 32]).unwrap();
-            assert_eq!(verifying_key(&circuit, &[3; 32]).unwrap(), both.vk);
+            let both = keys(&circuit, &[3; 32], None).unwrap();
+            assert_eq!(verifying_key(&circuit, &[3; 32], None).unwrap(), both.vk);
         }
     }
 
     #[test]
     fn seeds_of_another_length_are_refused() {
         for length in [0, 31, 33] {
-            assert!(keys(&multiplier(), &vec![0; length]).is_err());
+            assert!(keys(&multiplier(), &vec![0; length], None).is_err());
         }
     }
 }

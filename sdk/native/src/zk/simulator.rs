@@ -13,7 +13,7 @@ use rand::rngs::OsRng;
 
 use super::points::parse_key;
 use super::r1cs::R1cs;
-use super::setup::{secrets, Secrets};
+use super::setup::{digest, secrets, Digest, Secrets};
 use crate::edge::{Fault, Outcome};
 
 /// A circuit, its verifying key, and the secrets behind it.
@@ -27,8 +27,8 @@ pub struct Simulator {
 
 impl Simulator {
     /// Draws the secrets of a setup again. `vk` must be the key that this setup made.
-    pub fn new(r1cs: &[u8], vk: &[u8], seed: &[u8]) -> Outcome<Self> {
-        let (secrets, _) = secrets(r1cs, seed)?;
+    pub fn new(r1cs: &[u8], vk: &[u8], seed: &[u8], known: Option<Digest>) -> Outcome<Self> {
+        let (secrets, _) = secrets(digest(r1cs, known), seed)?;
         let key = parse_key(vk)?;
         let other = || Fault::input("verifying key: not of this circuit's setup by this seed");
         if G1Projective::generator() * secrets.alpha != key.alpha_g1 {
@@ -79,8 +79,8 @@ mod tests {
     use crate::zk::verifier::verify;
 
     fn simulator(seed: u8) -> (Simulator, Vec<u8>) {
-        let key = serialize(&keys(&multiplier(), &[seed; 32]).unwrap().vk).unwrap();
-        let made = Simulator::new(&multiplier(), &key, &[seed; 32]).unwrap();
+        let key = serialize(&keys(&multiplier(), &[seed; 32], None).unwrap().vk).unwrap();
+        let made = Simulator::new(&multiplier(), &key, &[seed; 32], None).unwrap();
         (made, key)
     }
 
@@ -107,6 +107,6 @@ mod tests {
     #[test]
     fn the_seed_must_be_the_keys() {
         let (_, key) = simulator(1);
-        assert!(Simulator::new(&multiplier(), &key, &[2; 32]).is_err());
+        assert!(Simulator::new(&multiplier(), &key, &[2; 32], None).is_err());
     }
 }

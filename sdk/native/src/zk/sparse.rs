@@ -127,8 +127,14 @@ pub fn unrolled(mds: &[Fr], t: usize, constants: &[Fr]) -> Matrix {
     functions
 }
 
-fn dot(left: &[Fr], right: &[Fr]) -> Fr {
-    left.iter().zip(right).map(|(x, y)| *x * y).sum()
+/// The sum of the products of two lists of the same length. Three products share one reduction.
+pub fn dot(left: &[Fr], right: &[Fr]) -> Fr {
+    let pairs = left.chunks(3).zip(right.chunks(3));
+    let part = |(left, right): (&[Fr], &[Fr])| match (left.try_into(), right.try_into()) {
+        (Ok(left), Ok(right)) => Fr::sum_of_products::<3>(left, right),
+        _ => left.iter().zip(right).map(|(x, y)| *x * y).sum(),
+    };
+    pairs.map(part).sum()
 }
 
 /// The matrix times a column.

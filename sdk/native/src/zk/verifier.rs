@@ -206,7 +206,7 @@ mod tests {
 
     fn statement(left: u64, right: u64) -> Statement {
         let circuit = r1cs::tests::multiplier();
-        let keys = setup::keys(&circuit, &[7; 32]).unwrap();
+        let keys = setup::keys(&circuit, &[7; 32], None).unwrap();
         let prover = Prover::new(&circuit, &proving_key::serialize(&keys).unwrap()).unwrap();
         let wires = [1, left * right, left, right].map(Fr::from);
         let (proof, publics) = prover.prove(&wires).unwrap();
