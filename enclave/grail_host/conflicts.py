@@ -297,6 +297,8 @@ class Conflicts:
         if not families:
             return
         raws = await self._node.getblock_transactions(block)
+        if len(raws) == 1:
+            return  # a coinbase spends nothing
         size = sum(map(len, raws))
         txs = await off_loop(size, lambda: [Tx.parse(raw) for raw in raws])
         # Requests may change the watched transactions, so only this event loop reads them.

@@ -425,6 +425,7 @@ class HeaderChain:
                 if found is None:
                     raise _incorrect(block, f"its parent {BlockHash(previous)} is not known")
                 parent, times, bits = found, self._times(found, fresh), found.bits
+                highest = max(times)
                 begins.append(previous)
             height = parent.height + 1
             if height <= lowest:
@@ -435,8 +436,9 @@ class HeaderChain:
                 raise _incorrect(block, f"bits {claimed:08x}, expected {bits:08x}")
             if int.from_bytes(block, "little") > target_from_bits(bits):
                 raise _incorrect(block, "its hash is not below its target")
-            median = self._median(times)
-            if median is not None and time <= median:
+            if time > highest:  # the usual case, which needs no median
+                highest = time
+            elif (median := self._median(times)) is not None and time <= median:
                 raise _incorrect(block, f"time {time} is not above median {median}")
             if time > latest:
                 raise _incorrect(

@@ -104,7 +104,7 @@ def coinbase(height: int, sats: int, script: bytes, txs: Sequence[Tx]) -> Tx:
     tag = _tag(height)
     # Skip the checks of `Tx(...)`, which double the time: test networks mine years of blocks.
     reward = Tx.__new__(Tx)
-    inputs, txid = (TxIn(NULL, tag, 0xFFFFFFFE, _RESERVED),), _txid(height, tag, written)
+    inputs, txid = (TxIn(NULL, tag, 0xFFFFFFFE, _RESERVED),), Txid(_txid(height, tag, written))
     vars(reward).update(version=2, inputs=inputs, outputs=outputs, locktime=height - 1, txid=txid)
     return reward
 
@@ -117,7 +117,7 @@ def idle_coinbase(height: int) -> Tx:
 def idle_txids(heights: range) -> list[Txid]:
     """Return the txid of `idle_coinbase()` for each height. This creates no transactions."""
     _, written = _outputs(0, NOBODY)
-    return [_txid(height, _tag(height), written) for height in heights]
+    return Txid.each([_txid(height, _tag(height), written) for height in heights])
 
 
 def _tag(height: int) -> bytes:
@@ -126,10 +126,10 @@ def _tag(height: int) -> bytes:
     return number(height) if height > 16 else number(height) + bytes([Op.OP_0])
 
 
-def _txid(height: int, tag: bytes, outputs: bytes) -> Txid:
+def _txid(height: int, tag: bytes, outputs: bytes) -> bytes:
     """Return the txid of a coinbase. `outputs` is the second result of `_outputs()`."""
     locktime = (height - 1).to_bytes(4, "little")
-    return Txid(hash256(_BEGINNING[len(tag)] + tag + outputs + locktime))
+    return hash256(_BEGINNING[len(tag)] + tag + outputs + locktime)
 
 
 def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int], list[int]]:
@@ -138,8 +138,11 @@ def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int]
     `nows` has the clock's time for each block. A block gets a later time if the median demands it.
     """
     recent, median = [block.time for block in before[-SPAN:]], before[-1].median
+    every = [*recent, *nows]
+    if len(recent) == SPAN and every == sorted(set(every)):
+        return every[SPAN:], every[1 + SPAN // 2 : -(SPAN // 2)]  # all times rise
     times, medians = [], []
-    for now in nows:
+    for now in every[len(recent) :]:
         recent.append(now if now > median else median + 1)
         del recent[:-SPAN]
         median = sorted(recent)[len(recent) // 2]
@@ -165,9 +168,9 @@ def work(
                 break
             nonce += 1
         headers.append(header)
-        hashes.append(BlockHash(found))
+        hashes.append(found)
         previous = found
-    return headers, hashes
+    return headers, BlockHash.each(hashes)
 
 
 def wtxid(tx: Tx) -> Txid:

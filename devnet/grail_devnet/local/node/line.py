@@ -110,6 +110,15 @@ class MemoryLine:
             self.up = False
         return said
 
+    def block(self, named: BlockHash) -> Block | None:
+        """Return the block with this hash, if there is one. Raises `Unavailable`."""
+
+        def read(bitcoin: Bitcoin) -> Block | None:
+            self._check_up("getblock")
+            return bitcoin.chain.known.get(named)
+
+        return self.use(read)
+
     def blocks(self, first: int, last: int) -> list[Block]:
         """Return the best chain's blocks from height `first` to `last`, inclusive.
 
@@ -181,6 +190,7 @@ class NodeHere(Node):
     def __init__(self, line: MemoryLine) -> None:
         super().__init__(line.url, "", line=line)
         self._blocks = line.blocks
+        self._known = line.block
 
     async def hashes(self, first: int, last: int) -> list[BlockHash]:
         """Do the same as `Node.hashes()`."""
@@ -189,6 +199,13 @@ class NodeHere(Node):
     async def headers(self, first: int, last: int) -> list[bytes]:
         """Do the same as `Node.headers()`."""
         return [block.header for block in self._blocks(first, last)]
+
+    async def getblock_transactions(self, block: BlockHash) -> list[bytes]:
+        """Do the same as `Node.getblock_transactions()`."""
+        found = self._known(block)
+        if found is None:
+            return await super().getblock_transactions(block)  # raises the node's own error
+        return [tx.serialize() for tx in found.txs]
 
     async def idle_blocks(self, first: int, last: int) -> IdleBlocks | None:
         """Do the same as `Node.idle_blocks()`."""
