@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from itertools import count
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
@@ -16,7 +17,7 @@ from grail.requests import frames
 from grail.requests.frames import Frame, Reply
 from grail.requests.link_frames import Sealed, Tick
 from grail.types import XOnlyKey
-from grail_host.peer_links import HURRY, LONELY, MOST, PAUSE, Carrier, Line
+from grail_host.peer_links import BUSY, HURRY, LONELY, MOST, PAUSE, Carrier, Line
 from grail_host.peers import Peers
 
 
@@ -125,6 +126,14 @@ class Enclave:
             out = (Sealed(1, (b"one",)), Sealed(2, (b"two",)))
             return Reply(Tick(2, 3, 2, (1, 2), out).fields())
         return Reply([])
+
+
+def test_a_slow_tick_delays_the_next_one_only_a_little_while_members_join(monkeypatch) -> None:
+    """Hosts that had ticked while all enclaves started slept for seconds on an idle machine."""
+    monkeypatch.setattr("grail_host.peer_links.time", Mock(monotonic=count(step=2).__next__))
+    made = linked(Enclave(), Enclave(), ())
+    assert asyncio.run(made.look()) == BUSY  # two members are alive, none was before
+    assert asyncio.run(made.look()) == PAUSE  # no news: a busy machine gets its full rest
 
 
 class Hosts:
