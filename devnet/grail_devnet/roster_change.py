@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 import anyio
 
 from grail.apps.shipped import shipped
+from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.node import Node
 from grail.connection.roster_view import together
@@ -205,6 +206,7 @@ class RosterChange:
                 f"quorum {signs} of {size} operators is not allowed",
                 hint=f"more than two thirds must sign: {2 * size // 3 + 1} to {size}",
             )
+        check_provable(signs)
 
     async def check_left(self, names: Collection[str]) -> None:
         """Raise `InvalidInput` if one of these operators is in the newest roster."""

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from grail.apps.shipped import shipped
+from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.node import Node
 from grail.charms.history import HistoryKind
@@ -99,6 +100,7 @@ class LocalNetwork:
         roster (a list of operators). With `simulated`, proofs are simulated from the secrets of the
         Groth16 setup. Raises `InvalidInput` for an impossible quorum.
         """
+        check_provable(quorum)
         self.portal = Portal()
         self.store = MemoryStore()
         self.apps = shipped(simulated=simulated)

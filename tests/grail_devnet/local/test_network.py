@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import grail
+from grail.errors import InvalidInput
 
 
 def test_a_payment_arrives(net) -> None:
@@ -235,3 +236,9 @@ def test_the_same_payment_after_an_undo_is_a_new_one(net) -> None:
     with net.undo():
         alice.pay(60_000, bob)
     assert alice.pay(50_000, bob).txid != first.txid
+
+
+def test_a_quorum_that_zkbtc_cannot_prove_is_refused_before_anything_starts() -> None:
+    with pytest.raises(InvalidInput, match="got 17, expected at most 16") as refused:
+        grail.local(24, 17)
+    assert "at most 23 operators" in refused.value.hint

@@ -6,6 +6,7 @@ that the operators guard need not move, because their common key stays the same.
 
 from __future__ import annotations
 
+from grail.apps.zkbtc.rules import MAX_QUORUM
 from grail.bitcoin.addresses import Roster
 from grail.charms.roster_record import read_state, roster_state
 from grail.contract.compiler import CompiledApp
@@ -15,6 +16,15 @@ from grail.errors import InvalidInput
 from grail.wallet.coins import Coin
 
 ROSTER = "roster"
+
+
+def check_provable(quorum: int) -> None:
+    """Raise `InvalidInput` if zkBTC's circuits allow no roster with this quorum."""
+    if quorum > MAX_QUORUM:
+        raise InvalidInput(
+            f"quorum: got {quorum}, expected at most {MAX_QUORUM}, the limit of zkBTC's rules",
+            hint=f"choose at most {(3 * MAX_QUORUM - 1) // 2} operators: over two thirds must sign",
+        )
 
 
 def draft_roster(
