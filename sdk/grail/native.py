@@ -8,10 +8,10 @@ them as 32 big-endian bytes. Larger integers are refused, never reduced modulo r
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import lru_cache
-from typing import overload
+from functools import lru_cache, wraps
+from typing import ParamSpec, TypeVar, overload
 
 from grail import _native
 from grail.dataclasses import dataclass
@@ -32,6 +32,9 @@ from grail.errors import (
 
 R = 21888242871839275222246405745257275088548364400416034343698204186575808495617
 """The order of the curve BN254. Circuits compute modulo this number."""
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
 _DECODE: dict[str, type[DecodeError]] = {
@@ -69,8 +72,19 @@ def mapped(other: type[InvalidInput] = DecodeError) -> Iterator[None]:
         raise other(str(exc)) from None
 
 
-plain = mapped(InvalidInput)
-"""Decorates functions of the crate, so that they raise this project's errors."""
+def plain(function: Callable[P, T]) -> Callable[P, T]:
+    """Return a function of the crate that raises this project's errors."""
+
+    @wraps(function)
+    def call(*given: P.args, **named: P.kwargs) -> T:
+        try:
+            return function(*given, **named)
+        except Exception:
+            with mapped(InvalidInput):  # only now: entering it takes longer than many calls
+                raise
+
+    return call
+
 
 cbor_simple = _native.cbor_simple
 """The canonical CBOR of a simple value with at most `depth` levels of arrays, or else None.

@@ -41,6 +41,9 @@ class Fixed(bytes):
             return list(map(partial(bytes.__new__, cls), raws))
         return list(map(cls, raws))
 
+    def __deepcopy__(self, _memo: object) -> Self:
+        return self
+
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self})"
 

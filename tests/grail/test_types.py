@@ -19,6 +19,15 @@ RAW = bytes(range(32))
 def test_the_length_is_exact(kind, size):
     with pytest.raises(InvalidInput, match=f"got {size} bytes, expected 32"):
         kind(bytes(size))
+    with pytest.raises(InvalidInput, match=f"got {size} bytes, expected 32"):
+        kind.each([RAW, bytes(size)])
+
+
+def test_many_values_are_converted_as_one_is():
+    assert list(map(repr, BlockHash.each([RAW, RAW[::-1]]))) == [
+        repr(BlockHash(RAW)),
+        repr(BlockHash(RAW[::-1])),
+    ]
 
 
 def test_txid_is_shown_reversed():

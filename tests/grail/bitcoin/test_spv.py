@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 
 import pytest
@@ -191,6 +192,22 @@ def test_S10_time_not_above_the_median() -> None:
     with pytest.raises(Incorrect, match="median"):
         known.extend([chain.fork(12).mine(time=times[5]).header])
     assert known.extend([chain.fork(12).mine(time=times[5] + 1).header]).height == 13
+
+
+@given(st.lists(st.integers(-8, 12), min_size=1, max_size=25), st.integers(0, 25))
+def test_S10_headers_are_refused_exactly_if_a_time_is_not_above_the_median(steps, cut) -> None:
+    chain = MadeChain()
+    chain.mine_many(12)
+    known, times, good = followed(chain), [block.header.time for block in chain.blocks], True
+    headers = []
+    for step in steps:
+        time = times[-1] + 600 * step
+        good &= time > sorted(times[-11:])[5]
+        times.append(time)
+        headers.append(chain.mine(time=time).header)
+    with contextlib.nullcontext() if good else pytest.raises(Incorrect, match="median"):
+        known.extend(headers[:cut])
+        assert known.extend(headers[cut:]).height == 12 + len(steps)
 
 
 def test_S11_heavier_fork_wins_and_confirmations_follow() -> None:

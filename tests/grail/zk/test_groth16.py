@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from pathlib import Path
 
@@ -305,6 +306,14 @@ def test_the_setup_is_the_seeds() -> None:
     for seed in (b"", SEED[:31], SEED + b"\0"):
         with pytest.raises(InvalidInput):
             groth16.setup(R1CS, seed)
+
+
+def test_a_known_hash_of_the_circuit_gives_the_same_keys() -> None:
+    known = hashlib.sha256(R1CS).digest()
+    assert groth16.setup(R1CS, SEED, sha256=known) == groth16.setup(R1CS, SEED)
+    assert groth16.verifying_key(R1CS, SEED, sha256=known) == groth16.setup(R1CS, SEED).vk
+    with pytest.raises(InvalidInput):
+        groth16.setup(R1CS, SEED, sha256=known[1:])
 
 
 def test_the_verifying_key_alone_is_that_of_the_whole_setup() -> None:

@@ -104,3 +104,18 @@ def test_a_ledger_that_skips_idle_blocks_knows_the_same(
     with NodeSync(Node.over(line)) as node:
         status = node.transaction_status(lost.txids[0])
     assert (Tx.parse(status.raw).txid, status.block) == (lost.txids[0], lost.hash)
+
+
+@given(st.lists(st.lists(st.integers(-1, 9), max_size=15), max_size=4), st.booleans())
+def test_the_times_of_a_run_are_those_of_its_blocks_one_by_one(runs, rising) -> None:
+    together, alone = Chain(), Chain()
+    now = together.tip.time
+    for steps in [[1] * 12, *runs]:
+        nows = [now := now + (abs(step) + 1 if rising else step) for step in steps]
+        together.extend_empty(NOBODY, nows)
+        for each in nows:
+            alone.extend(NOBODY, (), 0, each)
+    times = [block.time for block in together.blocks]
+    assert times == [block.time for block in alone.blocks]
+    for block in together.blocks[11:]:
+        assert block.median == sorted(times[block.height - 10 : block.height + 1])[5]
