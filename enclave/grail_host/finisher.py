@@ -20,7 +20,7 @@ from grail.errors import GrailError, NodeError, Refused
 from grail.quorum.client import collect
 from grail.requests.frames import Frame, read_sign
 from grail.requests.signing_job import SigningJob
-from grail.rounds.messages import Family
+from grail.rounds.messages import Family, Vote
 from grail_host.enclave_line import EnclaveLine
 from grail_host.journal import Journal
 from grail_host.peers import Peers
@@ -73,10 +73,10 @@ class Finisher:
         A later version of the same transaction, which pays a higher fee, replaces the earlier
         version. The enclave no longer signs the earlier one.
         """
-        votes, _ = read_sign(frame.body)
-        family = votes[0].family
+        vote = Vote.parse(frame.body[0][0])  # the enclave has checked that all votes agree
+        family = vote.family
         if self._keeper is not None:
-            self._keeper.keep(family, votes[0].outpoints[0])
+            self._keeper.keep(family, vote.outpoints[0])
         self._journal.keep(family, frame)
         waits = family in self._frames
         if not waits and not (self._peers.hosts and len(self._pending) < MAX_PENDING):
