@@ -123,10 +123,6 @@ ROOM_HINT = "wait for a block; on a devnet: net.mine(), or `grail devnet mine`"
 class Session(NetworkAccess):
     """One user's connection to a network, which gets transactions signed and publishes them."""
 
-    _of_change = False
-    """Whether requests also carry the ancestors of change outputs (see `KnownChain`). They do once
-    an operator has answered HistoryMissing, because its enclave may be of an earlier version."""
-
     async def complete(
         self,
         what: str,
@@ -526,8 +522,12 @@ class Session(NetworkAccess):
 
         Retries with a `renewed` request while operators have not seen the newest block, and during
         a failover to another zone. Raises `Refused` or `QuorumNotReached`.
+
+        Enclaves of earlier versions also demand the ancestors of change outputs (see `KnownChain`).
+        But one such ancestor that nobody can check may spoil a request to today's enclaves. So each
+        HistoryMissing switches between a request with these ancestors and one without them.
         """
-        started = anyio.current_time()
+        started, of_change = anyio.current_time(), False
         while True:
             if is_first_format(self.ledger.record):
                 raise QuorumNotReached(
@@ -547,13 +547,13 @@ class Session(NetworkAccess):
                     self.ranked(scope.keys),
                     limits=self.limits,
                     publish=self.publish,
-                    renew=self.renewed,
+                    renew=partial(self.renewed, of_change=of_change),
                     report=report,
                     slow=self.slow,
                 )
             except QuorumNotReached as exc:
-                if report.refusing("HistoryMissing"):
-                    self._of_change = True
+                if exc.rule == "HistoryMissing":
+                    of_change = not of_change
                 if anyio.current_time() >= started + self._patience(exc.rule):
                     error = self.in_names(exc, scope)
                     self.request_log.keep(told(why=str(error)))
@@ -568,7 +568,7 @@ class Session(NetworkAccess):
                 return replace(found, seconds=anyio.current_time() - started)
             await anyio.sleep(pause)
             await self.refresh()
-            request = await self.renewed(request)
+            request = await self.renewed(request, of_change=of_change)
 
     def _patience(self, rule: str) -> float:
         """Return for how many seconds to retry after a refusal by this rule."""
@@ -576,18 +576,21 @@ class Session(NetworkAccess):
             return TAKEOVER_SECONDS
         return LAG_SECONDS if rule in BEHIND else 0
 
-    async def renewed(self, request: bytes) -> bytes:
+    async def renewed(self, request: bytes, *, of_change: bool = False) -> bytes:
         """Return the same request, with its ancestors and Merkle proofs from the present chain."""
         before = SigningRequest.parse(request)
         try:
-            return await self._prepared(Psbt.parse(before.psbt), before.bundles)
+            return await self._prepared(
+                Psbt.parse(before.psbt), before.bundles, of_change=of_change
+            )
         except NodeError:
             return request  # a parent is gone: the operators will refuse the request, and say why
 
-    async def _prepared(self, psbt: Psbt, bundles: Iterable[bytes]) -> bytes:
+    async def _prepared(
+        self, psbt: Psbt, bundles: Iterable[bytes], *, of_change: bool = False
+    ) -> bytes:
         """Return a PSBT's signing request. Sends operators the history that does not fit in it."""
         most = self.configuration.max_ancestors
-        of_change = self._of_change
         request, first = await request_for(psbt, bundles, self.ledger, most, of_change=of_change)
         if first:
             scope = self.scope()

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 import grail
+from grail.errors import QuorumNotReached
 from grail.requests.evidence import SigningRequest, has_spell
 from grail.submission import session
 from grail_enclave.history import History
@@ -57,3 +58,33 @@ def test_requests_and_audits_have_the_history_of_change_only_for_enclaves_that_d
             audited += bool(known(first.txid) and known(first.txid).whole)
             assert earlier or not any(map(known, issued))
         assert audited >= net.session.configuration.quorum
+
+
+def test_a_passing_refusal_does_not_add_the_history_of_change_for_good(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """With that history, one ancestor of an unknown app blocked all later calls of a connection."""
+    with grail.local(proofs=False) as net:
+        alice = net.wallet("alice")
+        for name in ("GOLD", "SILVER"):
+            alice.issue(10**6, name)
+            net.mine()
+        alice.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
+        net.mine()
+        forms, request_for, collect = [], session.request_for, session.collect
+        refusals = ["HistoryMissing", "NotConfirmed", "HistoryMissing", "HistoryMissing"]
+
+        async def noted(*given: Any, of_change: bool) -> Any:
+            forms.append(of_change)
+            return await request_for(*given, of_change=of_change)
+
+        async def refusing(*given: Any, **named: Any) -> Any:
+            if refusals:
+                raise QuorumNotReached(refusals.pop(0), "for the moment", replies={})
+            return await collect(*given, **named)
+
+        monkeypatch.setattr(session, "request_for", noted)
+        monkeypatch.setattr(session, "collect", refusing)
+        for _ in range(2):
+            alice.swap("POOL", "GOLD", 1_000)
+        assert forms == [False, True, True, False, True, False]
