@@ -96,15 +96,14 @@ class Auditor:
     _alarm: Txid | None = field(init=False, default=None)
 
     async def note(self, request: bytes) -> None:
-        """Queue the anchors in a request that the enclave accepted."""
+        """Queue what the enclave may have taken on trust for a request that it accepted."""
         name = hashlib.sha256(request).digest()
         if name in self._read:
             return
         _remember(self._read, name, None, MAX_READ)
         try:
             parsed = await off_loop(len(request), SigningRequest.parse, request)
-            above = await off_loop(len(request), parsed.spelled_ancestors)
-            anchors = [item.tx.txid for item in above if item.prevouts is not None]
+            anchors = await off_loop(len(request), _trusted, parsed)
         except InvalidInput:
             return
         self.learn(parsed.bundles)
@@ -181,12 +180,14 @@ class Auditor:
             await self._show_all(txid, steps)
         except Refused as exc:
             # The enclaves of earlier versions also demand the ancestors of change outputs.
-            more = await self._back(txid, of_change=True)
-            if more is None or more.keys() <= steps.keys():
+            if exc.rule not in ("HistoryMissing", "HistoryInvalid"):
                 raise
             try:
+                more = await self._back(txid, of_change=True)
+                if more is None or more.keys() <= steps.keys():
+                    raise
                 await self._show_all(txid, more)
-            except Refused:
+            except (Refused, InvalidInput):
                 raise exc from None
         return True
 
@@ -281,6 +282,20 @@ class Auditor:
         for vk in seen:
             self._bundles.move_to_end(vk)
         return [self._bundles[vk] for vk in seen]
+
+
+def _trusted(request: SigningRequest) -> list[Txid]:
+    """Return the transactions to audit for a request, the most important ones last.
+
+    These are the first anchor on each path from the request, and the parents that give it charms.
+    The parents cover the anchors that the sender does not name: the enclave may know an anchor from
+    an earlier request. Raises `InvalidInput`.
+    """
+    above = {item.tx.txid: item for item in request.spelled_ancestors(past_anchors=False)}
+    spent = [txin.outpoint for txin in request.read_psbt().tx.inputs]
+    listed = {txid: spell.listed(above[txid].tx) for txid in above.keys() & {o.txid for o in spent}}
+    parents = [each.txid for each in spent if each.vout < listed.get(each.txid, 0)]
+    return [txid for txid, item in above.items() if item.prevouts is not None] + parents
 
 
 def _remember(held: OrderedDict[K, V], key: K, value: V, most: int) -> None:

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import replace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 from enclave_world import ALICE, World, vote
@@ -15,7 +16,7 @@ from made_pool import TRADERS, MadePool
 from quorum import signed_by_quorum
 
 from grail.bitcoin.tx import Tx, TxIn
-from grail.errors import NodeError, Refused
+from grail.errors import NodeError, Refused, TooLarge
 from grail.requests import frames
 from grail.requests.evidence import HistoryPart, SigningRequest, TxEvidence, assemble
 from grail.requests.frames import Frame, Reply
@@ -345,3 +346,66 @@ def test_G13_an_anchor_is_audited_even_if_only_an_output_past_its_spell_is_spent
     honest = world.coin(good, 1, {world.zkbtc.token: minted})
     request = world.request(world.peg_out(world.coin(tx, 2), honest, 100_000), ALICE)
     assert alarm_after(hosted, world, request) == tx.txid
+
+
+def test_G13_an_anchor_is_audited_even_if_the_request_does_not_call_it_one(hosted: Hosted) -> None:
+    """The enclave knows the anchor from an earlier frame, so the request needs no prevouts."""
+    world = World.begun()
+    tx = betray(world)
+    held = world.coin(tx, 1, {world.zkbtc.token: tx.outputs[0].sats})
+    request = world.request(world.peg_out(world.coin(tx, 0), held, 100_000), ALICE)
+    part = HistoryPart((), tuple(item for item in request.evidence if item.tx.txid == tx.txid))
+    unnamed = tuple(replace(item, prevouts=None) for item in request.evidence)
+
+    async def main() -> None:
+        async with hosted(world) as (host, _):
+            (await host.link.ask(Frame(frames.ANCESTORS, part.fields()))).unwrap()
+            assert (await asked(host, replace(request, evidence=unnamed))).refusal is None
+            await host.auditor.look()
+            assert host.auditor._alarm == tx.txid
+
+    asyncio.run(main())
+
+
+def test_G13_ancestors_of_an_anchor_take_no_places_in_the_queue(
+    made: MadePool, hosted: Hosted
+) -> None:
+    """Nobody checks whether they are anchors too, and the anchor's own audit covers them."""
+    request = request_of(made)
+    known = {item.tx.txid for item in request.evidence}
+    older = [tx for tx in made.swaps if tx.txid not in known]
+    marked = replace(
+        request, evidence=(*request.evidence, *(TxEvidence.of(tx, None, ()) for tx in older))
+    )
+
+    async def main() -> None:
+        async with hosted(made.world) as (host, _):
+            await host.auditor.note(marked.serialize())
+            assert made.swaps[-1].txid in host.auditor._queue
+            assert older
+            assert host.auditor._queue.keys() <= known
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("rule", ["NotConfirmed", "HistoryMissing"])
+def test_G14_a_long_history_of_change_does_not_end_an_audit_that_may_still_pass(
+    made: MadePool, hosted: Hosted, monkeypatch: pytest.MonkeyPatch, rule: str
+) -> None:
+    async def main() -> None:
+        async with hosted(made.world) as (host, _):
+            back = host.auditor._back
+
+            async def limited(tip: Txid, *, of_change: bool = False) -> Any:
+                if of_change:
+                    raise TooLarge("its history is too long")
+                return await back(tip)
+
+            monkeypatch.setattr(host.auditor, "_back", limited)
+            monkeypatch.setattr(host.auditor, "_show", AsyncMock(side_effect=Refused(rule, "now")))
+            await host.auditor.note(request_of(made).serialize())
+            with pytest.raises(Refused, match=rule):
+                await host.auditor.look()
+            assert made.swaps[-1].txid in host.auditor._queue
+
+    asyncio.run(main())

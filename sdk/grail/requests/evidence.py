@@ -151,10 +151,11 @@ class SigningRequest(Named):
         """
         return _read_request(raw)
 
-    def spelled_ancestors(self) -> list[TxEvidence]:
+    def spelled_ancestors(self, *, past_anchors: bool = True) -> list[TxEvidence]:
         """Return the evidence from which the PSBT descends by a chain of transactions with spells.
 
-        A sender can make up any other evidence for free. Raises `InvalidInput`.
+        A sender can make up any other evidence for free. Without `past_anchors`, each chain ends at
+        the first transaction that the sender calls an anchor. Raises `InvalidInput`.
         """
         items = {item.tx.txid: item for item in self.evidence}
         found, stack = [], [self.read_psbt().tx]
@@ -163,7 +164,8 @@ class SigningRequest(Named):
                 item = items.pop(txin.outpoint.txid, None)
                 if item is not None and has_spell(item.tx):
                     found.append(item)
-                    stack.append(item.tx)
+                    if past_anchors or item.prevouts is None:
+                        stack.append(item.tx)
         return found
 
     @cached_property
