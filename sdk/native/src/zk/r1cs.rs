@@ -20,12 +20,22 @@ const PER_TASK: usize = 768;
 /// A combination with more terms than this is compared with the last such combination.
 const FEW_TERMS: usize = 2;
 
+/// The number of the combination without terms.
+const EMPTY: usize = 0;
+
 /// The linear combinations of a system, one after the other.
-#[derive(Default)]
 struct Combinations {
     /// Where each combination's terms end.
     ends: Vec<usize>,
     terms: Vec<(u32, Fr)>,
+}
+
+impl Default for Combinations {
+    /// Only the combination `EMPTY`.
+    fn default() -> Self {
+        let (ends, terms) = (vec![0], Vec::new());
+        Self { ends, terms }
+    }
 }
 
 impl Combinations {
@@ -175,6 +185,7 @@ impl R1cs {
                 let raw = body.take_many(count, TERM)?;
                 let number = match last {
                     Some((same, number)) if same == raw => number,
+                    _ if raw.is_empty() => EMPTY,
                     _ => self.combinations.push(raw, self.wires)?,
                 };
                 if count > FEW_TERMS {
