@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Self
 
 from grail import notebook
+from grail.apps.zkbtc.roster import check_provable
 from grail.attestation.attested import MEASURED
 from grail.attestation.builds import read_build
 from grail.attestation.pcr import CONFIGURATION, measured
@@ -119,6 +120,8 @@ class Devnet(Shown):
         Raises `InvalidInput` if a network with this name runs, and `NodeUnfit` or `Unavailable` if
         a part cannot start. In these cases, nothing is left behind.
         """
+        if deploy:
+            check_provable(operators, quorum)
         check_quorum(operators, quorum)
         notebook.end_earlier_run()
         if folder is None:

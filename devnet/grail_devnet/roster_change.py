@@ -19,6 +19,7 @@ import anyio
 
 from grail.apps.shipped import shipped
 from grail.apps.zkbtc.roster import check_provable
+from grail.apps.zkbtc.rules import MAX_QUORUM
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.node import Node
 from grail.connection.roster_view import together
@@ -201,12 +202,13 @@ class RosterChange:
                     hint=f"choose a number from 0 to {churn or 'any'}",
                 )
         size, signs = len(state.keys) + add - len(set(remove)), quorum or state.quorum
+        check_provable(size, signs)
         if not 2 * size < 3 * signs <= 3 * size:
             raise InvalidInput(
                 f"quorum {signs} of {size} operators is not allowed",
-                hint=f"more than two thirds must sign: {2 * size // 3 + 1} to {size}",
+                hint="more than two thirds must sign: "
+                f"{2 * size // 3 + 1} to {min(size, MAX_QUORUM)}",
             )
-        check_provable(signs)
 
     async def check_left(self, names: Collection[str]) -> None:
         """Raise `InvalidInput` if one of these operators is in the newest roster."""

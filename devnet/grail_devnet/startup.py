@@ -15,7 +15,6 @@ from pathlib import Path
 
 import anyio
 
-from grail.apps.zkbtc.roster import check_provable
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.node import Node
@@ -65,9 +64,7 @@ class Plan:
     zones: int = ZONES
 
     def __post_init__(self) -> None:
-        """Check the quorum, the number of zones, and the rogue's name. Raises `InvalidInput`."""
-        if self.deploy:
-            check_provable(self.quorum)
+        """Check the number of zones, and the name of the rogue. Raises `InvalidInput`."""
         check(self.replicas, self.zones)
         if self.rogue is not None and self.rogue not in self.names:
             raise InvalidInput(

@@ -333,7 +333,7 @@ def test_a_node_that_ends_at_its_start_says_why(tmp_path, binary) -> None:
 def test_a_quorum_that_is_not_safe_leaves_nothing() -> None:
     with pytest.raises(InvalidInput, match="more than two thirds"):
         Devnet("default", operators=4, quorum=2, progress=lambda _: None)
-    with pytest.raises(InvalidInput, match="at most 16"):
+    with pytest.raises(InvalidInput, match="at most 23"):
         Devnet("default", operators=24, quorum=17, progress=lambda _: None)
     assert left_behind() == []
 

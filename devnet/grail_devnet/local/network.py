@@ -100,7 +100,7 @@ class LocalNetwork:
         roster (a list of operators). With `simulated`, proofs are simulated from the secrets of the
         Groth16 setup. Raises `InvalidInput` for an impossible quorum.
         """
-        check_provable(quorum)
+        check_provable(operators, quorum)
         self.portal = Portal()
         self.store = MemoryStore()
         self.apps = shipped(simulated=simulated)

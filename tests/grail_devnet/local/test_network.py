@@ -238,7 +238,16 @@ def test_the_same_payment_after_an_undo_is_a_new_one(net) -> None:
     assert alice.pay(50_000, bob).txid != first.txid
 
 
-def test_a_quorum_that_zkbtc_cannot_prove_is_refused_before_anything_starts() -> None:
-    with pytest.raises(InvalidInput, match="got 17, expected at most 16") as refused:
-        grail.local(24, 17)
-    assert "at most 23 operators" in refused.value.hint
+@pytest.mark.parametrize(
+    ("operators", "quorum", "said"),
+    [
+        (24, 17, "operators: got 24, expected at most 23"),
+        (24, 16, "operators: got 24, expected at most 23"),
+        (17, 17, "choose a quorum from 12 to 16"),
+        (4, 17, "expected 1 to 4"),
+    ],
+)
+def test_a_quorum_that_zkbtc_cannot_prove_is_refused_with_a_remedy(operators, quorum, said) -> None:
+    with pytest.raises(InvalidInput) as refused:
+        grail.local(operators, quorum)
+    assert said in f"{refused.value} {refused.value.hint}"

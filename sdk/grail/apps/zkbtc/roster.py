@@ -18,12 +18,20 @@ from grail.wallet.coins import Coin
 ROSTER = "roster"
 
 
-def check_provable(quorum: int) -> None:
-    """Raise `InvalidInput` if zkBTC's circuits allow no roster with this quorum."""
-    if quorum > MAX_QUORUM:
+def check_provable(operators: int, quorum: int) -> None:
+    """Raise `InvalidInput` if the quorum is, or would have to be, too large for zkBTC's rules."""
+    least = 2 * operators // 3 + 1
+    if least > MAX_QUORUM:
+        most = (3 * MAX_QUORUM - 1) // 2
+        raise InvalidInput(
+            f"operators: got {operators}, expected at most {most}",
+            hint=f"choose fewer: over two thirds must sign, and zkBTC's largest quorum is "
+            f"{MAX_QUORUM}",
+        )
+    if MAX_QUORUM < quorum <= operators:
         raise InvalidInput(
             f"quorum: got {quorum}, expected at most {MAX_QUORUM}, the limit of zkBTC's rules",
-            hint=f"choose at most {(3 * MAX_QUORUM - 1) // 2} operators: over two thirds must sign",
+            hint=f"choose a quorum from {least} to {MAX_QUORUM}",
         )
 
 
