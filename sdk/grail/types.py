@@ -36,7 +36,7 @@ class Fixed(bytes):
 
     @classmethod
     def each(cls, raws: Sequence[bytes]) -> list[Self]:
-        """Convert many values, in a third of the time. Raises `InvalidInput` for a wrong length."""
+        """Convert many values, faster than one by one. Raises `InvalidInput` for a wrong length."""
         if set(map(len, raws)) <= {cls.SIZE}:
             return list(map(partial(bytes.__new__, cls), raws))
         return list(map(cls, raws))

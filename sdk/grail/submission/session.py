@@ -552,13 +552,16 @@ class Session(NetworkAccess):
                     slow=self.slow,
                 )
             except QuorumNotReached as exc:
-                if exc.rule == "HistoryMissing":
+                rule = exc.rule
+                if rule == "QuorumNotReached" and report.refusing("HistoryMissing"):
+                    rule = "HistoryMissing"  # few enclaves are old, but the quorum needs them
+                if rule == "HistoryMissing":
                     of_change = not of_change
-                if anyio.current_time() >= started + self._patience(exc.rule):
+                if anyio.current_time() >= started + self._patience(rule):
                     error = self.in_names(exc, scope)
                     self.request_log.keep(told(why=str(error)))
                     raise error from exc
-                pause = LAG_PAUSE if exc.rule in BEHIND else TAKEOVER_PAUSE
+                pause = LAG_PAUSE if rule in BEHIND else TAKEOVER_PAUSE
             except Refused as exc:
                 self.request_log.keep(told(why=str(exc)))
                 raise

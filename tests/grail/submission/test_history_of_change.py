@@ -88,3 +88,31 @@ def test_a_passing_refusal_does_not_add_the_history_of_change_for_good(
         for _ in range(2):
             alice.swap("POOL", "GOLD", 1_000)
         assert forms == [False, True, True, False, True, False]
+
+
+def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_is_down(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """That is the state of a network in the middle of an upgrade."""
+    with grail.local(proofs=False) as net:
+        alice, bob = net.wallet("alice"), net.wallet("bob")
+        for name in ("GOLD", "SILVER"):
+            bob.issue(10**6, name)
+            net.mine()
+        bob.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
+        net.mine()
+        bob.transfer("GOLD", 10_000, alice)
+        for name in ("ONE", "TWO"):
+            net.mine()
+            alice.issue(1, name)
+        net.mine()
+        old, down, *_ = net.network.operators
+        cache, is_past = old.line.enclave.trusted_state().verdicts, History._is_past
+        monkeypatch.setattr(
+            History,
+            "_is_past",
+            lambda own, at: own._trusted.verdicts is not cache and is_past(own, at),
+        )
+        net.network.kill(down.name)
+        swapped = alice.swap("POOL", "GOLD", 1_000)
+        assert swapped.txid in net.portal.call(net.network.node.getrawmempool)
