@@ -103,11 +103,11 @@ class Auditor:
         _remember(self._read, name, None, MAX_READ)
         try:
             parsed = await off_loop(len(request), SigningRequest.parse, request)
-            anchors = await off_loop(len(request), _trusted, parsed)
+            txids = await off_loop(len(request), _to_audit, parsed)
         except InvalidInput:
             return
         self.learn(parsed.bundles)
-        for txid in anchors:
+        for txid in txids:
             if txid not in self._whole:
                 queued = self._queue.get(txid) or _Queued()
                 _remember(self._queue, txid, queued, MAX_QUEUED)
@@ -284,12 +284,12 @@ class Auditor:
         return [self._bundles[vk] for vk in seen]
 
 
-def _trusted(request: SigningRequest) -> list[Txid]:
-    """Return the transactions to audit for a request, the most important ones last.
+def _to_audit(request: SigningRequest) -> list[Txid]:
+    """Return the transactions to audit for a request. Raises `InvalidInput`.
 
-    These are the first anchor on each path from the request, and the parents that give it charms.
-    The parents cover the anchors that the sender does not name: the enclave may know an anchor from
-    an earlier request. Raises `InvalidInput`.
+    These are the nearest anchors among its ancestors, and the parents whose tokens or app states it
+    spends. The parents' histories include any anchor that the sender did not mark as one, because
+    the enclave had it in its cache. The parents come last, so a full queue drops them last.
     """
     above = {item.tx.txid: item for item in request.spelled_ancestors(past_anchors=False)}
     spent = [txin.outpoint for txin in request.read_psbt().tx.inputs]

@@ -38,9 +38,9 @@ TALKS = 3
 """Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 SHARE = 2.0
 """Minimum pause as a multiple of the last tick's duration. No pause is longer than `PAUSE`."""
-BUSY = 0.75
-"""Longest pause in place of `HURRY`. A tick is slow while many enclaves start on one machine. With
-a longer pause, all hosts would still sleep when that machine has nothing left to do."""
+LONGEST_HURRY = 0.75
+"""Maximum pause while members join or leave, even after a slow tick. Ticks are slow while many
+enclaves start on one machine, and longer pauses would leave that machine idle afterwards."""
 PATIENCE = 2.0
 """Seconds for which `look` waits for other hosts. Slower exchanges continue in the background."""
 CARRY_SECONDS = 10.0
@@ -126,7 +126,7 @@ class Carrier:
             if (line := self._lines.get(host.url)) and line.waiting and not line.busy
         )
         wait = self._pause(made)
-        longest = BUSY if wait == HURRY else PAUSE
+        longest = LONGEST_HURRY if wait == HURRY else PAUSE
         pause = max(wait, min(longest, SHARE * (time.monotonic() - begun)))
         lost, self._lost = self._lost, False
         return min(pause, AGAIN) if lost else pause

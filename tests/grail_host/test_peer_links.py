@@ -17,7 +17,7 @@ from grail.requests import frames
 from grail.requests.frames import Frame, Reply
 from grail.requests.link_frames import Sealed, Tick
 from grail.types import XOnlyKey
-from grail_host.peer_links import BUSY, HURRY, LONELY, MOST, PAUSE, Carrier, Line
+from grail_host.peer_links import HURRY, LONELY, LONGEST_HURRY, MOST, PAUSE, Carrier, Line
 from grail_host.peers import Peers
 
 
@@ -132,7 +132,7 @@ def test_a_slow_tick_delays_the_next_one_only_a_little_while_members_join(monkey
     """Hosts that had ticked while all enclaves started slept for seconds on an idle machine."""
     monkeypatch.setattr("grail_host.peer_links.time", Mock(monotonic=count(step=2).__next__))
     made = linked(Enclave(), Enclave(), ())
-    assert asyncio.run(made.look()) == BUSY  # two members are alive, none was before
+    assert asyncio.run(made.look()) == LONGEST_HURRY  # two members are newly alive
     assert asyncio.run(made.look()) == PAUSE  # no news: a busy machine gets its full rest
 
 
