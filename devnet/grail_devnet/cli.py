@@ -52,8 +52,8 @@ devnet = typer.Typer(
 def up(
     *,
     name: Annotated[str, typer.Option(metavar="NAME", help="What to call it.")] = "default",
-    operators: Annotated[int, typer.Option(metavar="N", help="How many operators.")] = 16,
-    quorum: Annotated[int, typer.Option(metavar="N", help="How many must sign.")] = 12,
+    operators: Annotated[int, typer.Option(metavar="N", help="How many operators, up to 23.")] = 16,
+    quorum: Annotated[int, typer.Option(metavar="N", help="How many must sign, up to 16.")] = 12,
     node_port: Annotated[
         int | None, typer.Option(metavar="PORT", help="The node's RPC port; by default a free one.")
     ] = None,
