@@ -1,7 +1,7 @@
 //! Writes the most common values as canonical CBOR (RFC 8949, section 4.2.1).
 //!
 //! Nearly all messages are arrays of strings and small numbers. The library that writes all other
-//! values (see `grail.codec`) takes ten times as long for these.
+//! values (see `grail.codec`) takes several times as long for these.
 
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyInt, PyList, PyString, PyTuple};
