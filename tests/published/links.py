@@ -5,6 +5,7 @@ The extension gives them to nobody, so they are asked through the crate's exampl
 
 from __future__ import annotations
 
+import atexit
 import os
 import subprocess
 import sys
@@ -17,16 +18,18 @@ CRATE = Path(__file__).resolve().parents[2] / "sdk" / "native"
 
 @cache
 def _running() -> subprocess.Popen[str]:
-    """One process for all questions: there are a thousand, and its input's end is its own."""
+    """The example's process, which answers all questions. It ends when its input is closed."""
     # the interpreter that the Makefile names: with another one cargo would build all anew each time
     environment = os.environ | {"PYO3_PYTHON": str(Path(sys.prefix) / "bin" / "python")}
     command = ["cargo", "build", "--release", "--locked", "--quiet", "--example", "links"]
     command += ["--features", ",".join(run_path(str(CRATE / "features.py"))["features"]())]
     subprocess.run(command, cwd=CRATE, env=environment, check=True)
     program = CRATE / "target" / "release" / "examples" / "links"
-    return subprocess.Popen(
+    process = subprocess.Popen(
         [program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
     )
+    atexit.register(process.communicate)
+    return process
 
 
 def ask(question: str, *values: str) -> str:

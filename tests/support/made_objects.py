@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
@@ -581,6 +582,21 @@ def read_file(name: str, raw: bytes, read: Callable[[Path], Any]) -> Any:
         return read(Path(folder))
 
 
+@cache
+def _network_folder() -> TemporaryDirectory[str]:
+    """One folder for the whole process, since a network file contains its folder's inode."""
+    folder = TemporaryDirectory()
+    atexit.register(folder.cleanup)
+    return folder
+
+
+def save_network_file(made: network_file.NetworkFile) -> bytes:
+    """The bytes of a network file."""
+    folder = Path(_network_folder().name)
+    replace(made, folder=folder).save()
+    return (folder / network_file.FILE).read_bytes()
+
+
 def create_wallet(words: str) -> bytes:
     """The file of the wallet that these words stand for."""
     return written_file(
@@ -721,9 +737,7 @@ MADE: dict[str, Codec] = {
             folder=Path(),
             configuration=CONFIGURATION,
         ),
-        lambda made: written_file(
-            network_file.FILE, lambda folder: replace(made, folder=folder).save()
-        ),
+        save_network_file,
     ),
     "wallet file": Codec(
         st.binary(min_size=16, max_size=16).map(bip39.mnemonic_from_entropy),
