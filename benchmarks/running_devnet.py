@@ -1,0 +1,119 @@
+"""Time and memory of a devnet with 16 operators, here and in another checkout, by turns.
+
+    python benchmarks/running_devnet.py                this version alone
+    python benchmarks/running_devnet.py ../earlier     and how many times more the other one takes
+
+Each run starts its own devnet with `grail devnet up`. The first run fills the caches and is not
+counted. The table has the median of the others, and their range. The other checkout needs a
+compiled crate in `sdk/grail`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import resource
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+SWAPS = 9
+
+
+def command(*arguments: str) -> tuple[str, float]:
+    """Run `grail` with these arguments. Returns its output and its CPU seconds."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    main = "from grail.cli import main; main()"
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", main, *arguments], capture_output=True, text=True, check=False
+    )
+    if done.returncode:
+        sys.exit(f"grail {' '.join(arguments)}: {done.stderr}")
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return done.stdout, after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+
+def swap_seconds() -> float:
+    """The median time of a swap on the running devnet, from the call to the broadcast."""
+    import grail
+
+    with grail.connect(progress=False) as net:
+        alice = net.wallet("alice")
+        net.faucet(alice, 30_000_000)
+        gold, silver = alice.issue(10**12, "GOLD").token, alice.issue(10**12, "SILVER").token
+        pool = alice.create_pool(gold, 10**9, silver, 10**9, name="POOL").pool
+        net.mine()
+        took = []
+        for amount in range(10_000, 10_000 + SWAPS):
+            begun = time.monotonic()
+            alice.swap(pool, gold, amount)
+            took.append(time.monotonic() - begun)
+    return statistics.median(took)
+
+
+def measure() -> dict[str, float]:
+    """Start a devnet, use it, and end it."""
+    begun = time.monotonic()
+    status, _ = command("devnet", "up", "--json")
+    try:
+        return {
+            "grail devnet up, s": time.monotonic() - begun,
+            "its memory, MB": json.loads(status)["memory"] / 1e6,
+            "a swap, s": swap_seconds(),
+            "grail balance, CPU s": command("balance", "--wallet", "alice")[1],
+        }
+    finally:
+        command("devnet", "down")
+
+
+def run(checkout: Path, state: str) -> dict[str, float]:
+    """Call `measure` in a new process, with the packages of a checkout."""
+    packages = [str(checkout / name) for name in ("sdk", "enclave", "devnet")]
+    environment = os.environ | {
+        "PYTHONPATH": os.pathsep.join(packages),
+        "PYTHONDONTWRITEBYTECODE": "",
+        "XDG_STATE_HOME": state,  # so that the user's own devnets are left alone
+    }
+    here = [sys.executable, __file__, "--here"]
+    done = subprocess.run(here, env=environment, stdout=subprocess.PIPE, check=True)
+    found: dict[str, float] = json.loads(done.stdout)
+    return found
+
+
+def summary(values: list[float]) -> str:
+    """The median and the range."""
+    return f"{statistics.median(values):.3g} ({min(values):.3g} to {max(values):.3g})"
+
+
+def main() -> None:
+    """Print a line for each figure."""
+    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser.add_argument("other", nargs="?", type=Path, help="another checkout of Grail Pro")
+    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--here", action="store_true", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.here:
+        json.dump(measure(), sys.stdout)
+        return
+    checkouts = [ROOT, *([options.other.resolve()] if options.other else [])]
+    found = []
+    with tempfile.TemporaryDirectory() as state:
+        for number in range(options.runs + 1):
+            print(f"run {number + 1} of {options.runs + 1}", file=sys.stderr)
+            found.append([run(checkout, state) for checkout in checkouts])
+    for figure in found[0][0]:
+        here, *others = ([each[figure] for each in runs] for runs in zip(*found[1:], strict=True))
+        line = f"{figure:24}{summary(here):26}"
+        for other in others:
+            ratio = statistics.median(other) / statistics.median(here)
+            line += f"{summary(other):26}{ratio:.2f} times"
+        print(line.rstrip())
+
+
+if __name__ == "__main__":
+    main()
