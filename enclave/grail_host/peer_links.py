@@ -30,16 +30,19 @@ from grail_host.periodic import run_periodically
 
 PAUSE = 5.0
 """Seconds between two ticks. At each tick, the host fetches new messages from its enclave."""
-HURRY = 0.25
-"""Seconds between two ticks while some members are not known to be alive."""
+HURRY = 0.1
+"""Seconds between two ticks after the number of live members has changed."""
+WAITING = 0.25
+"""Seconds between two ticks while the enclave waits for its first list of members."""
 AGAIN = 0.5
 """Seconds until the next attempt after an error. The enclave may start later than its host."""
 TALKS = 3
 """Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 SHARE = 2.0
-"""Minimum pause as a multiple of the last tick's duration. No pause is longer than `PAUSE`."""
-LONGEST_HURRY = 0.75
-"""Maximum pause while members join or leave, even after a slow tick. Ticks are slow while many
+"""Minimum pause as a multiple of the last tick's duration, so that a busy machine ticks less often.
+No pause is longer than `PAUSE`. Pauses below `WAITING` stay short: only a few follow a change."""
+LONGEST_WAITING = 0.5
+"""Maximum pause before the first list of members, even after a slow tick. Ticks are slow while many
 enclaves start on one machine, and longer pauses would leave that machine idle afterwards."""
 PATIENCE = 2.0
 """Seconds for which `look` waits for other hosts. Slower exchanges continue in the background."""
@@ -125,9 +128,10 @@ class Carrier:
             for place, host in enumerate(self._hosts)
             if (line := self._lines.get(host.url)) and line.waiting and not line.busy
         )
-        wait = self._pause(made)
-        longest = LONGEST_HURRY if wait == HURRY else PAUSE
-        pause = max(wait, min(longest, SHARE * (time.monotonic() - begun)))
+        pause = self._pause(made)
+        if pause >= WAITING:
+            longest = PAUSE if made.members else LONGEST_WAITING
+            pause = max(pause, min(longest, SHARE * (time.monotonic() - begun)))
         lost, self._lost = self._lost, False
         return min(pause, AGAIN) if lost else pause
 
@@ -188,11 +192,17 @@ class Carrier:
         return self._transport
 
     def _pause(self, made: Tick) -> float:
-        """Seconds until the next tick. The pause is shorter while members join or leave."""
-        if made.members and made.alive == made.members:
-            self._wait = PAUSE
-        elif made.alive != self._alive or not made.members:
+        """Seconds until the next tick. The pause is shorter while members join or leave.
+
+        A host hurries once more after its enclave has heard all members. Some of them may still
+        lack its newest heartbeat, and an enclave that opened no link cannot ask for it.
+        """
+        if not made.members:
+            self._wait = WAITING
+        elif made.alive != self._alive:
             self._wait = HURRY
+        elif made.alive == made.members:
+            self._wait = PAUSE
         else:
             self._wait = min(PAUSE, 1.5 * self._wait)
         self._alive = made.alive

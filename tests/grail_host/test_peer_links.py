@@ -17,7 +17,7 @@ from grail.requests import frames
 from grail.requests.frames import Frame, Reply
 from grail.requests.link_frames import Sealed, Tick
 from grail.types import XOnlyKey
-from grail_host.peer_links import HURRY, LONELY, LONGEST_HURRY, MOST, PAUSE, Carrier, Line
+from grail_host.peer_links import HURRY, LONELY, LONGEST_WAITING, MOST, PAUSE, Carrier, Line
 from grail_host.peers import Peers
 
 
@@ -30,7 +30,15 @@ def carrier() -> Carrier:
 
 
 def test_a_network_at_rest_is_looked_at_now_and_then() -> None:
-    assert carrier()._pause(ticked(5)) == PAUSE
+    made = carrier()
+    made._pause(ticked(5))
+    assert [made._pause(ticked(5)) for _ in range(3)] == [PAUSE] * 3
+
+
+def test_a_host_hurries_once_more_after_its_enclave_has_heard_all_members() -> None:
+    """If all hosts rest at once, the last enclave can wait five seconds for their heartbeats."""
+    made = carrier()
+    assert [made._pause(ticked(alive)) for alive in (4, 5, 5)] == [HURRY, HURRY, PAUSE]
 
 
 def test_for_one_that_stays_away_nobody_hurries_for_long() -> None:
@@ -132,8 +140,16 @@ def test_a_slow_tick_delays_the_next_one_only_a_little_while_members_join(monkey
     """Hosts that had ticked while all enclaves started slept for seconds on an idle machine."""
     monkeypatch.setattr("grail_host.peer_links.time", Mock(monotonic=count(step=2).__next__))
     made = linked(Enclave(), Enclave(), ())
-    assert asyncio.run(made.look()) == LONGEST_HURRY  # two members are newly alive
-    assert asyncio.run(made.look()) == PAUSE  # no news: a busy machine gets its full rest
+    pauses = [asyncio.run(made.look()) for _ in range(4)]
+    assert pauses[0] == HURRY  # two members are newly alive
+    assert max(pauses[:3]) < 0.25
+    assert pauses[3] == PAUSE  # no news: a busy machine gets its full rest
+
+
+def test_a_slow_tick_delays_the_next_one_only_a_little_before_the_first_roster(monkeypatch) -> None:
+    monkeypatch.setattr("grail_host.peer_links.time", Mock(monotonic=count(step=2).__next__))
+    enclave = Mock(ask=AsyncMock(return_value=Reply(Tick(0, 0, 0, (), ()).fields())))
+    assert asyncio.run(linked(enclave, None, ()).look()) == LONGEST_WAITING
 
 
 class Hosts:
