@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import json
+import marshal
 import os
 import subprocess
 import sys
@@ -225,6 +226,21 @@ print(json.dumps([opened, modules, mapped, sys.path]))
     assert all(each.startswith(f"{image.folder}/") for each in path)
 
 
+def test_an_enclave_compiles_no_module_to_verify_a_signature(image: Image) -> None:
+    """`cryptography` imports six modules for its first ECDSA, and each enclave compiled them."""
+    code = """
+import sys
+sys.addaudithook(lambda event, given: event == "compile" and print(given[1]))
+import grail_enclave.process
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+ec.ECDSA(hashes.SHA384())
+"""
+    done = run(image, code)
+    assert done.returncode == 0, done.stderr
+    assert [name for name in done.stdout.split() if name.endswith(".py")] == []
+
+
 @pytest.mark.skipif(sandbox.find().bwrap is None, reason="no bubblewrap to put a file in /etc by")
 def test_A2_no_library_of_the_machines_is_loaded_into_it(image: Image, tmp_path: Path) -> None:
     """Without a sandbox the loader finds the machine's list of libraries for every program."""
@@ -402,3 +418,23 @@ def test_bytecode_comes_from_the_cache_and_a_damaged_cache_is_made_again(tmp_pat
         made += [file.read_bytes() for file in (tmp_path / name / "__pycache__").iterdir()]
         assert made[0] in kept.read_bytes()
     assert made[0] == made[1] == made[2]
+
+
+def test_bytecode_has_no_docstrings_but_keeps_assertions_and_equal_texts() -> None:
+    source = b"""
+"Of the module."
+from __future__ import annotations
+class Box:
+    "Of the class."
+    def text(self, good):
+        "Of the method."
+        assert good
+        return "Of the method."
+"""
+    names = {}
+    exec(marshal.loads(build._compiled(source, "box.py")[16:]), names)
+    box = names["Box"]
+    assert (names["__doc__"], box.__doc__, box.text.__doc__) == ("", "", "")
+    assert box().text(good=True) == "Of the method."
+    with pytest.raises(AssertionError):
+        box().text(good=False)

@@ -9,10 +9,12 @@
 An image is read-only, so it comes with the bytecode of all modules that the enclave loads. Python
 runs this bytecode without comparing it with the source (PEP 552), so the image's hash covers the
 bytecode, too. Compiling is the slowest step. So devnets keep the bytecode in the user's cache.
+The bytecode has empty docstrings, which saves each enclave 1.2 MB. The sources keep theirs.
 """
 
 from __future__ import annotations
 
+import ast
 import hashlib
 import importlib.util
 import marshal
@@ -37,6 +39,9 @@ has zeros in place of this path, so that it never reads the file."""
 
 UNCHECKED = 1
 """The flag of PEP 552 for bytecode that Python never compares with its source."""
+
+COMPILED = b"without docstrings\0"
+"""Part of the cache's keys. Change it with `_compiled`, so that older bytecode is not used."""
 
 
 def main(*, cached: bool = False) -> None:
@@ -111,7 +116,7 @@ def _compile_some(folder: Path, names: list[str], cache: Cache | None, part: str
     for name in names:
         source = folder / name
         raw = source.read_bytes()
-        key = hashlib.sha256(MAGIC_NUMBER + name.encode() + b"\0" + raw).digest()
+        key = hashlib.sha256(MAGIC_NUMBER + COMPILED + name.encode() + b"\0" + raw).digest()
         now[key] = before.get(key) or _compiled(raw, name)
         _put(Path(importlib.util.cache_from_source(str(source))), now[key])
     if cache is not None and now.keys() != before.keys():
@@ -119,9 +124,24 @@ def _compile_some(folder: Path, names: list[str], cache: Cache | None, part: str
 
 
 def _compiled(raw: bytes, name: str) -> bytes:
-    code = compile(raw, name, "exec", dont_inherit=True)
+    tree = ast.parse(raw, name)
+    _empty_docstrings(tree.body)
+    code = compile(tree, name, "exec", dont_inherit=True)
     head = MAGIC_NUMBER + UNCHECKED.to_bytes(4, "little")
     return head + importlib.util.source_hash(raw) + marshal.dumps(code)
+
+
+def _empty_docstrings(body: list[ast.stmt]) -> None:
+    """Empty the docstring of this code, and those of the classes and functions that it defines.
+
+    Python's option `-OO` is not used, because it would also remove all `assert` statements.
+    """
+    match body:
+        case [ast.Expr(value=ast.Constant(value=str()) as docstring), *_]:
+            docstring.value = ""
+    for node in body:
+        if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+            _empty_docstrings(node.body)
 
 
 def _copy(source: Path, target: Path, mode: int) -> None:
