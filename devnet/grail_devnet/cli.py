@@ -15,6 +15,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal
 
@@ -641,6 +642,8 @@ def _run_manager(name: str, *options: str, steps: int, as_json: bool) -> None:
         showing("devnet", steps, shown=sys.stderr.isatty()) as bar,
     ):
         try:
+            # The command needs this module afterwards. Import it while the manager starts.
+            import_module("grail_devnet.devnet")
             _follow(manager, bar if sys.stderr.isatty() or as_json else _say)
         except BaseException:
             with contextlib.suppress(ProcessLookupError):

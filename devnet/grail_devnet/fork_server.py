@@ -237,7 +237,7 @@ def _loaded() -> dict[str, Callable[[list[str]], int]]:
 
     installed_version()  # caches the version
     anyio.run(anyio.sleep, 0)  # imports anyio's asyncio backend
-    Node("http://127.0.0.1", Path())  # imports the HTTP client, but sends nothing
+    Node("http://127.0.0.1:18443", Path())  # makes the TLS settings, but sends nothing
     return {"grail_host": main, NSM: nsm}
 
 

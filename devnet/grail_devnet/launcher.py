@@ -159,12 +159,20 @@ class Launcher:
         return Hosted(tuple(arguments), fork_server.NSM)
 
     def enclave(self, node: str) -> Command:
-        """Return the command that runs a node's enclave.
+        """Return the command that runs a node's enclave. Raises the same error as `enclaves()`."""
+        return self.enclaves([node])[node]
 
-        Raises `InvalidInput` if files of the image have changed.
+    def enclaves(self, nodes: Sequence[str]) -> dict[str, Command]:
+        """Return the commands that run the enclaves of these nodes.
+
+        Raises `InvalidInput` if files of their images have changed.
         """
+        for image in {image.folder: image for image in map(self.image_of, nodes)}.values():
+            image.check()
+        return {node: self._enclave(node) for node in nodes}
+
+    def _enclave(self, node: str) -> Command:
         image = self.image_of(node)
-        image.check()
         socket, module = self.folder.socket(node), self.folder.module_socket(node)
         private_folder(socket.parent)
         if not self.sandbox.confines:

@@ -296,8 +296,8 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
         if time.monotonic() > deadline:
             raise Unavailable(f"{len(left)} security modules do not listen")
         await anyio.sleep(0.01)
-    for node in nodes:
-        backend.start(node, {"enclave": launcher.enclave(node)}, behind=True)
+    for node, command in launcher.enclaves(nodes).items():
+        backend.start(node, {"enclave": command}, behind=True)
 
 
 def zkbtc() -> CompiledApp:

@@ -44,6 +44,12 @@ def trusted_by(urls: Iterable[str]) -> ssl.SSLContext:
     """
     if any(url.lower().startswith("https:") for url in urls):
         return _roots()
+    return _no_roots()
+
+
+@functools.cache
+def _no_roots() -> ssl.SSLContext:
+    """TLS settings that trust nobody. They are cached because making them takes 0.4 MB."""
     return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
