@@ -55,7 +55,7 @@ from grail.submission.receipt import Receipt
 from grail.submission.sender import Sender
 from grail.submission.session import ROOM_HINT, Session
 from grail.types import OutPoint
-from grail.user_input import at_a_glance, limit
+from grail.user_input import limit
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Tokens
@@ -234,8 +234,7 @@ class AsyncDeployedApp:
         shown, chosen = self.labels.show(self.contract.token), self.description.name
         if "/" not in shown:
             return shown
-        known = map(at_a_glance, self.labels.names)
-        return f"another {chosen}" if at_a_glance(chosen) in known else chosen
+        return f"another {chosen}" if self.labels.resembling(chosen) else chosen
 
     def _met(self, payee: Payee) -> bytes:
         """Return a payee's script, and store it in the ledger: the app keeps only its hash."""

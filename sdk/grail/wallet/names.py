@@ -9,11 +9,11 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import replace
 from itertools import count
 from typing import Any, Protocol
 
 from grail.charms.app import App, Contract
+from grail.dataclasses import dataclass, field, replace
 from grail.display import unit
 from grail.errors import DecodeError, InvalidInput, WrongArguments
 from grail.store import MemoryStore, Store
@@ -60,16 +60,51 @@ DEPOSIT_OF = "'s deposit"
 wallet can have such a name."""
 
 
+@dataclass(slots=True)
+class _Names:
+    """Names of apps, with indexes so that no call has to search all names.
+
+    - `apps`: the apps by name, oldest name first.
+    - `ids`: the content of the file. It has the ids of all apps except zkBTC.
+    - `first`: the position and the text of each app's oldest name.
+    - `lower`: each name and its app, by the name in lower case.
+    - `shapes`: the names that look the same at a glance.
+    """
+
+    zkbtc: App
+    apps: dict[str, App] = field(default_factory=dict)
+    ids: dict[str, str] = field(default_factory=dict)
+    first: dict[App, tuple[int, str]] = field(default_factory=dict)
+    lower: dict[str, tuple[str, App]] = field(default_factory=dict)
+    shapes: dict[str, tuple[str, ...]] = field(default_factory=dict)
+
+    def plus(self, more: Mapping[str, App]) -> _Names:
+        """Return a copy that also has these new names. Other threads may go on reading this one."""
+        tables: list[Any] = [self.apps, self.ids, self.first, self.lower, self.shapes]
+        made = _Names(self.zkbtc, *(table.copy() for table in tables))
+        for name, app in more.items():
+            made.first.setdefault(app, (len(made.apps), name))
+            made.apps[name] = app
+            if app != self.zkbtc:
+                made.ids[name] = str(app)
+            made.lower.setdefault(name.lower(), (name, app))
+            shape = at_a_glance(name)
+            made.shapes[shape] = (*made.shapes.get(shape, ()), name)
+        return made
+
+    def serialize(self) -> bytes:
+        """Return the file, with one name on each line."""
+        return json.dumps(self.ids, separators=(",\n ", ": ")).encode()  # `indent` is much slower
+
+
 class Labels:
     """The names that this machine has for apps, and for the owners of output scripts."""
 
     def __init__(self, store: Store, zkbtc: App) -> None:
         self.store = store
         self._zkbtc = _called("zkBTC", zkbtc)
-        self._apps: dict[str, App] = {}
-        self._first: dict[App, tuple[int, str]] = {}  # position and text of an app's oldest name
-        self._lower: dict[str, tuple[str, App]] = {}  # by the name in lower case
-        self._raw: bytes | None = None  # the file that `_apps` agrees with
+        self._names = _Names(self._zkbtc)
+        self._raw: bytes | None = None  # the file that `_names` agrees with
         self.owners: dict[bytes, str] = {}
         """Names by script: those of wallets on this machine, and those of deposits and orders that
         this program made."""
@@ -79,41 +114,29 @@ class Labels:
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle only the names, because the store also holds secret keys."""
-        return _sent, (self._file(self._apps), self._zkbtc, self.owners)
-
-    def _file(self, apps: Mapping[str, App]) -> bytes:
-        listed = {name: str(app) for name, app in apps.items() if app != self._zkbtc}
-        return json.dumps(listed, indent=1).encode()
+        return _sent, (self._names.serialize(), self._zkbtc, self.owners)
 
     def read(self) -> None:
         """Load the names from the store. Raises `DecodeError`."""
         raw = self.store.read(FILE)
-        if self._apps and raw == self._raw:
+        if self._names.apps and raw == self._raw:
             return
         try:
             listed = {} if raw is None else json.loads(raw)
             given = {str(name): _called(name, App.from_text(text)) for name, text in listed.items()}
         except (ValueError, AttributeError, TypeError, RecursionError) as exc:
             raise DecodeError(f"{self.store.shown(FILE)}: not a list of names") from exc
-        self._use({"zkBTC": self._zkbtc, **given}, raw)
+        self._names, self._raw = _Names(self._zkbtc).plus({"zkBTC": self._zkbtc, **given}), raw
 
-    def _write(self, apps: dict[str, App]) -> None:
-        raw = self._file(apps)
+    def _write(self, names: _Names) -> None:
+        raw = names.serialize()
         self.store.write(FILE, raw)
-        self._use(apps, raw)
-
-    def _use(self, apps: dict[str, App], raw: bytes | None) -> None:
-        first: dict[App, tuple[int, str]] = {}
-        lower: dict[str, tuple[str, App]] = {}
-        for position, (name, app) in enumerate(apps.items()):
-            first.setdefault(app, (position, name))
-            lower.setdefault(name.lower(), (name, app))
-        self._apps, self._first, self._lower, self._raw = apps, first, lower, raw
+        self._names, self._raw = names, raw
 
     @property
     def names(self) -> tuple[str, ...]:
         """All names of tokens and apps on this machine."""
-        return tuple(self._apps)
+        return tuple(self._names.apps)
 
     def taken(self, name: str) -> tuple[str, App] | None:
         """The app with this name, and the name as it was first written; None if it is free.
@@ -124,11 +147,13 @@ class Labels:
         self.read()
         return self._held(name)
 
+    def resembling(self, text: str) -> tuple[str, ...]:
+        """All names that look like this text at a glance, including an equal name."""
+        return self._names.shapes.get(at_a_glance(text), ())
+
     def alike(self, name: str) -> str:
         """Another name that looks similar, as TOKO and TOK0 do; empty if there is none."""
-        shape = at_a_glance(name)
-        others = (each for each in self._apps if each.lower() != name.lower())
-        return next((each for each in others if at_a_glance(each) == shape), "")
+        return next((each for each in self.resembling(name) if each.lower() != name.lower()), "")
 
     @staticmethod
     def _check_form(name: str) -> None:
@@ -158,7 +183,8 @@ class Labels:
                 raise InvalidInput(
                     f"the name {name!r} means another token already", hint="choose another name"
                 )
-            self._write({**self._apps, name: _called(name, app)})
+            if name not in self._names.apps:
+                self._write(self._names.plus({name: _called(name, app)}))
 
     def pass_on(self, name: str) -> None:
         """Free a name for a newer app. The older app is renamed, such as LOCK to LOCK.1."""
@@ -166,13 +192,14 @@ class Labels:
             self.read()
             numbered = (f"{name[: 15 - len(str(i))]}.{i}" for i in count(1))
             free = next(each for each in numbered if self._held(each) is None)
-            apps = dict(self._apps)
+            apps = dict(self._names.apps)
             apps[free] = _called(free, apps.pop(name))
-            self._write(apps)
+            self._write(_Names(self._zkbtc).plus(apps))
 
     def show(self, app: App) -> str:
         """The app's name on this machine, or else its whole id."""
-        own, token = self._first.get(app), self._first.get(App("t", app.identity, app.vk))
+        first = self._names.first
+        own, token = first.get(app), first.get(App("t", app.identity, app.vk))
         if token is not None and (own is None or token < own):
             return f"{app.tag} of {token[1]}"
         return str(app) if own is None else own[1]
@@ -186,14 +213,14 @@ class Labels:
             return found[1]
         if "/" in text:
             return App.from_text("".join(text.split()))
-        names = f"names here: {', '.join(self._apps)}; without a name, paste the whole id"
+        names = f"names here: {', '.join(self.names)}; without a name, paste the whole id"
         raise InvalidInput(
             f"no {kind} is called {text[:40]!a} here",
-            hint=" ".join(filter(None, (nearest(text, self._apps), names))),
+            hint=" ".join(filter(None, (nearest(text, self.names), names))),
         )
 
     def _held(self, name: str) -> tuple[str, App] | None:
-        return self._lower.get(name.lower())
+        return self._names.lower.get(name.lower())
 
     def token(self, which: Token) -> App:
         """The app of a token, given in any form of `Token`. Raises `InvalidInput`."""
@@ -224,7 +251,7 @@ class Labels:
 
     def named(self, text: str) -> str:
         """The text, with names in place of the ids of apps and contracts."""
-        for name, app in self._apps.items():
+        for name, app in self._names.apps.items():
             text = text.replace(f"units of {app}", unit(name))
             text = text.replace(str(app), name).replace(str(app.contract), name)
         return text

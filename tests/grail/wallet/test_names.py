@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import random
+import sys
 from pathlib import Path
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from grail.charms.app import App, Contract
 from grail.errors import DecodeError, InvalidInput
 from grail.store import DiskStore, MemoryStore
+from grail.user_input import at_a_glance
 from grail.wallet.account import check_name
 from grail.wallet.names import Labels
 
@@ -188,3 +192,44 @@ def test_the_file_is_parsed_only_after_another_program_changed_it(
     assert parsed == []
     other.give("D", LOOKALIKE)
     assert labels.taken("d") == ("D", LOOKALIKE)
+
+
+def calls_to_name_one_more(known: int) -> int:
+    """The number of Python calls to check and give a name, if so many names exist."""
+    labels, calls = Labels(MemoryStore(), ZKBTC), []
+    apps = [Contract(number.to_bytes(32), b"\x02" * 32).token for number in range(known + 1)]
+    for number, app in enumerate(apps[1:]):
+        labels.give(f"T{number}", app)
+    before = sys.getprofile()
+    sys.setprofile(lambda _frame, event, _argument: calls.append(event))
+    try:
+        labels.alike("NEW")
+        labels.give("NEW", apps[0])
+    finally:
+        sys.setprofile(before)
+    return calls.count("call")
+
+
+def test_naming_an_app_does_no_work_for_each_earlier_name() -> None:
+    assert calls_to_name_one_more(100) == calls_to_name_one_more(10)
+
+
+@given(
+    st.lists(st.tuples(st.text("oO0l1", min_size=1, max_size=2), st.integers(0, 3), st.booleans()))
+)
+def test_names_given_one_by_one_are_known_as_if_read_from_the_file(steps) -> None:
+    labels = Labels(MemoryStore(), ZKBTC)
+    apps = [TOKEN, TOKEN.contract.nft, LOOKALIKE, ZKBTC]
+    for name, number, free in steps:
+        taken = labels.taken(name)
+        if taken is None or taken[1] == apps[number]:
+            labels.give(name, apps[number])
+        elif free:
+            labels.pass_on(taken[0])
+    read = Labels(labels.store, ZKBTC)
+    # Further names of zkBTC are not stored.
+    assert read.names == ("zkBTC", *(n for n in labels.names if labels.find(n) != ZKBTC))
+    assert [read.show(app) for app in apps] == [labels.show(app) for app in apps]
+    for name, _number, _free in steps:
+        similar = [each for each in labels.names if at_a_glance(each) == at_a_glance(name)]
+        assert list(labels.resembling(name)) == similar
