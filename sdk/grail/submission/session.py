@@ -525,9 +525,10 @@ class Session(NetworkAccess):
 
         Enclaves of earlier versions also demand the ancestors of change outputs (see `KnownChain`).
         But one such ancestor that nobody can check may spoil a request to today's enclaves. So each
-        HistoryMissing switches between a request with these ancestors and one without them.
+        HistoryMissing switches between a request with these ancestors and one without them. The
+        first switch is always tried, even if a hanging operator has used up the time for retries.
         """
-        started, of_change = anyio.current_time(), False
+        started, switches = anyio.current_time(), 0
         while True:
             if is_first_format(self.ledger.record):
                 raise QuorumNotReached(
@@ -547,17 +548,17 @@ class Session(NetworkAccess):
                     self.ranked(scope.keys),
                     limits=self.limits,
                     publish=self.publish,
-                    renew=partial(self.renewed, of_change=of_change),
+                    renew=partial(self.renewed, of_change=bool(switches % 2)),
                     report=report,
                     slow=self.slow,
                 )
             except QuorumNotReached as exc:
                 rule = exc.rule
-                if rule == "QuorumNotReached" and report.refusing("HistoryMissing"):
+                if rule in {"QuorumNotReached", *BEHIND} and report.refusing("HistoryMissing"):
                     rule = "HistoryMissing"  # few enclaves are old, but the quorum needs them
-                if rule == "HistoryMissing":
-                    of_change = not of_change
-                if anyio.current_time() >= started + self._patience(rule):
+                switches += rule == "HistoryMissing"
+                first_switch = rule == "HistoryMissing" and switches == 1
+                if not first_switch and anyio.current_time() >= started + self._patience(rule):
                     error = self.in_names(exc, scope)
                     self.request_log.keep(told(why=str(error)))
                     raise error from exc
@@ -571,7 +572,7 @@ class Session(NetworkAccess):
                 return replace(found, seconds=anyio.current_time() - started)
             await anyio.sleep(pause)
             await self.refresh()
-            request = await self.renewed(request, of_change=of_change)
+            request = await self.renewed(request, of_change=bool(switches % 2))
 
     def _patience(self, rule: str) -> float:
         """Return for how many seconds to retry after a refusal by this rule."""

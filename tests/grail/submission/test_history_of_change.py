@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 import pytest
 
 import grail
-from grail.errors import QuorumNotReached
+from grail.errors import QuorumNotReached, Refused
 from grail.requests.evidence import SigningRequest, has_spell
 from grail.submission import session
 from grail_enclave.history import History
@@ -90,8 +91,9 @@ def test_a_passing_refusal_does_not_add_the_history_of_change_for_good(
         assert forms == [False, True, True, False, True, False]
 
 
-def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_is_down(
-    monkeypatch: pytest.MonkeyPatch,
+@pytest.mark.parametrize("fault", ["is down", "hangs", "lags"])
+def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_fails(
+    monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:
     """That is the state of a network in the middle of an upgrade."""
     with grail.local(proofs=False) as net:
@@ -106,13 +108,27 @@ def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_i
             net.mine()
             alice.issue(1, name)
         net.mine()
-        old, down, *_ = net.network.operators
+        failing, *_, old = net.network.operators
         cache, is_past = old.line.enclave.trusted_state().verdicts, History._is_past
         monkeypatch.setattr(
             History,
             "_is_past",
             lambda own, at: own._trusted.verdicts is not cache and is_past(own, at),
         )
-        net.network.kill(down.name)
+        if fault == "is down":
+            net.network.kill(failing.name)
+        elif fault == "hangs":  # waiting for its answer takes all the time that retries have
+            monkeypatch.setattr(session, "LAG_SECONDS", 1.0)
+            net.session.limits = replace(net.session.limits, answer=3.0)
+            net.network.pause(failing.name)
+        else:  # its refusal is as common as that of the earlier enclave, and comes first
+            late, height = failing.line.enclave.trusted_state().verdicts, History.height
+
+            def unconfirmed(own: History, txid: Any) -> Any:
+                if own._trusted.verdicts is late:
+                    raise Refused("NotConfirmed", "the block is unknown")
+                return height(own, txid)
+
+            monkeypatch.setattr(History, "height", unconfirmed)
         swapped = alice.swap("POOL", "GOLD", 1_000)
         assert swapped.txid in net.portal.call(net.network.node.getrawmempool)
