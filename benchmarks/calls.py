@@ -94,6 +94,9 @@ def main() -> None:
         json.dump(measure(travel=options.travel), sys.stdout)
         return
     checkouts = [ROOT, *([options.other.resolve()] if options.other else [])]
+    for checkout in checkouts:  # without this check, Python would import the installed version
+        if not any(checkout.glob("sdk/grail/_native*.so")):
+            parser.error(f"{checkout} has no compiled crate in sdk/grail")
     given = ["--travel"] if options.travel else []
     with tempfile.TemporaryDirectory() as folder:
         for checkout in checkouts:  # compiles the Python files

@@ -14,6 +14,7 @@ import argparse
 import json
 import os
 import resource
+import signal
 import statistics
 import subprocess
 import sys
@@ -71,13 +72,15 @@ def measure() -> dict[str, float]:
         command("devnet", "down")
 
 
-def run(checkout: Path, state: str) -> dict[str, float]:
-    """Call `measure` in a new process, with the packages of a checkout."""
+def run(checkout: Path, folder: Path, bitcoind: Path) -> dict[str, float]:
+    """Call `measure` in a new process, with the packages of a checkout and its own folder."""
     packages = [str(checkout / name) for name in ("sdk", "enclave", "devnet")]
     environment = os.environ | {
         "PYTHONPATH": os.pathsep.join(packages),
         "PYTHONDONTWRITEBYTECODE": "",
-        "XDG_STATE_HOME": state,  # so that the user's own devnets are left alone
+        "XDG_STATE_HOME": str(folder),  # so that the user's own devnets are left alone
+        "XDG_CACHE_HOME": str(folder / "cache"),  # checkouts would replace each other's bytecode
+        "BITCOIND": str(bitcoind),
     }
     here = [sys.executable, __file__, "--here"]
     done = subprocess.run(here, env=environment, stdout=subprocess.PIPE, check=True)
@@ -97,15 +100,24 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--here", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
+    for number in (signal.SIGTERM, signal.SIGHUP):  # end the devnet, as Ctrl-C does
+        signal.signal(number, signal.default_int_handler)
     if options.here:
         json.dump(measure(), sys.stdout)
         return
     checkouts = [ROOT, *([options.other.resolve()] if options.other else [])]
-    found = []
-    with tempfile.TemporaryDirectory() as state:
+    for checkout in checkouts:  # without this check, Python would import the installed version
+        if not any(checkout.glob("sdk/grail/_native*.so")):
+            parser.error(f"{checkout} has no compiled crate in sdk/grail")
+    from grail_devnet.bitcoind_binary import find
+
+    found, bitcoind = [], find(print)
+    with tempfile.TemporaryDirectory() as folder:
         for number in range(options.runs + 1):
             print(f"run {number + 1} of {options.runs + 1}", file=sys.stderr)
-            found.append([run(checkout, state) for checkout in checkouts])
+            found.append(
+                [run(each, Path(folder, str(at)), bitcoind) for at, each in enumerate(checkouts)]
+            )
     for figure in found[0][0]:
         here, *others = ([each[figure] for each in runs] for runs in zip(*found[1:], strict=True))
         line = f"{figure:24}{summary(here):26}"
