@@ -30,20 +30,21 @@ from grail_host.periodic import run_periodically
 
 PAUSE = 5.0
 """Seconds between two ticks. At each tick, the host fetches new messages from its enclave."""
-HURRY = 0.1
-"""Seconds between two ticks after the number of live members has changed."""
-WAITING = 0.25
-"""Seconds between two ticks while the enclave waits for its first list of members."""
+HURRY = 0.25
+"""Seconds between two ticks before the first list of members, and while members come or go."""
+EAGER = 0.1
+"""Replaces `HURRY` for the first heartbeats, until the host has once paused for `PAUSE`. So a
+member that comes and goes all the time cannot keep hosts this busy."""
 AGAIN = 0.5
 """Seconds until the next attempt after an error. The enclave may start later than its host."""
 TALKS = 3
 """Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 SHARE = 2.0
 """Minimum pause as a multiple of the last tick's duration, so that a busy machine ticks less often.
-No pause is longer than `PAUSE`. Pauses below `WAITING` stay short: only a few follow a change."""
-LONGEST_WAITING = 0.5
-"""Maximum pause before the first list of members, even after a slow tick. Ticks are slow while many
-enclaves start on one machine, and longer pauses would leave that machine idle afterwards."""
+No pause is longer than `PAUSE`. The few pauses below `HURRY` are not lengthened."""
+LONGEST_HURRY = 0.5
+"""Maximum pause in place of `HURRY`, even after a slow tick. Ticks are slow while many enclaves
+start on one machine, and longer pauses would leave that machine idle afterwards."""
 PATIENCE = 2.0
 """Seconds for which `look` waits for other hosts. Slower exchanges continue in the background."""
 CARRY_SECONDS = 10.0
@@ -96,7 +97,7 @@ class Carrier:
         self._dialling: set[str] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._sealing = asyncio.Lock()
-        self._wait, self._alive = HURRY, 0
+        self._wait, self._alive, self._rested = HURRY, 0, False
         self._lonely: float | None = None
         self._lost = False
         """Whether a link was lost since the last call of `look`."""
@@ -129,8 +130,8 @@ class Carrier:
             if (line := self._lines.get(host.url)) and line.waiting and not line.busy
         )
         pause = self._pause(made)
-        if pause >= WAITING:
-            longest = PAUSE if made.members else LONGEST_WAITING
+        if pause >= HURRY:
+            longest = LONGEST_HURRY if pause == HURRY else PAUSE
             pause = max(pause, min(longest, SHARE * (time.monotonic() - begun)))
         lost, self._lost = self._lost, False
         return min(pause, AGAIN) if lost else pause
@@ -198,14 +199,15 @@ class Carrier:
         lack its newest heartbeat, and an enclave that opened no link cannot ask for it.
         """
         if not made.members:
-            self._wait = WAITING
-        elif made.alive != self._alive:
             self._wait = HURRY
+        elif made.alive != self._alive:
+            self._wait = HURRY if self._rested else EAGER
         elif made.alive == made.members:
             self._wait = PAUSE
         else:
             self._wait = min(PAUSE, 1.5 * self._wait)
         self._alive = made.alive
+        self._rested |= self._wait == PAUSE
         return self._wait
 
     def _undialled(self) -> list[int]:
