@@ -61,10 +61,11 @@ from grail.roster.state import RosterState, Seat
 from grail.rounds import messages as signed
 from grail.rounds import stored
 from grail.rounds.closing import Close, Closing
-from grail.store import DiskStore
+from grail.store import DiskStore, MemoryStore
 from grail.submission.outbox import Sent
 from grail.submission.unfinished import Unfinished
 from grail.types import BlockHash, OutPoint, Txid, TxOut
+from grail.wallet import names
 from grail.wallet.account import Account
 from grail.wire import read
 from grail.zk import groth16, snarkjs
@@ -597,6 +598,21 @@ def save_network_file(made: network_file.NetworkFile) -> bytes:
     return (folder / network_file.FILE).read_bytes()
 
 
+ZKBTC = App("t", b"\x01" * 32, b"\x02" * 32)
+LABELS = st.dictionaries(
+    st.from_regex(names.NAME, fullmatch=True).filter(lambda name: name != "zkBTC"),
+    st.builds(App, st.sampled_from("tn"), HASHES, HASHES).filter(lambda app: app != ZKBTC),
+    max_size=4,
+).map(lambda given: read_names(b"{}").plus(given))
+
+
+def read_names(raw: bytes) -> names._Names:
+    """The names of tokens and apps in a file."""
+    store = MemoryStore()
+    store.write(names.FILE, raw)
+    return names.Labels(store, ZKBTC)._names
+
+
 def create_wallet(words: str) -> bytes:
     """The file of the wallet that these words stand for."""
     return written_file(
@@ -739,6 +755,7 @@ MADE: dict[str, Codec] = {
         ),
         save_network_file,
     ),
+    "names": Codec(LABELS, read_names),
     "wallet file": Codec(
         st.binary(min_size=16, max_size=16).map(bip39.mnemonic_from_entropy),
         load_wallet,
