@@ -104,7 +104,7 @@ def test_U13_one_of_four_that_must_all_sign_is_booted(
 ) -> None:
     for name in nitro_machine.TOOLS:
         nitro_machine.tool(name)  # says what is missing
-    prepare, enclave = Launcher.prepare.__func__, Launcher.enclave
+    prepare, enclaves = Launcher.prepare.__func__, Launcher.enclaves
 
     def prepared(cls: type[Launcher], *given: Any) -> Launcher:
         made = prepare(cls, *given)
@@ -112,14 +112,16 @@ def test_U13_one_of_four_that_must_all_sign_is_booted(
 
     def command(self: Launcher, node: str) -> Any:
         if node != VM:
-            return enclave(self, node)
+            return enclaves(self, [node])[node]
         socket, module = self.folder.socket(node), self.folder.module_socket(node)
         socket.parent.mkdir(mode=0o700, exist_ok=True)
         given = [eif, "--socket", socket, "--host", socket.with_name(CALLS), "--module", module]
         return [sys.executable, nitro_machine.__file__, *map(str, given), *more]
 
     monkeypatch.setattr(Launcher, "prepare", classmethod(prepared))
-    monkeypatch.setattr(Launcher, "enclave", command)
+    monkeypatch.setattr(
+        Launcher, "enclaves", lambda self, nodes: {node: command(self, node) for node in nodes}
+    )
     begun = time.monotonic()
 
     def say(text: str) -> None:
