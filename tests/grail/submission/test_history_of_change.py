@@ -17,6 +17,15 @@ from grail_enclave.history import History
 pytestmark = pytest.mark.devnet
 
 
+def open_pool(net, owner) -> None:
+    """Issue GOLD and SILVER, and open a pool of them, named POOL."""
+    for name in ("GOLD", "SILVER"):
+        owner.issue(10**6, name)
+        net.mine()
+    owner.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
+    net.mine()
+
+
 @pytest.mark.parametrize("earlier", [False, True], ids=["enclaves of today", "earlier enclaves"])
 def test_requests_and_audits_have_the_history_of_change_only_for_enclaves_that_demand_it(
     monkeypatch: pytest.MonkeyPatch, earlier: bool
@@ -26,11 +35,7 @@ def test_requests_and_audits_have_the_history_of_change_only_for_enclaves_that_d
         monkeypatch.setattr(History, "_is_past", lambda *_: False)
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
-        for name in ("GOLD", "SILVER"):
-            bob.issue(10**6, name)
-            net.mine()
-        bob.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
-        net.mine()
+        open_pool(net, bob)
         bob.transfer("GOLD", 10_000, alice)
         net.mine()
         issued = []
@@ -67,11 +72,7 @@ def test_a_passing_refusal_does_not_add_the_history_of_change_for_good(
     """With that history, one ancestor of an unknown app blocked all later calls of a connection."""
     with grail.local(proofs=False) as net:
         alice = net.wallet("alice")
-        for name in ("GOLD", "SILVER"):
-            alice.issue(10**6, name)
-            net.mine()
-        alice.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
-        net.mine()
+        open_pool(net, alice)
         forms, request_for, collect = [], session.request_for, session.collect
         refusals = ["HistoryMissing", "NotConfirmed", "HistoryMissing", "HistoryMissing"]
 
@@ -98,11 +99,7 @@ def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_f
     """That is the state of a network in the middle of an upgrade."""
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
-        for name in ("GOLD", "SILVER"):
-            bob.issue(10**6, name)
-            net.mine()
-        bob.create_pool("GOLD", 10**5, "SILVER", 10**5, name="POOL")
-        net.mine()
+        open_pool(net, bob)
         bob.transfer("GOLD", 10_000, alice)
         for name in ("ONE", "TWO"):
             net.mine()
