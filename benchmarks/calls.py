@@ -67,12 +67,24 @@ def measure(*, travel: bool) -> dict[str, float]:
     return spent
 
 
+def compared(other: Path | None) -> list[Path]:
+    """This checkout, and the other one if there is one. Exits if one of them cannot run."""
+    checkouts = [ROOT, *([other.resolve()] if other else [])]
+    for checkout in checkouts:  # without this check, Python would import the installed version
+        if not any(checkout.glob("sdk/grail/_native*.so")):
+            sys.exit(f"{checkout} has no compiled crate in sdk/grail: run `make setup` there")
+    return checkouts
+
+
+def importing(checkout: Path) -> dict[str, str]:
+    """The environment in which Python imports the packages of a checkout."""
+    packages = [str(checkout / name) for name in ("sdk", "enclave", "devnet")]
+    return os.environ | {"PYTHONPATH": os.pathsep.join(packages), "PYTHONDONTWRITEBYTECODE": ""}
+
+
 def run(checkout: Path, options: list[str], folder: str) -> dict[str, float]:
     """The same in a new process, with the packages of a checkout."""
-    packages = [str(checkout / name) for name in ("sdk", "enclave", "devnet")]
-    environment = os.environ | {
-        "PYTHONPATH": os.pathsep.join(packages),
-        "PYTHONDONTWRITEBYTECODE": "",
+    environment = importing(checkout) | {
         "PYTHONPYCACHEPREFIX": f"{folder}/compiled",
         "XDG_CACHE_HOME": folder,
     }
@@ -93,10 +105,7 @@ def main() -> None:
     if options.here:
         json.dump(measure(travel=options.travel), sys.stdout)
         return
-    checkouts = [ROOT, *([options.other.resolve()] if options.other else [])]
-    for checkout in checkouts:  # without this check, Python would import the installed version
-        if not any(checkout.glob("sdk/grail/_native*.so")):
-            parser.error(f"{checkout} has no compiled crate in sdk/grail")
+    checkouts = compared(options.other)
     given = ["--travel"] if options.travel else []
     with tempfile.TemporaryDirectory() as folder:
         for checkout in checkouts:  # compiles the Python files

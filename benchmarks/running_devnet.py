@@ -1,7 +1,7 @@
 """Time and memory of a devnet with 16 operators, here and in another checkout, by turns.
 
     python benchmarks/running_devnet.py                this version alone
-    python benchmarks/running_devnet.py ../earlier     and how many times more the other one takes
+    python benchmarks/running_devnet.py ../earlier     beside the other one, with the ratios
 
 Each run starts its own devnet with `grail devnet up`. The first run fills the caches and is not
 counted. The table has the median of the others, and their range. The other checkout needs a
@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import resource
 import signal
 import statistics
@@ -22,7 +21,8 @@ import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+from calls import compared, importing
+
 SWAPS = 9
 
 
@@ -74,10 +74,7 @@ def measure() -> dict[str, float]:
 
 def run(checkout: Path, folder: Path, bitcoind: Path) -> dict[str, float]:
     """Call `measure` in a new process, with the packages of a checkout and its own folder."""
-    packages = [str(checkout / name) for name in ("sdk", "enclave", "devnet")]
-    environment = os.environ | {
-        "PYTHONPATH": os.pathsep.join(packages),
-        "PYTHONDONTWRITEBYTECODE": "",
+    environment = importing(checkout) | {
         "XDG_STATE_HOME": str(folder),  # so that the user's own devnets are left alone
         "XDG_CACHE_HOME": str(folder / "cache"),  # checkouts would replace each other's bytecode
         "BITCOIND": str(bitcoind),
@@ -105,10 +102,7 @@ def main() -> None:
     if options.here:
         json.dump(measure(), sys.stdout)
         return
-    checkouts = [ROOT, *([options.other.resolve()] if options.other else [])]
-    for checkout in checkouts:  # without this check, Python would import the installed version
-        if not any(checkout.glob("sdk/grail/_native*.so")):
-            parser.error(f"{checkout} has no compiled crate in sdk/grail")
+    checkouts = compared(options.other)
     from grail_devnet.bitcoind_binary import find
 
     found, bitcoind = [], find(print)
