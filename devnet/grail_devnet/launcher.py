@@ -3,7 +3,7 @@
 The image is written into the network's folder, made read-only, and measured (hashed). One process
 emulates all security modules, the devices that sign attestations. Each enclave reaches its own
 module by a socket. The enclave runs from the image, and in a sandbox if this machine has one.
-Before each start, the metadata of the image's files must be unchanged.
+Before enclaves start, the metadata of the image's files must be unchanged.
 """
 
 from __future__ import annotations

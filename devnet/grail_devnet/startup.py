@@ -38,7 +38,7 @@ from grail_devnet.state import StateFolder
 from grail_devnet.zones import ZONES, check, nodes_of, zones_of
 
 READY_SECONDS = 240.0
-"""Timeout in seconds until all operators answer. On two processors, 10 to 30 s are usual."""
+"""Timeout in seconds until all operators answer. On two processors, 8 to 30 s are usual."""
 
 Progress = Callable[[str], None]
 

@@ -32,16 +32,16 @@ PAUSE = 5.0
 """Seconds between two ticks. At each tick, the host fetches new messages from its enclave."""
 HURRY = 0.25
 """Seconds between two ticks before the first list of members, and while members come or go."""
-EAGER = 0.1
-"""Replaces `HURRY` for the first heartbeats, until the host has once paused for `PAUSE`. So a
-member that comes and goes all the time cannot keep hosts this busy."""
+FIRST_HURRY = 0.1
+"""Replaces `HURRY` while a new host spreads its first heartbeats, until its first full `PAUSE`. It
+is not used later, because a member that keeps disconnecting could then overload the host."""
 AGAIN = 0.5
 """Seconds until the next attempt after an error. The enclave may start later than its host."""
 TALKS = 3
 """Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 SHARE = 2.0
 """Minimum pause as a multiple of the last tick's duration, so that a busy machine ticks less often.
-No pause is longer than `PAUSE`. The few pauses below `HURRY` are not lengthened."""
+No pause is longer than `PAUSE`. Pauses below `HURRY` occur only at the start, and stay short."""
 LONGEST_HURRY = 0.5
 """Maximum pause in place of `HURRY`, even after a slow tick. Ticks are slow while many enclaves
 start on one machine, and longer pauses would leave that machine idle afterwards."""
@@ -97,7 +97,9 @@ class Carrier:
         self._dialling: set[str] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._sealing = asyncio.Lock()
-        self._wait, self._alive, self._rested = HURRY, 0, False
+        self._wait, self._alive = HURRY, 0
+        self._rested = False
+        """Whether the pause between two ticks has ever reached `PAUSE`."""
         self._lonely: float | None = None
         self._lost = False
         """Whether a link was lost since the last call of `look`."""
@@ -195,13 +197,13 @@ class Carrier:
     def _pause(self, made: Tick) -> float:
         """Seconds until the next tick. The pause is shorter while members join or leave.
 
-        A host hurries once more after its enclave has heard all members. Some of them may still
-        lack its newest heartbeat, and an enclave that opened no link cannot ask for it.
+        One more short pause follows when all members are alive. Some of them may still lack this
+        enclave's newest heartbeat, and an enclave that opened no link cannot ask for it.
         """
         if not made.members:
             self._wait = HURRY
         elif made.alive != self._alive:
-            self._wait = HURRY if self._rested else EAGER
+            self._wait = HURRY if self._rested else FIRST_HURRY
         elif made.alive == made.members:
             self._wait = PAUSE
         else:

@@ -17,7 +17,16 @@ from grail.requests import frames
 from grail.requests.frames import Frame, Reply
 from grail.requests.link_frames import Sealed, Tick
 from grail.types import XOnlyKey
-from grail_host.peer_links import EAGER, HURRY, LONELY, LONGEST_HURRY, MOST, PAUSE, Carrier, Line
+from grail_host.peer_links import (
+    FIRST_HURRY,
+    HURRY,
+    LONELY,
+    LONGEST_HURRY,
+    MOST,
+    PAUSE,
+    Carrier,
+    Line,
+)
 from grail_host.peers import Peers
 
 
@@ -38,13 +47,13 @@ def test_a_network_at_rest_is_looked_at_now_and_then() -> None:
 def test_a_host_hurries_once_more_after_its_enclave_has_heard_all_members() -> None:
     """If all hosts rest at once, the last enclave can wait five seconds for their heartbeats."""
     made = carrier()
-    assert [made._pause(ticked(alive)) for alive in (4, 5, 5)] == [EAGER, EAGER, PAUSE]
+    assert [made._pause(ticked(alive)) for alive in (4, 5, 5)] == [FIRST_HURRY, FIRST_HURRY, PAUSE]
 
 
 def test_for_one_that_stays_away_nobody_hurries_for_long() -> None:
     made = carrier()
     pauses = [made._pause(ticked(4)) for _ in range(20)]
-    assert pauses[0] == EAGER
+    assert pauses[0] == FIRST_HURRY
     assert pauses == sorted(pauses)
     assert pauses[-1] == PAUSE
     assert made._pause(ticked(3)) == HURRY
@@ -141,7 +150,7 @@ def test_a_slow_tick_delays_the_next_one_only_a_little_while_members_join(monkey
     monkeypatch.setattr("grail_host.peer_links.time", Mock(monotonic=count(step=2).__next__))
     made = linked(Enclave(), Enclave(), ())
     pauses = [asyncio.run(made.look()) for _ in range(4)]
-    assert pauses[0] == EAGER  # two members are newly alive
+    assert pauses[0] == FIRST_HURRY  # two members are newly alive
     assert max(pauses[:3]) < HURRY
     assert pauses[3] == PAUSE  # no news: a busy machine gets its full rest
 
@@ -159,7 +168,7 @@ def test_R10_a_member_that_comes_and_goes_cannot_lift_the_back_off_of_a_busy_mac
     ticks = [Reply(ticked(alive).fields()) for alive in (5, 5, 4, 5, 4, 4)]
     made = linked(Mock(ask=AsyncMock(side_effect=ticks)), None, ())
     pauses = [asyncio.run(made.look()) for _ in ticks]
-    assert pauses == [EAGER, PAUSE, LONGEST_HURRY, LONGEST_HURRY, LONGEST_HURRY, PAUSE]
+    assert pauses == [FIRST_HURRY, PAUSE, LONGEST_HURRY, LONGEST_HURRY, LONGEST_HURRY, PAUSE]
 
 
 class Hosts:

@@ -40,7 +40,7 @@ has zeros in place of this path, so that it never reads the file."""
 UNCHECKED = 1
 """The flag of PEP 552 for bytecode that Python never compares with its source."""
 
-COMPILED = b"without docstrings\0"
+CACHE_VERSION = b"without docstrings\0"
 """Part of the cache's keys. Change it with `_compiled`, so that older bytecode is not used."""
 
 
@@ -116,7 +116,7 @@ def _compile_some(folder: Path, names: list[str], cache: Cache | None, part: str
     for name in names:
         source = folder / name
         raw = source.read_bytes()
-        key = hashlib.sha256(MAGIC_NUMBER + COMPILED + name.encode() + b"\0" + raw).digest()
+        key = hashlib.sha256(MAGIC_NUMBER + CACHE_VERSION + name.encode() + b"\0" + raw).digest()
         now[key] = before.get(key) or _compiled(raw, name)
         _put(Path(importlib.util.cache_from_source(str(source))), now[key])
     if cache is not None and now.keys() != before.keys():
