@@ -9,7 +9,7 @@ socket for messages in JSON:
 
 After a SIGTERM, the fork server waits until its last child has ended. When the process that runs
 the devnet (the manager) ends, the fork server ends at once, and the kernel kills the fork server's
-children. Enclaves are not started here, because each enclave runs from a measured image.
+children. Enclaves run from a measured image, so another process forks them (`forked_enclaves`).
 """
 
 from __future__ import annotations
@@ -241,9 +241,14 @@ def _loaded() -> dict[str, Callable[[list[str]], int]]:
     return {"grail_host": main, NSM: nsm}
 
 
+def open_log(log: Path) -> int:
+    """Return a file descriptor that appends to `log`, which only its owner can read."""
+    return os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW, 0o600)
+
+
 def write_to(log: Path) -> None:
-    """Append this process's output and errors to `log`, which only its owner can read."""
-    handle = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW, 0o600)
+    """Append this process's output and errors to `log`."""
+    handle = open_log(log)
     os.dup2(handle, 1)
     os.dup2(handle, 2)
     os.close(handle)

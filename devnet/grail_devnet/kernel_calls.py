@@ -1,13 +1,15 @@
-"""System calls of Linux that Python's module `os` lacks on some systems.
+"""System calls of Linux by which a devnet controls its processes.
 
-Python from conda-forge lacks these calls, because it is built for an old C library. So this module
-always makes them through ctypes.
+Python from conda-forge lacks some of these calls, because it is built for an old C library. So this
+module always makes those through ctypes.
 """
 
 from __future__ import annotations
 
 import ctypes
+import fcntl
 import os
+import signal
 
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
 """The numbers of these two calls are the same on all processors (Linux, scripts/syscall.tbl)."""
@@ -43,3 +45,10 @@ def memory_file(name: str) -> int:
     A child process has the file descriptor only if it is passed to the child explicitly.
     """
     return _checked(_LIBC.memfd_create(name.encode(), _MFD_CLOEXEC))
+
+
+def kill_at_end_of_file(pid: int, leash: int) -> None:
+    """Have the kernel kill a process when the other end of the pipe `leash` closes."""
+    fcntl.fcntl(leash, fcntl.F_SETOWN, pid)
+    fcntl.fcntl(leash, fcntl.F_SETSIG, signal.SIGKILL)
+    fcntl.fcntl(leash, fcntl.F_SETFL, fcntl.fcntl(leash, fcntl.F_GETFL) | os.O_ASYNC)

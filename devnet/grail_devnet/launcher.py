@@ -15,7 +15,7 @@ from typing import Self
 
 from grail.attestation.root import Root
 from grail.attestation.verifier import Measurement, Policy
-from grail.dataclasses import dataclass, field
+from grail.dataclasses import dataclass, field, replace
 from grail.errors import DecodeError, InvalidInput
 from grail.private_files import private_folder, write_private
 from grail.requests.attesting import Attesting
@@ -40,6 +40,9 @@ INSIDE = PurePosixPath("/")
 IMAGE, CONFIG, RUN, MODULE = (INSIDE / each for each in ("image", "config", "run", "module"))
 """Paths in the sandbox of an enclave: its image, its configuration, and the folders of its two
 sockets."""
+
+FORKING = "app/grail_enclave/forking.py"
+"""The file of an image that forks enclaves. The images of older networks do not have it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +187,7 @@ class Launcher:
         places = _command(
             image, Path(IMAGE), Path(RUN / socket.name), Path(CONFIG), Path(MODULE / module.name)
         )
-        return self.sandbox.confined(
+        alone = self.sandbox.confined(
             places,
             launch.environment(Path(IMAGE)),
             readable={
@@ -194,6 +197,15 @@ class Launcher:
             },
             writable={socket.parent: str(RUN)},
         )
+        if self.sandbox.engine or not (image.folder / FORKING).is_file():
+            return alone
+        parent = self.sandbox.confined(
+            launch.command(image, Path(IMAGE), "-m", "grail_enclave.forking"),
+            alone.environment,
+            readable={image.folder: str(IMAGE)},
+            writable={},
+        )
+        return replace(alone, parent=parent)
 
 
 def _sandbox(folder: StateFolder) -> Sandbox:

@@ -4,7 +4,8 @@ Here a *node* is a named group of one or more processes: `bitcoind`, or `operato
 `enclave` and its `host`. Callers use names instead of process ids. `kill("operator-03")` ends all
 processes of the node, and `kill("operator-03/host")` ends one.
 
-To save time, hosts and security modules are forked from a process that has imported their code.
+To save time and memory, hosts and security modules are forked from a process that has imported
+their code (`fork_server`). Enclaves that start together are forked, too (`forked_enclaves`).
 
 No process is left behind:
 
@@ -30,7 +31,6 @@ and ends by itself.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import json
 import os
 import resource
@@ -53,13 +53,21 @@ from grail.private_files import private_folder, write_private
 from grail_devnet import bitcoind_binary, fork_server
 from grail_devnet.bitcoind_binary import Progress
 from grail_devnet.fork_server import ForkServer, Hosted, Started
-from grail_devnet.kernel_calls import memory_file, pidfd_open, pidfd_send_signal
+from grail_devnet.forked_enclaves import Group, in_groups
+from grail_devnet.kernel_calls import (
+    kill_at_end_of_file,
+    memory_file,
+    pidfd_open,
+    pidfd_send_signal,
+)
 from grail_devnet.sandbox import Confined
 
 FILE = "processes.json"
 CONTAINERS_FILE = "containers.json"
 """Name of the file in the state folder that marks a network of containers. The file contains the
 name of the containers' image."""
+FORKING = "forking"
+"""Name of the log that says why enclaves could not be forked."""
 MAX_TAIL = 1 << 20
 """Maximum number of bytes that are read for the last lines of a log."""
 TERM_SECONDS = 2.0
@@ -153,6 +161,7 @@ class ProcessBackend:
         self._children: dict[str, Started] = {}
         self._commands: dict[str, list[str] | Hosted] = {}
         self._fork_server: ForkServer | None = None
+        self._forking: list[subprocess.Popen[bytes]] = []  # the bubblewraps of forked enclaves
         # Two open files for each bubblewrap: the file in memory where bubblewrap reports its
         # child's id, and the pipe by which the kernel kills bubblewrap when this process ends.
         self._untold: dict[str, tuple[int, int]] = {}
@@ -196,7 +205,7 @@ class ProcessBackend:
         With `behind`, the new processes are listed before the node's earlier processes, so that the
         node's face stays the same. Raises `Unavailable`.
         """
-        before = [name for name in self._processes if behind and name.startswith(f"{node}/")]
+        before = self._names_of(node) if behind else []
         for process, command in commands.items():
             if isinstance(command, Confined):
                 self._start_confined(f"{node}/{process}", command)
@@ -204,16 +213,56 @@ class ProcessBackend:
                 self._start_hosted(f"{node}/{process}", command)
             else:
                 self._start(f"{node}/{process}", list(command))
-        for name in before:
-            self._processes[name] = self._processes.pop(name)
+        self._list_last(before)
         self._save()
+
+    def _names_of(self, node: str) -> list[str]:
+        return [name for name in self._processes if name.startswith(f"{node}/")]
+
+    def _list_last(self, names: Iterable[str]) -> None:
+        for name in names:
+            self._processes[name] = self._processes.pop(name)
+
+    @contextlib.contextmanager
+    def starting_enclaves(self, commands: Mapping[str, Command]) -> Iterator[None]:
+        """Start the process `enclave` of each of these nodes when the `with` block ends.
+
+        Commands with the same `parent` are forked from one process, which imports their code during
+        the block. If that fails, each of them starts by itself, with the same files and the same
+        filter. Raises `Unavailable`.
+        """
+        for node in commands:
+            self._check_free(f"{node}/enclave")
+        left = dict(commands)
+        with contextlib.ExitStack() as stack:
+            groups = [stack.enter_context(self._group(each)) for each in in_groups(commands)]
+            yield
+            for group in groups:
+                for node, enclave in group.start(lambda node: self._log(f"{node}/enclave")).items():
+                    name, before = f"{node}/enclave", self._names_of(node)
+                    self._keep(name, None, enclave, self._log(name))
+                    self._list_last(before)
+                    del left[node]
+        self._save()
+        for node, command in left.items():
+            self.start(node, {"enclave": command}, behind=True)
+
+    def _group(self, commands: Mapping[str, Confined]) -> contextlib.closing[Group]:
+        def spawn(argv: list[str], passed: Sequence[int], leash: int) -> subprocess.Popen[bytes]:
+            self._forking.append(self._spawn(FORKING, argv, passed, leash))
+            return self._forking[-1]
+
+        return contextlib.closing(Group(commands, self._leash(), spawn))
+
+    def _leash(self) -> int:
+        """Return a new open file for `_end_of_life()`. F_SETSIG applies to one open file."""
+        return os.open(f"/proc/self/fd/{self._end_of_life()}", os.O_RDONLY | os.O_CLOEXEC)
 
     def _start_confined(self, name: str, command: Confined) -> None:
         # Bubblewrap reports its child's id in this file. With a pipe, SIGPIPE would kill bubblewrap
         # if this process ended first.
         told = memory_file("told")
-        # Each bubblewrap needs its own open file, because F_SETSIG applies to one open file.
-        leash = os.open(f"/proc/self/fd/{self._end_of_life()}", os.O_RDONLY | os.O_CLOEXEC)
+        leash = self._leash()
         program = None if command.filter is None else _readable(command.filter)
         passed = [each for each in (told, program) if each is not None]
         try:
@@ -277,22 +326,29 @@ class ProcessBackend:
         passed: Sequence[int] = (),
         later: int | None = None,
     ) -> Started:
+        """Start a process with `_spawn()`, and list it under its name."""
+        self._check_free(name)
+        child = self._spawn(name, command, passed, later)
+        self._keep(name, command, child, self._log(name))
+        return child
+
+    def _spawn(
+        self, name: str, command: list[str], passed: Sequence[int], later: int | None
+    ) -> subprocess.Popen[bytes]:
         """Start a process that the kernel kills when this process ends.
 
         `later` is a file descriptor for standard input. With `later`, the child is not yet set to
         die with this process: `_learn()` sets that once the confined command runs.
         """
-        self._check_free(name)
         setpriv = shutil.which("setpriv")
         if setpriv is None:
             raise Unavailable("setpriv is missing", hint="install Debian's package util-linux")
         leash = ["/bin/sh", "-c", LEASH, str(os.getpid())]
         if later is None:
             leash = [setpriv, "--pdeathsig", "KILL", *leash]
-        log = self._log(name)
-        with appended(log) as out:
+        with appended(self._log(name)) as out:
             try:
-                child = self._forker.submit(
+                return self._forker.submit(
                     subprocess.Popen,
                     leash + command,
                     stdin=self._end_of_life() if later is None else later,
@@ -306,8 +362,6 @@ class ProcessBackend:
                 ).result()
             except OSError as exc:
                 raise Unavailable(f"{name}: cannot be started: {exc}") from exc
-        self._keep(name, command, child, log)
-        return child
 
     def _check_free(self, name: str) -> None:
         if name in self._processes and self._processes[name].alive:
@@ -319,12 +373,13 @@ class ProcessBackend:
     def _keep(
         self,
         name: str,
-        command: list[str] | Hosted,
+        command: list[str] | Hosted | None,
         child: Started,
         log: Path,
     ) -> None:
         started = start_time(child.pid)
-        self._commands.setdefault(name, command)
+        if command is not None:
+            self._commands.setdefault(name, command)
         if name in self._children:
             # Reap the earlier process of this name. It was killed, but on a busy machine the kernel
             # may not have removed it yet.
@@ -339,7 +394,7 @@ class ProcessBackend:
 
     def processes(self) -> list[Process]:
         """Return all processes that were started, including dead ones."""
-        for child in self._children.values():
+        for child in (*self._children.values(), *self._forking):
             child.poll()  # reaps the child if it has ended
         with self._learning:
             if self._untold:
@@ -366,9 +421,7 @@ class ProcessBackend:
                 break
             time.sleep(0.002)
         if child.poll() is None:
-            fcntl.fcntl(leash, fcntl.F_SETOWN, child.pid)
-            fcntl.fcntl(leash, fcntl.F_SETSIG, signal.SIGKILL)
-            fcntl.fcntl(leash, fcntl.F_SETFL, fcntl.fcntl(leash, fcntl.F_GETFL) | os.O_ASYNC)
+            kill_at_end_of_file(child.pid, leash)
         for each in (told, leash):
             os.close(each)
         if pid:
@@ -501,7 +554,7 @@ class ProcessBackend:
         while self._untold:
             for each in self._untold.popitem()[1]:
                 os.close(each)
-        for child in self._children.values():
+        for child in (*self._children.values(), *self._forking):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 child.wait(KILL_SECONDS)
         if self._fork_server is not None:
@@ -517,8 +570,7 @@ def _is_in(folder: Path, log: str) -> bool:
 
 def appended(log: Path) -> BinaryIO:
     """Open a log for appending. Only its owner can read it."""
-    flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW
-    return os.fdopen(os.open(log, flags, 0o600), "ab")
+    return os.fdopen(fork_server.open_log(log), "ab")
 
 
 def _program(pid: int) -> str:

@@ -41,6 +41,7 @@ class Confined:
       their paths in the sandbox.
     - `bwrap`: the path of bubblewrap, or None if a container engine makes the sandbox.
     - `filter`: the filter for system calls, or None.
+    - `parent`: a command that can fork this command, or None (`forked_enclaves`).
     """
 
     command: tuple[str, ...]
@@ -49,6 +50,7 @@ class Confined:
     writable: Mapping[Path, str]
     bwrap: str | None = None
     filter: bytes | None = None
+    parent: Confined | None = None
 
     def argv(self, info: int, program: int | None) -> list[str]:
         """Return the command line for bubblewrap.
@@ -60,13 +62,23 @@ class Confined:
         flags = ["--info-fd", str(info)]
         if program is not None:
             flags += ["--seccomp", str(program)]
-        flags += ALONE
+        flags += [*self.isolation(), *self.mounts(), "--remount-ro", "/", "--chdir", "/"]
+        return [self.bwrap, *flags, "--", *self.command]
+
+    def isolation(self) -> list[str]:
+        """Return bubblewrap's options for namespaces, capabilities and the environment."""
+        flags = list(ALONE)
         for name, value in self.environment.items():
             flags += ["--setenv", name, value]
+        return flags
+
+    def mounts(self, root: str = "") -> list[str]:
+        """Return bubblewrap's options that put the command's files into the folder `root`."""
+        flags = []
         for option, places in (("--ro-bind", self.readable), ("--bind", self.writable)):
             for outside, inside in places.items():
-                flags += [option, str(outside), inside]
-        return [self.bwrap, *flags, "--remount-ro", "/", "--chdir", "/", "--", *self.command]
+                flags += [option, str(outside), root + inside]
+        return flags
 
 
 @dataclass(frozen=True, slots=True)

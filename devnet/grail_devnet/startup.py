@@ -287,17 +287,16 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
 
     Raises `Unavailable`.
     """
-    for node in nodes:
-        backend.start(node, {"host": Hosted(("--config", str(launcher.folder.host(node))))})
-    deadline = time.monotonic() + READY_SECONDS
-    left = [launcher.folder.module_socket(node) for node in nodes]
-    while left := [path for path in left if not path.is_socket()]:
-        backend.check_runs(f"{NSM}/{NSM}")
-        if time.monotonic() > deadline:
-            raise Unavailable(f"{len(left)} security modules do not listen")
-        await anyio.sleep(0.01)
-    for node, command in launcher.enclaves(nodes).items():
-        backend.start(node, {"enclave": command}, behind=True)
+    with backend.starting_enclaves(launcher.enclaves(nodes)):
+        for node in nodes:
+            backend.start(node, {"host": Hosted(("--config", str(launcher.folder.host(node))))})
+        deadline = time.monotonic() + READY_SECONDS
+        left = [launcher.folder.module_socket(node) for node in nodes]
+        while left := [path for path in left if not path.is_socket()]:
+            backend.check_runs(f"{NSM}/{NSM}")
+            if time.monotonic() > deadline:
+                raise Unavailable(f"{len(left)} security modules do not listen")
+            await anyio.sleep(0.01)
 
 
 def zkbtc() -> CompiledApp:

@@ -64,7 +64,11 @@ def forbid_programs() -> None:
     machine = os.uname().machine
     if sys.platform != "linux" or machine not in CALLS:
         return
-    raw = program(machine)
+    install_filter(program(machine))
+
+
+def install_filter(raw: bytes) -> None:
+    """Install an array of `struct sock_filter`, as `forbid_programs()` does with its own one."""
     code = ctypes.create_string_buffer(raw, len(raw))
     # struct sock_fprog: a count, six bytes of padding (on 64-bit machines), and a pointer.
     filled = ctypes.create_string_buffer(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import re
@@ -12,6 +11,7 @@ import time
 from pathlib import Path
 
 import pytest
+from support.sandboxes import holding, parent_of, skip_if_not_forked
 
 from grail.attestation.attested import EMULATED
 from grail.attestation.pcr import CONFIGURATION, measured
@@ -87,6 +87,14 @@ def test_enclaves_see_nothing_of_the_machine(net: Devnet) -> None:
         fields = dict(line.split(":\t", 1) for line in status.splitlines() if ":\t" in line)
         assert (fields["Seccomp"], fields["CapEff"], fields["NoNewPrivs"]) == ("2", "0" * 16, "1")
         assert len({Path(f"/proc/{each}/ns/net").readlink() for each in (pid, os.getpid())}) == 2
+
+
+@needs_all
+def test_enclaves_are_forked_from_one_process_of_the_image(net: Devnet) -> None:
+    skip_if_not_forked(net.backend)
+    (parent,) = set(map(parent_of, enclaves(net)))
+    if os.geteuid() == 0:
+        assert mapped(parent) <= image_files(net)
 
 
 def test_A13_every_module_holds_what_was_measured(net: Devnet) -> None:
@@ -205,16 +213,6 @@ for number in range(6):
     backend.start(f"n{number}", {"a": confined})
 time.sleep(600)
 """
-
-
-def holding(text: str) -> list[int]:
-    """Processes in whose command line a text stands."""
-    found = []
-    for path in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            if text.encode() in (path / "cmdline").read_bytes():
-                found.append(int(path.name))
-    return found
 
 
 @needs_all

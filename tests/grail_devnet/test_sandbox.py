@@ -6,21 +6,21 @@ import errno
 import json
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
+from support.sandboxes import FOUND, confined, forkable, needs_all, skip_if_not_forked, wait_for_up
 
 from grail.errors import Unavailable
 from grail_devnet import sandbox, seccomp_filter
 from grail_devnet.image import launch
 from grail_devnet.image.measure import Image, measure
 from grail_devnet.processes import ProcessBackend
-from grail_devnet.sandbox import Confined, Sandbox
+from grail_devnet.sandbox import Sandbox
 
-FOUND = sandbox.find()
-
-needs_all = pytest.mark.skipif(bool(FOUND.missing), reason="; ".join(FOUND.missing))
+Inside = Callable[[str], Any]
 
 
 @pytest.fixture
@@ -28,16 +28,6 @@ def run_folder(tmp_path: Path) -> Path:
     folder = tmp_path / "run"
     folder.mkdir(mode=0o700)
     return folder
-
-
-def confined(image: Image, run_folder: Path, code: str) -> Confined:
-    root = Path("/image")
-    return FOUND.confined(
-        launch.command(image, root, "-c", code),
-        launch.environment(root),
-        readable={image.folder: str(root)},
-        writable={run_folder: "/run"},
-    )
 
 
 BEGIN = """
@@ -56,19 +46,30 @@ def tried(what, *given):
 """
 
 
-def inside(image: Image, run_folder: Path, expression: str) -> Any:
-    """The value of an expression, told by a process in the sandbox."""
-    backend = ProcessBackend(run_folder.parent)
-    code = f"{BEGIN}\nprint(json.dumps({expression}))"
-    try:
-        backend.start("probe", {"probe": confined(image, run_folder, code)})
-        child = backend._children["probe/probe"]
-        assert child.wait(30) == 0, backend.logs("probe")
-        return json.loads(backend.logs("probe"))
-    finally:
-        backend.stop()
-        backend.close()
-        (run_folder.parent / "logs" / "probe.probe.log").unlink(missing_ok=True)
+@pytest.fixture(params=["alone", "forked"])
+def inside(request: pytest.FixtureRequest, image: Image, run_folder: Path) -> Inside:
+    """Returns the value of an expression, told by a process in the sandbox."""
+
+    def value(expression: str) -> Any:
+        backend = ProcessBackend(run_folder.parent)
+        commands = {
+            "probe": forkable(image, run_folder, f"{BEGIN}\nprint(json.dumps({expression}))")
+        }
+        if request.param == "forked":
+            commands["other"] = forkable(image, run_folder.parent, "")
+        try:
+            with backend.starting_enclaves(commands):
+                pass
+            if request.param == "forked":
+                skip_if_not_forked(backend)
+            assert backend._children["probe/enclave"].wait(30) == 0, backend.logs("probe")
+            return json.loads(backend.logs("probe"))
+        finally:
+            backend.stop()
+            backend.close()
+            (run_folder.parent / "logs" / "probe.enclave.log").unlink(missing_ok=True)
+
+    return value
 
 
 def numbers(*names: str) -> dict[str, int]:
@@ -79,89 +80,80 @@ def numbers(*names: str) -> dict[str, int]:
 
 
 @needs_all
-def test_A13_no_socket_but_of_the_machine_itself(image: Image, run_folder: Path) -> None:
+def test_A13_no_socket_but_of_the_machine_itself(inside: Inside) -> None:
     families = {"unix": 1, "inet": 2, "inet6": 10, "netlink": 16, "packet": 17, "alg": 38}
     families |= {"vsock": 40, "xdp": 44, "bluetooth": 31}
     found = inside(
-        image,
-        run_folder,
         f"{{n: tried(socket.socket, f, socket.SOCK_STREAM) for n, f in {families}.items()}}",
     )
     assert found == dict.fromkeys(families, errno.EPERM) | {"unix": 0}
 
 
 @needs_all
-def test_no_file_of_the_machine(image: Image, run_folder: Path) -> None:
+def test_no_file_of_the_machine(inside: Inside, image: Image, run_folder: Path) -> None:
     places = ["/etc/passwd", "/etc/hostname", str(Path.home()), "/proc/self/maps", "/sys", "/dev"]
     places += [str(image.folder), sys.executable, "/usr", "/tmp", str(run_folder)]
-    found = inside(image, run_folder, f"[tried(os.stat, each) for each in {places}]")
+    found = inside(f"[tried(os.stat, each) for each in {places}]")
     assert found == [errno.ENOENT] * len(places)
-    assert inside(image, run_folder, "sorted(os.listdir('/'))") == ["image", "run"]
+    assert inside("sorted(os.listdir('/'))") == ["image", "run"]
 
 
 @needs_all
-def test_its_image_cannot_be_written_to(image: Image, run_folder: Path) -> None:
+def test_its_image_cannot_be_written_to(inside: Inside, image: Image) -> None:
     image = measure(image.folder)  # other tests copy it by hard links, which changes files' times
     targets = ["/image/app/grail/codec.py", "/image/new", "/new", "/image/python3"]
     write = "lambda name: os.close(os.open(name, os.O_WRONLY | os.O_CREAT))"
-    found = inside(image, run_folder, f"[tried({write}, each) for each in {targets}]")
+    found = inside(f"[tried({write}, each) for each in {targets}]")
     assert set(found) <= {errno.EROFS, errno.EACCES}  # there are no rights over modes either
-    assert inside(image, run_folder, "tried(os.chmod, '/image/app', 0o700)") == errno.EROFS
-    assert inside(image, run_folder, f"tried({write}, '/run/socket')") == 0
+    assert inside("tried(os.chmod, '/image/app', 0o700)") == errno.EROFS
+    assert inside(f"tried({write}, '/run/socket')") == 0
     image.check()
 
 
 @needs_all
-def test_I8_no_other_process_can_be_looked_into(image: Image, run_folder: Path) -> None:
+def test_I8_no_other_process_can_be_looked_into(inside: Inside) -> None:
     calls = numbers("process_vm_readv", "process_vm_writev", "pidfd_getfd", "kcmp", "pidfd_open")
-    assert inside(image, run_folder, "call('ptrace', 0, 0, 0, 0)") == errno.EPERM
-    found = inside(
-        image, run_folder, f"{{n: system(c, 1, 0, 0, 0, 0, 0) for n, c in {calls}.items()}}"
-    )
+    assert inside("call('ptrace', 0, 0, 0, 0)") == errno.EPERM
+    found = inside(f"{{n: system(c, 1, 0, 0, 0, 0, 0) for n, c in {calls}.items()}}")
     assert found == dict.fromkeys(calls, errno.EPERM)
     # It is the only process that there is, and may not become two.
-    assert inside(image, run_folder, "[os.getpid(), os.getppid()]") == [1, 0]
+    assert inside("[os.getpid(), os.getppid()]") == [1, 0]
     spawn = "tried(os.posix_spawn, '/image/python3', ['python3'], {})"
-    assert inside(image, run_folder, f"[tried(os.fork), {spawn}]") == [errno.EPERM] * 2
+    assert inside(f"[tried(os.fork), {spawn}]") == [errno.EPERM] * 2
 
 
 @needs_all
-def test_the_rest_of_the_kernel_is_closed(image: Image, run_folder: Path) -> None:
+def test_the_rest_of_the_kernel_is_closed(inside: Inside) -> None:
     calls = numbers(
         *("mount", "umount2", "unshare", "setns", "chroot", "pivot_root", "bpf", "keyctl"),
         *("add_key", "perf_event_open", "userfaultfd", "io_uring_setup", "init_module"),
         *("open_by_handle_at", "settimeofday", "reboot", "sethostname"),
     )
-    found = inside(
-        image, run_folder, f"{{n: system(c, 0, 0, 0, 0, 0, 0) for n, c in {calls}.items()}}"
-    )
+    found = inside(f"{{n: system(c, 0, 0, 0, 0, 0, 0) for n, c in {calls}.items()}}")
     assert found == dict.fromkeys(calls, errno.EPERM)
 
 
 @needs_all
 def test_D10_no_environment_no_rights_no_descriptors(
-    image: Image, run_folder: Path, monkeypatch: pytest.MonkeyPatch
+    inside: Inside, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SOME_TOKEN", "swordfish")
-    found = inside(image, run_folder, "[sorted(os.environ), os.environ.get('PWD')]")
+    found = inside("[sorted(os.environ), os.environ.get('PWD')]")
     assert found == [sorted([*launch.ENVIRONMENT, "PWD"]), "/"]
     # PR_CAPBSET_READ of every capability, and what may be gained by a program: nothing.
-    assert (
-        inside(image, run_folder, "sum(libc.prctl(23, each, 0, 0, 0) == 1 for each in range(41))")
-        == 0
-    )
-    assert inside(image, run_folder, "libc.prctl(39, 0, 0, 0, 0)") == 1
+    assert inside("sum(libc.prctl(23, each, 0, 0, 0) == 1 for each in range(41))") == 0
+    assert inside("libc.prctl(39, 0, 0, 0, 0)") == 1
     descriptors = "[each for each in range(64) if tried(os.fstat, each) == 0]"
-    assert inside(image, run_folder, descriptors) == [0, 1, 2]
+    assert inside(descriptors) == [0, 1, 2]
 
 
 @needs_all
-def test_threads_and_its_own_sockets_work(image: Image, run_folder: Path) -> None:
+def test_threads_and_its_own_sockets_work(inside: Inside) -> None:
     code = """(lambda answers: [__import__('threading').Thread(target=answers.append, args=(7,)).run(), answers][1])([])"""
-    assert inside(image, run_folder, code) == [7]
+    assert inside(code) == [7]
     started = "(lambda t: [t.start(), t.join(), t.is_alive()])(__import__('threading').Thread())"
-    assert inside(image, run_folder, started) == [None, None, False]
-    assert inside(image, run_folder, "len(socket.socketpair())") == 2
+    assert inside(started) == [None, None, False]
+    assert inside("len(socket.socketpair())") == 2
 
 
 # --- the process that is known is the command's own ---
@@ -173,13 +165,6 @@ end_with_parent()
 print('up', flush=True)
 time.sleep(600)
 """
-
-
-def wait_for_up(backend: ProcessBackend, name: str) -> None:
-    deadline = time.monotonic() + 20
-    while "up" not in backend.logs(name):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 @needs_all

@@ -1,0 +1,121 @@
+"""Starts a devnet's enclaves by forking one process that has imported their code.
+
+Sixteen enclaves then share much of their memory, and the import runs only once. This module is part
+of the image, so all code in an enclave's process is measured. AWS Nitro does not use it.
+
+`python -m grail_enclave.forking FD...` runs in a sandbox, in which the folder `/0` has the files of
+the first enclave, `/1` those of the second one, and so on. There are three kinds of processes:
+
+- The *first process* reports the enclaves' exit codes, and ends after the last enclave.
+- The *importer* imports the code, forks the enclaves, and ends.
+- Each *enclave* enters its own sandbox (`own_sandbox`) before it reads a file or has a secret.
+
+The first process must not be the importer. It has the process id 1, and so has each enclave in its
+own namespace. OpenSSL notices a fork only by a changed process id. So all enclaves would continue
+the same stream of random numbers, if an import had begun one.
+
+Each FD is one enclave's socket to the devnet:
+
+    from the devnet           {"command": [...], "filter": HEX}, and the file descriptor of the log
+    from the enclave          `CONFINED`, once it is in its own sandbox
+    from the first process    the enclave's exit code, in decimal digits
+"""
+
+from __future__ import annotations
+
+import gc
+import json
+import os
+import select
+import socket
+import sys
+from collections.abc import Callable
+from typing import Final, TypeAlias
+
+from grail_enclave import own_sandbox
+from grail_enclave.hardening import end_with_parent, harden
+from grail_enclave.no_child_programs import install_filter
+
+CONFINED: Final = b"confined"
+
+MAX_MESSAGE: Final = 65_536
+
+Program: TypeAlias = Callable[[list[str]], int]
+"""Takes the command line that would start an enclave by itself, and returns the exit code."""
+
+
+def main(arguments: list[str], load: Callable[[], Program]) -> int:
+    """Fork one process for each socket. Each process runs the program that `load` returns."""
+    harden()
+    end_with_parent()
+    channels = [socket.socket(fileno=int(each)) for each in arguments]
+    read, write = os.pipe()
+    if importer := os.fork():
+        os.close(write)
+        own_sandbox.drop_capabilities()
+        with open(read, "rb") as forked:  # noqa: PTH123 -- a file descriptor
+            pids = [int(each) for each in forked.read().split()]
+        if os.waitpid(importer, 0)[1] != 0:
+            return 1  # the kernel now kills all processes of the sandbox
+        _report_ends(dict(zip(pids, channels, strict=True)))
+        return 0
+    gc.disable()  # the imports free nothing
+    program = load()
+    gc.freeze()  # garbage collection in an enclave would copy the shared memory pages
+    gc.enable()
+    itself = own_sandbox.this_process()
+    for index, channel in enumerate(channels):
+        if pid := own_sandbox.fork(itself):
+            os.write(write, b"%d " % pid)
+            continue
+        os.close(write)
+        # An enclave ends with its parent. So wait until the first process has become its parent.
+        ended = select.poll()
+        ended.register(itself, select.POLLIN)
+        ended.poll()
+        for handle in (read, itself, *(each.detach() for each in channels if each is not channel)):
+            os.close(handle)
+        with channel:
+            command = _confined(channel, f"/{index}")
+        return 0 if command is None else program(command)
+    os._exit(0)  # a normal exit would take a while to free the modules
+
+
+def _confined(channel: socket.socket, root: str) -> list[str] | None:
+    """Enter the enclave's own sandbox, and write to its log from now on.
+
+    Returns the enclave's command, or None if the devnet no longer wants the enclave.
+    """
+    raw, files, _flags, _address = socket.recv_fds(channel, MAX_MESSAGE, 1)
+    if not raw:
+        return None
+    asked, (log,) = json.loads(raw), files
+    own_sandbox.enter(root)
+    if asked["filter"]:
+        install_filter(bytes.fromhex(asked["filter"]))
+    os.dup2(log, 1)
+    os.dup2(log, 2)
+    os.close(log)
+    channel.send(CONFINED)
+    return list(asked["command"])
+
+
+def _report_ends(running: dict[int, socket.socket]) -> None:
+    while running:
+        pid, status = os.wait()
+        with running.pop(pid) as channel:
+            try:
+                channel.send(b"%d" % os.waitstatus_to_exitcode(status))
+            except OSError:
+                continue  # the devnet no longer asks for this enclave
+
+
+def _enclave() -> Program:
+    import grail_enclave.process  # noqa: F401 -- an enclave would import it when it gets its turn
+    from grail_enclave.__main__ import main as enclave
+
+    return lambda command: enclave(command[command.index("grail_enclave") + 1 :])
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:], _enclave))
