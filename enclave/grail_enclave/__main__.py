@@ -14,6 +14,8 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 
 from grail.errors import GrailError
@@ -21,6 +23,17 @@ from grail.gc_pause import all_stays
 from grail_enclave.hardening import end_with_parent, harden
 from grail_enclave.no_child_programs import forbid_programs
 from grail_enclave.standby import wait_for_turn
+
+
+@cache
+def main_loop() -> Callable[[argparse.Namespace], None]:
+    """Import the enclave's code, and return the function that serves requests.
+
+    The import is late, so that an enclave on standby needs little memory.
+    """
+    with all_stays():
+        from grail_enclave.process import serve
+    return serve
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -47,10 +60,7 @@ def main(arguments: list[str] | None = None) -> int:
             turn = wait_for_turn(options.host, while_open=options.while_open)
             if turn is None:
                 return 0
-        # Imported only now, so that an enclave on standby needs little memory.
-        with all_stays():
-            from grail_enclave.process import serve
-
+        serve = main_loop()
         serve(options)
     except GrailError as exc:
         hint = f" ({exc.hint})" if exc.hint else ""

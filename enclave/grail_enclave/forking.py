@@ -32,6 +32,7 @@ import sys
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
+from grail_enclave import __main__ as enclave
 from grail_enclave import own_sandbox
 from grail_enclave.hardening import end_with_parent, harden
 from grail_enclave.no_child_programs import install_filter
@@ -59,10 +60,8 @@ def main(arguments: list[str], load: Callable[[], Program]) -> int:
             return 1  # the kernel now kills all processes of the sandbox
         _report_ends(dict(zip(pids, channels, strict=True)))
         return 0
-    gc.disable()  # the imports free nothing
     program = load()
     gc.freeze()  # garbage collection in an enclave would copy the shared memory pages
-    gc.enable()
     itself = own_sandbox.this_process()
     for index, channel in enumerate(channels):
         if pid := own_sandbox.fork(itself):
@@ -111,10 +110,8 @@ def _report_ends(running: dict[int, socket.socket]) -> None:
 
 
 def _enclave() -> Program:
-    import grail_enclave.process  # noqa: F401 -- an enclave would import it when it gets its turn
-    from grail_enclave.__main__ import main as enclave
-
-    return lambda command: enclave(command[command.index("grail_enclave") + 1 :])
+    enclave.main_loop()
+    return lambda command: enclave.main(command[command.index("grail_enclave") + 1 :])
 
 
 if __name__ == "__main__":
