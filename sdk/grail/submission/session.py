@@ -526,7 +526,8 @@ class Session(NetworkAccess):
         Enclaves of earlier versions also demand the ancestors of change outputs (see `KnownChain`).
         But one such ancestor that nobody can check may spoil a request to today's enclaves. So each
         HistoryMissing switches between a request with these ancestors and one without them. The
-        first switch is always tried, even if a hanging operator has used up the time for retries.
+        first switch is always tried, even if a hanging operator has used up the time for retries,
+        or another operator has refused for another reason.
         """
         started, switches = anyio.current_time(), 0
         while True:
@@ -554,7 +555,8 @@ class Session(NetworkAccess):
                 )
             except QuorumNotReached as exc:
                 rule = exc.rule
-                if rule in {"QuorumNotReached", *BEHIND} and report.refusing("HistoryMissing"):
+                may_pass = not switches or rule in {"QuorumNotReached", *BEHIND}
+                if may_pass and report.refusing("HistoryMissing"):
                     rule = "HistoryMissing"  # few enclaves are old, but the quorum needs them
                 switches += rule == "HistoryMissing"
                 first_switch = rule == "HistoryMissing" and switches == 1

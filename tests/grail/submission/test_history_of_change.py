@@ -92,7 +92,7 @@ def test_a_passing_refusal_does_not_add_the_history_of_change_for_good(
         assert forms == [False, True, True, False, True, False]
 
 
-@pytest.mark.parametrize("fault", ["is down", "hangs", "lags"])
+@pytest.mark.parametrize("fault", ["is down", "hangs", "lags", "lies"])
 def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_fails(
     monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:
@@ -121,11 +121,11 @@ def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_f
         else:  # its refusal is as common as that of the earlier enclave, and comes first
             late, height = failing.line.enclave.trusted_state().verdicts, History.height
 
-            def unconfirmed(own: History, txid: Any) -> Any:
+            def refusing(own: History, txid: Any) -> Any:
                 if own._trusted.verdicts is late:
-                    raise Refused("NotConfirmed", "the block is unknown")
+                    raise Refused("NotConfirmed" if fault == "lags" else "FeeTooLow", "it says so")
                 return height(own, txid)
 
-            monkeypatch.setattr(History, "height", unconfirmed)
+            monkeypatch.setattr(History, "height", refusing)
         swapped = alice.swap("POOL", "GOLD", 1_000)
         assert swapped.txid in net.portal.call(net.network.node.getrawmempool)
