@@ -1,8 +1,9 @@
 """The devnet's side of `grail_enclave.forking`, which forks enclaves from one process.
 
 Each forked enclave gets the files, the filter and the namespaces that its `Confined` command
-describes. But forked enclaves share a user namespace, their memory layout, and the secret seed of
-Python's `hash()`. That is acceptable only because a devnet protects no real keys (threat D16).
+describes. But forked enclaves share a user namespace, their memory layout, their stack canary, and
+the seeds of hash tables. That is acceptable only because a devnet protects no real keys (threat
+D16).
 """
 
 from __future__ import annotations
@@ -35,6 +36,10 @@ Spawn: TypeAlias = Callable[[list[str], Sequence[int], int], subprocess.Popen[by
 
 _CREDENTIALS = struct.Struct("3i")
 _MESSAGE = 64
+
+
+class NotForked(Exception):
+    """The enclaves of a group could not be forked."""
 
 
 def in_groups(commands: Mapping[str, object]) -> list[dict[str, Confined]]:
@@ -119,16 +124,24 @@ class Group:
     def start(self, log: Callable[[str], Path]) -> dict[str, ForkedEnclave]:
         """Let the enclaves run, and return them by their nodes. `log` returns a node's log.
 
-        Returns no enclave if any of them cannot be forked or confined. Then none of them runs.
+        Raises `NotForked` if any enclave cannot be forked or confined. The others are then killed.
+        Raises `OSError` if a log cannot be opened.
         """
-        try:
-            for node, channel in self._channels.items():
-                _send(channel, self._commands[node], log(node))
-            pids = {node: _confined(channel) for node, channel in self._channels.items()}
-        except OSError:
-            self._bubblewrap.kill()
-            self._bubblewrap.wait()
-            return {}
+        with ExitStack() as opened:
+            files = {}
+            for node in self._channels:
+                # An enclave can change its standard input, so it must not get the leash itself.
+                stdin = opened.enter_context(Path(f"/proc/self/fd/{self._leash}").open("rb"))
+                out = opened.enter_context(os.fdopen(open_log(log(node)), "ab"))
+                files[node] = [stdin.fileno(), out.fileno()]
+            try:
+                for node, channel in self._channels.items():
+                    _send(channel, self._commands[node], files[node])
+                pids = {node: _confined(channel) for node, channel in self._channels.items()}
+            except OSError as exc:
+                self._bubblewrap.kill()
+                self._bubblewrap.wait()
+                raise NotForked(str(exc)) from exc
         kill_at_end_of_file(self._bubblewrap.pid, self._leash)
         return {node: ForkedEnclave(self._channels.pop(node), pid) for node, pid in pids.items()}
 
@@ -139,15 +152,11 @@ class Group:
             channel.close()
 
 
-def _send(channel: socket.socket, command: Confined, log: Path) -> None:
+def _send(channel: socket.socket, command: Confined, files: Sequence[int]) -> None:
     # With this option, the kernel adds the sender's process id to each answer.
     channel.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
     ask = {"command": command.command, "filter": (command.filter or b"").hex()}
-    handle = open_log(log)
-    try:
-        socket.send_fds(channel, [json.dumps(ask).encode()], [handle])
-    finally:
-        os.close(handle)
+    socket.send_fds(channel, [json.dumps(ask).encode()], files)
 
 
 def _confined(channel: socket.socket) -> int:
@@ -155,5 +164,5 @@ def _confined(channel: socket.socket) -> int:
     channel.settimeout(START_SECONDS)
     said, more, _flags, _address = channel.recvmsg(_MESSAGE, socket.CMSG_SPACE(_CREDENTIALS.size))
     if said != CONFINED:
-        raise ChildProcessError("the enclave ended before it was in its own sandbox")
+        raise ChildProcessError("an enclave ended before it was in its own sandbox")
     return int(_CREDENTIALS.unpack(more[0][2])[0])

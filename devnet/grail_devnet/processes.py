@@ -53,7 +53,7 @@ from grail.private_files import private_folder, write_private
 from grail_devnet import bitcoind_binary, fork_server
 from grail_devnet.bitcoind_binary import Progress
 from grail_devnet.fork_server import ForkServer, Hosted, Started
-from grail_devnet.forked_enclaves import Group, in_groups
+from grail_devnet.forked_enclaves import Group, NotForked, in_groups
 from grail_devnet.kernel_calls import (
     kill_at_end_of_file,
     memory_file,
@@ -125,7 +125,8 @@ class Process:
             for line in Path(f"/proc/{self.pid}/smaps_rollup").read_text().splitlines():
                 if line.startswith("Pss:"):
                     return int(line.split()[1]) * 1024
-        # An enclave forbids reading its memory map. So count only its unshared memory, from statm.
+        # An enclave without a sandbox forbids reading its memory map. So count its memory apart
+        # from files. Such an enclave is not forked, and shares none of that memory.
         with contextlib.suppress(OSError, ValueError):
             _size, resident, shared = Path(f"/proc/{self.pid}/statm").read_text().split()[:3]
             return (int(resident) - int(shared)) * resource.getpagesize()
@@ -238,7 +239,7 @@ class ProcessBackend:
             groups = [stack.enter_context(self._group(each)) for each in in_groups(commands)]
             yield
             for group in groups:
-                for node, enclave in group.start(lambda node: self._log(f"{node}/enclave")).items():
+                for node, enclave in self._forked(group).items():
                     name, before = f"{node}/enclave", self._names_of(node)
                     self._keep(name, None, enclave, self._log(name))
                     self._list_last(before)
@@ -246,6 +247,14 @@ class ProcessBackend:
         self._save()
         for node, command in left.items():
             self.start(node, {"enclave": command}, behind=True)
+
+    def _forked(self, group: Group) -> Mapping[str, Started]:
+        try:
+            return group.start(lambda node: self._log(f"{node}/enclave"))
+        except NotForked as exc:
+            with appended(self._log(FORKING)) as log:
+                log.write(f"enclaves cannot be forked, so each starts by itself: {exc}\n".encode())
+            return {}
 
     def _group(self, commands: Mapping[str, Confined]) -> contextlib.closing[Group]:
         def spawn(argv: list[str], passed: Sequence[int], leash: int) -> subprocess.Popen[bytes]:

@@ -16,7 +16,7 @@ the same stream of random numbers, if an import had begun one.
 
 Each FD is one enclave's socket to the devnet:
 
-    from the devnet           {"command": [...], "filter": HEX}, and the file descriptor of the log
+    from the devnet           {"command": [...], "filter": HEX}, with standard input and the log
     from the enclave          `CONFINED`, once it is in its own sandbox
     from the first process    the enclave's exit code, in decimal digits
 """
@@ -85,15 +85,16 @@ def _confined(channel: socket.socket, root: str) -> list[str] | None:
 
     Returns the enclave's command, or None if the devnet no longer wants the enclave.
     """
-    raw, files, _flags, _address = socket.recv_fds(channel, MAX_MESSAGE, 1)
+    raw, files, _flags, _address = socket.recv_fds(channel, MAX_MESSAGE, 2)
     if not raw:
         return None
-    asked, (log,) = json.loads(raw), files
+    asked, (stdin, log) = json.loads(raw), files
     own_sandbox.enter(root)
     if asked["filter"]:
         install_filter(bytes.fromhex(asked["filter"]))
-    os.dup2(log, 1)
-    os.dup2(log, 2)
+    for standard, file in enumerate((stdin, log, log)):
+        os.dup2(file, standard)
+    os.close(stdin)
     os.close(log)
     channel.send(CONFINED)
     return list(asked["command"])

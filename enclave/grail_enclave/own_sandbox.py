@@ -29,7 +29,7 @@ def _call(name: str, *arguments: int | bytes) -> int:
     result: int = getattr(_LIBC, name)(*arguments)
     if result < 0:
         code = ctypes.get_errno()
-        raise OSError(code, f"{name}: {os.strerror(code)}")
+        raise OSError(code, f"the kernel refuses {name}: {os.strerror(code)}")
     return result
 
 

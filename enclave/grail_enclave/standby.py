@@ -1,4 +1,4 @@
-"""Lets an enclave wait on standby, with almost none of its code in memory.
+"""Lets an enclave wait on standby, before it imports most of its code.
 
 An operator may have enclaves in several data centres, and only one enclave works at a time
 (docs/clusters.md). Each enclave first asks its host, the process beside it, for permission to work

@@ -195,6 +195,13 @@ def test_D18_kill_9_above_the_enclaves_ends_them(backend, commands, generations)
     assert [code_of(backend, node) for node in "ab"] == [-signal.SIGKILL] * 2
 
 
+DISARM = """
+import fcntl, select
+while not select.select([0], [], [], 0.01)[0]:
+    fcntl.fcntl(0, fcntl.F_SETFL, 0)
+"""
+"""Ends with its standard input, as an enclave does. Until then, it turns off that file's signal."""
+
 OWNER = """
 import pickle, sys, time
 from pathlib import Path
@@ -204,6 +211,7 @@ print("begins", flush=True)
 with backend.starting_enclaves(commands):
     pass
 backend.pause("a")
+time.sleep(0.1)
 print("paused", flush=True)
 time.sleep(600)
 """
@@ -212,8 +220,7 @@ time.sleep(600)
 @needs_all
 def test_D18_kill_9_of_the_owner_at_any_moment_leaves_nothing(commands, tmp_path):
     mark = f"# {tmp_path}"
-    # This code ends with its standard input, as an enclave does.
-    given = pickle.dumps(commands(*["import os; os.read(0, 1)"] * 2, imports=mark))
+    given = pickle.dumps(commands(DISARM, DISARM, imports=mark))
     for seconds in (0, 0.005, 0.02, 0.05, 0.1, None):
         command = [sys.executable, "-c", OWNER, str(tmp_path)]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as owner:
@@ -242,16 +249,26 @@ def test_an_error_before_the_start_lets_no_enclave_run(backend, commands, tmp_pa
 
 
 @needs_all
-@pytest.mark.parametrize("fault", ["capabilities", "import", "filter"])
+def test_a_log_that_cannot_be_opened_lets_no_enclave_run(backend, commands, tmp_path):
+    backend._log("b/enclave").mkdir()
+    with pytest.raises(IsADirectoryError):
+        start(backend, commands(*["open('/run/ran', 'w')"] * 2))
+    assert backend._forking[0].wait(20) == 0  # it is not killed, since its child could be left
+    assert list(tmp_path.glob("*/ran")) == []
+
+
+@needs_all
+@pytest.mark.parametrize("fault", ["capabilities", "import", "killed", "filter"])
 def test_enclaves_that_cannot_be_forked_start_by_themselves(backend, commands, monkeypatch, fault):
-    given = commands(SLEEP, SLEEP, imports="import missing" if fault == "import" else "")
+    imports = {"import": "import missing", "killed": "import os; os.kill(os.getpid(), 9)"}
+    given = commands(SLEEP, SLEEP, imports=imports.get(fault, ""))
     if fault == "capabilities":
         monkeypatch.setattr(forked_enclaves, "CAPABILITIES", ())
     if fault == "filter":  # only the second enclave fails, when the first one may already run
         send = forked_enclaves._send
 
-        def spoiled(channel, command, log):
-            send(channel, replace(command, filter=b"x") if command is given["b"] else command, log)
+        def spoiled(channel, command, fds):
+            send(channel, replace(command, filter=b"x") if command is given["b"] else command, fds)
 
         monkeypatch.setattr(forked_enclaves, "_send", spoiled)
     a, b = start(backend, given)
@@ -261,7 +278,7 @@ def test_enclaves_that_cannot_be_forked_start_by_themselves(backend, commands, m
     assert parent_of(a.pid) != parent_of(b.pid)
     assert "Seccomp:\t2" in Path(f"/proc/{b.pid}/status").read_text()
     assert backend._forking[0].poll() is not None
-    assert (backend.folder / "logs" / "forking.log").read_text() != ""
+    assert "so each starts by itself" in (backend.folder / "logs" / "forking.log").read_text()
 
 
 def test_only_commands_of_one_parent_are_grouped():

@@ -71,6 +71,6 @@ def wait_for_up(backend: ProcessBackend, name: str) -> None:
 def skip_if_not_forked(backend: ProcessBackend) -> None:
     """Skip on a machine that gives a sandbox no capabilities, as Ubuntu's AppArmor profile does."""
     log = (backend.folder / "logs" / "forking.log").read_text()
-    if "PermissionError" in log and "unshare" in log.splitlines()[-1]:
+    if "PermissionError" in log and "refuses unshare" in log:
         pytest.skip("this machine refuses namespaces inside bubblewrap")
     assert log == ""
