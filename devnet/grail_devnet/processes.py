@@ -438,6 +438,13 @@ class ProcessBackend:
                 self._processes[name], pid=pid, started=start_time(pid) or 0
             )
 
+    def forget(self, prefix: str) -> None:
+        """Remove dead processes from the list, if their names begin with `prefix`."""
+        for process in self.processes():
+            if process.name.startswith(prefix) and not process.alive:
+                del self._processes[process.name]
+        self._save()
+
     def named(self, name: str) -> list[Process]:
         """Return the processes of a node, or the process with this name. Raises `InvalidInput`."""
         found = [p for p in self.processes() if name in (p.name, p.node)]

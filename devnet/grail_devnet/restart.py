@@ -193,8 +193,15 @@ async def resume(
     """Restart a network that was stopped or whose manager died, with everything that it had.
 
     The Bitcoin node and the hosts keep their ports, unless another program has taken one. When this
-    returns, each operator has its key. Raises `Unavailable`.
+    returns, each operator has its key. Raises `Unavailable`, and `InvalidInput` for a network of a
+    version that stored no keys.
     """
+    if not StateFolder(old.folder).kms.is_dir():
+        raise InvalidInput(
+            f"devnet {old.name} cannot continue: its operators stored no keys",
+            hint="an earlier version made it; open its chain and wallets with: "
+            f"grail devnet salvage --name {old.name}",
+        )
     urls = [old.node_url, *(operator.url for operator in old.operators)]
     taken = [url for url in urls if bitcoind_process.is_taken(int(url.rpartition(":")[2]))]
     with bitcoind_process.free_ports(1 + len(taken)) as (key_port, *ports):
@@ -219,6 +226,7 @@ async def _start_old_operators(
     names = sorted(node for each in nodes.values() for node in each)
     progress(f"{len(nodes)} operators")
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), names)
+    backend.forget(f"{NSM}-")  # one process now also serves the operators that joined later
     backend.start(NSM, {NSM: launcher.modules_again(names, keys=True)})
     await start_nodes(names, backend, launcher)
     for operator in file.operators:

@@ -173,7 +173,10 @@ D16)."""
 async def gather(
     file: NetworkFile, network_id: bytes, quorum: int, node: Node, processes: Sequence[Process]
 ) -> Status:
-    """Return the status of a devnet. If a part does not answer, its status has the error."""
+    """Return the status of a devnet. If a part does not answer, its status has the error.
+
+    `quorum` is that of the first roster. It is shown only if no enclave reports a roster.
+    """
     seen = {process.name: ProcessStatus.of(process) for process in processes}
 
     def found(name: str) -> ProcessStatus:
@@ -223,11 +226,16 @@ async def gather(
                 ),
             )
         )
+    rosters = [
+        (each.epoch, each.quorum)
+        for each in answers.values()
+        if isinstance(each, frames.Status) and each.epoch is not None
+    ]
     return Status(
         name=file.name,
         folder=str(file.folder),
         network_id=network_id.hex(),
-        quorum=quorum,
+        quorum=max(rosters)[1] if rosters else quorum,
         isolation=ISOLATION,
         unconfined=sandbox.lacks(folder.sandbox),
         rogues=folder.rogues,

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from shell import grail
+from support.waiting import until
 
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, QuorumNotReached, Unavailable
@@ -97,6 +98,12 @@ def test_the_manager_in_the_background_starts_and_ends_what_a_shell_asks_for(dae
     assert "running already" in done.stderr
     assert list(daemon.requests.iterdir()) == []
     replaced_from_the_shell(daemon)
+    die(daemon)
+    with Devnet.start() as net:  # one process now serves the new operator's security module, too
+        assert net.status().modules_down == ()
+        until(
+            lambda: net.status().quorum == 4
+        )  # enclaves first read the rosters on the chain again
 
 
 def replaced_from_the_shell(daemon: StateFolder) -> None:
@@ -116,7 +123,7 @@ def replaced_from_the_shell(daemon: StateFolder) -> None:
     assert (done.returncode, done.stdout) == (0, "operator-02 asks to leave\n"), done.stderr
     done = grail("devnet", "accept-build", "--json")
     assert (done.returncode, len(json.loads(done.stdout)["builds"])) == (0, 2), done.stderr
-    replaced = ("--remove", "operator-02", "--add", "1", "--json")
+    replaced = ("--remove", "operator-02", "--add", "1", "--quorum", "4", "--json")
     done = grail("devnet", "change-roster", *replaced)
     assert done.returncode == 0, done.stderr
     changed = json.loads(done.stdout)
@@ -129,6 +136,7 @@ def replaced_from_the_shell(daemon: StateFolder) -> None:
         assert names == ["operator-01", "operator-03", "operator-04", "operator-05"]
         assert not any(p.alive for p in net.backend.named("operator-02"))
         assert all(p.alive for p in net.backend.named("operator-05"))
+        assert net.status().quorum == 4
     assert list(daemon.requests.iterdir()) == []
 
 

@@ -13,7 +13,7 @@ from grail.network_file import NetworkFile
 from grail_devnet.nsm.authority import Authority
 from grail_devnet.nsm.module import EmulatedModule, now
 from grail_devnet.processes import ProcessBackend, python
-from grail_devnet.restart import restart
+from grail_devnet.restart import restart, resume
 from grail_devnet.status import gather
 from grail_enclave.nsm import Module
 
@@ -58,3 +58,14 @@ def test_D18_security_modules_that_ended_are_said_and_started_again(tmp_path: Pa
     finally:
         backend.stop()
         backend.close()
+
+
+def test_a_network_whose_enclaves_stored_no_keys_is_told_to_be_salvaged(tmp_path: Path) -> None:
+    """The released versions kept keys in memory only."""
+    nobody = tmp_path / "none"
+    file = NetworkFile(
+        "lab", tmp_path, "regtest", "http://127.0.0.1:9", nobody, nobody, (), (1, 1), "t"
+    )
+    with pytest.raises(InvalidInput, match="stored no keys") as caught:
+        anyio.run(resume, file, ProcessBackend(tmp_path), None, print, (1, 1))
+    assert "grail devnet salvage --name lab" in caught.value.hint
