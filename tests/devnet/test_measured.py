@@ -11,13 +11,13 @@ import time
 from pathlib import Path
 
 import pytest
-from support.sandboxes import holding, parent_of, skip_if_not_forked
+from support.sandboxes import FOUND, holding, needs_all, parent_of, skip_if_not_forked
 
 from grail.attestation.attested import EMULATED
 from grail.attestation.pcr import CONFIGURATION, measured
 from grail.attestation.verifier import Measurement, Policy, Verifier
 from grail.errors import AttestationInvalid, DecodeError
-from grail_devnet import launcher, sandbox
+from grail_devnet import launcher
 from grail_devnet.devnet import Devnet
 from grail_devnet.image import launch
 from grail_devnet.image.measure import measure
@@ -29,8 +29,6 @@ from grail_enclave.nsm import Module
 pytestmark = pytest.mark.devnet
 
 SHARED = Path(__file__).resolve().parents[3] / "shared" / "vectors" / "nitro"
-LACKS = sandbox.find().missing
-needs_all = pytest.mark.skipif(bool(LACKS), reason="; ".join(LACKS))
 
 
 @pytest.fixture
@@ -165,7 +163,7 @@ def test_A16_another_networks_configuration_is_not_let_in(net: Devnet) -> None:
 
 
 def test_what_it_needs_is_said_to_be_there(net: Devnet) -> None:
-    assert net.status().unconfined == LACKS
+    assert net.status().unconfined == FOUND.missing
 
 
 def test_D16_without_bubblewrap_it_runs_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
