@@ -130,14 +130,16 @@ class Group:
         with ExitStack() as opened:
             files = {}
             for node in self._channels:
-                # An enclave can change its standard input, so it must not get the leash itself.
+                # Open the pipe again: an enclave could turn off the kill signal of `_leash`.
                 stdin = opened.enter_context(Path(f"/proc/self/fd/{self._leash}").open("rb"))
                 out = opened.enter_context(os.fdopen(open_log(log(node)), "ab"))
                 files[node] = [stdin.fileno(), out.fileno()]
             try:
                 for node, channel in self._channels.items():
                     _send(channel, self._commands[node], files[node])
-                pids = {node: _confined(channel) for node, channel in self._channels.items()}
+                pids = {
+                    node: _wait_until_confined(channel) for node, channel in self._channels.items()
+                }
             except OSError as exc:
                 self._bubblewrap.kill()
                 self._bubblewrap.wait()
@@ -159,7 +161,7 @@ def _send(channel: socket.socket, command: Confined, files: Sequence[int]) -> No
     socket.send_fds(channel, [json.dumps(ask).encode()], files)
 
 
-def _confined(channel: socket.socket) -> int:
+def _wait_until_confined(channel: socket.socket) -> int:
     """Wait until an enclave is in its own sandbox, and return its process id. Raises `OSError`."""
     channel.settimeout(START_SECONDS)
     said, more, _flags, _address = channel.recvmsg(_MESSAGE, socket.CMSG_SPACE(_CREDENTIALS.size))

@@ -41,7 +41,7 @@ IMAGE, CONFIG, RUN, MODULE = (INSIDE / each for each in ("image", "config", "run
 """Paths in the sandbox of an enclave: its image, its configuration, and the folders of its two
 sockets."""
 
-FORKING = "app/grail_enclave/forking.py"
+FORKING_FILE = "app/grail_enclave/forking.py"
 """The file of an image that forks enclaves. The images of older networks do not have it."""
 
 
@@ -197,7 +197,7 @@ class Launcher:
             },
             writable={socket.parent: str(RUN)},
         )
-        if self.sandbox.engine or not (image.folder / FORKING).is_file():
+        if self.sandbox.engine or not (image.folder / FORKING_FILE).is_file():
             return alone
         parent = self.sandbox.confined(
             launch.command(image, Path(IMAGE), "-m", "grail_enclave.forking"),

@@ -15,7 +15,7 @@ No process is left behind:
 - The network's state folder lists all processes. So `grail devnet down` can end those that are left
   when the *manager*, the process that runs the network, has died.
 
-A *confined* command, such as an enclave, runs in a sandbox as a child of bubblewrap (`sandbox`).
+A *confined* command that is not forked runs in a sandbox as a child of bubblewrap (`sandbox`).
 When bubblewrap has reported the child's id, the command's name refers to the child. So signals
 and memory readings concern the command, not bubblewrap. If one of the two processes ends, the other
 one ends, too.
@@ -66,7 +66,7 @@ FILE = "processes.json"
 CONTAINERS_FILE = "containers.json"
 """Name of the file in the state folder that marks a network of containers. The file contains the
 name of the containers' image."""
-FORKING = "forking"
+FORKING_LOG = "forking"
 """Name of the log that says why enclaves could not be forked."""
 MAX_TAIL = 1 << 20
 """Maximum number of bytes that are read for the last lines of a log."""
@@ -252,13 +252,13 @@ class ProcessBackend:
         try:
             return group.start(lambda node: self._log(f"{node}/enclave"))
         except NotForked as exc:
-            with appended(self._log(FORKING)) as log:
+            with appended(self._log(FORKING_LOG)) as log:
                 log.write(f"enclaves cannot be forked, so each starts by itself: {exc}\n".encode())
             return {}
 
     def _group(self, commands: Mapping[str, Confined]) -> contextlib.closing[Group]:
         def spawn(argv: list[str], passed: Sequence[int], leash: int) -> subprocess.Popen[bytes]:
-            self._forking.append(self._spawn(FORKING, argv, passed, leash))
+            self._forking.append(self._spawn(FORKING_LOG, argv, passed, leash))
             return self._forking[-1]
 
         return contextlib.closing(Group(commands, self._leash(), spawn))
@@ -347,7 +347,7 @@ class ProcessBackend:
         """Start a process that the kernel kills when this process ends.
 
         `later` is a file descriptor for standard input. With `later`, the child is not yet set to
-        die with this process: `_learn()` sets that once the confined command runs.
+        die with this process: `kill_at_end_of_file()` sets that once the confined command runs.
         """
         setpriv = shutil.which("setpriv")
         if setpriv is None:

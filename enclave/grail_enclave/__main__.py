@@ -26,7 +26,7 @@ from grail_enclave.standby import wait_for_turn
 
 
 @cache
-def main_loop() -> Callable[[argparse.Namespace], None]:
+def load_code() -> Callable[[argparse.Namespace], None]:
     """Import the enclave's code, and return the function that serves requests.
 
     The import is late, so that an enclave on standby needs little memory.
@@ -60,7 +60,7 @@ def main(arguments: list[str] | None = None) -> int:
             turn = wait_for_turn(options.host, while_open=options.while_open)
             if turn is None:
                 return 0
-        serve = main_loop()
+        serve = load_code()
         serve(options)
     except GrailError as exc:
         hint = f" ({exc.hint})" if exc.hint else ""

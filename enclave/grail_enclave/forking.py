@@ -6,19 +6,19 @@ of the image, so all code in an enclave's process is measured. AWS Nitro does no
 `python -m grail_enclave.forking FD...` runs in a sandbox, in which the folder `/0` has the files of
 the first enclave, `/1` those of the second one, and so on. There are three kinds of processes:
 
-- The *first process* reports the enclaves' exit codes, and ends after the last enclave.
-- The *importer* imports the code, forks the enclaves, and ends.
+- The *parent* reports the enclaves' exit codes, and ends after the last enclave.
+- The *importer* imports the code, forks the enclaves, and ends. The parent then adopts them.
 - Each *enclave* enters its own sandbox (`own_sandbox`) before it reads a file or has a secret.
 
-The first process must not be the importer. It has the process id 1, and so has each enclave in its
-own namespace. OpenSSL notices a fork only by a changed process id. So all enclaves would continue
-the same stream of random numbers, if an import had begun one.
+The parent must not import the code itself. It has the process id 1, and so has each enclave in its
+own namespace. OpenSSL notices a fork only by a changed process id. So if an import had used
+OpenSSL's random generator, all enclaves would get the same random numbers.
 
 Each FD is one enclave's socket to the devnet:
 
-    from the devnet           {"command": [...], "filter": HEX}, with standard input and the log
-    from the enclave          `CONFINED`, once it is in its own sandbox
-    from the first process    the enclave's exit code, in decimal digits
+    from the devnet     {"command": [...], "filter": HEX}, with standard input and the log
+    from the enclave    `CONFINED`, once it is in its own sandbox
+    from the parent     the enclave's exit code, in decimal digits
 """
 
 from __future__ import annotations
@@ -68,19 +68,19 @@ def main(arguments: list[str], load: Callable[[], Program]) -> int:
             os.write(write, b"%d " % pid)
             continue
         os.close(write)
-        # An enclave ends with its parent. So wait until the first process has become its parent.
+        # An enclave has itself killed when its parent ends. So the importer must end first.
         ended = select.poll()
         ended.register(itself, select.POLLIN)
         ended.poll()
         for handle in (read, itself, *(each.detach() for each in channels if each is not channel)):
             os.close(handle)
         with channel:
-            command = _confined(channel, f"/{index}")
+            command = _enter_sandbox(channel, f"/{index}")
         return 0 if command is None else program(command)
     os._exit(0)  # a normal exit would take a while to free the modules
 
 
-def _confined(channel: socket.socket, root: str) -> list[str] | None:
+def _enter_sandbox(channel: socket.socket, root: str) -> list[str] | None:
     """Enter the enclave's own sandbox, and write to its log from now on.
 
     Returns the enclave's command, or None if the devnet no longer wants the enclave.
@@ -110,10 +110,10 @@ def _report_ends(running: dict[int, socket.socket]) -> None:
                 continue  # the devnet no longer asks for this enclave
 
 
-def _enclave() -> Program:
-    enclave.main_loop()
+def _load_enclave() -> Program:
+    enclave.load_code()
     return lambda command: enclave.main(command[command.index("grail_enclave") + 1 :])
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:], _enclave))
+    sys.exit(main(sys.argv[1:], _load_enclave))

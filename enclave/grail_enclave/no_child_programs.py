@@ -68,7 +68,7 @@ def forbid_programs() -> None:
 
 
 def install_filter(raw: bytes) -> None:
-    """Install an array of `struct sock_filter`, as `forbid_programs()` does with its own one."""
+    """Install a seccomp filter, an array of `struct sock_filter`. Raises `Unavailable`."""
     code = ctypes.create_string_buffer(raw, len(raw))
     # struct sock_fprog: a count, six bytes of padding (on 64-bit machines), and a pointer.
     filled = ctypes.create_string_buffer(

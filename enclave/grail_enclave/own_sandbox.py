@@ -51,7 +51,10 @@ def fork(parent: int) -> int:
 
 
 def enter(root: str) -> None:
-    """Leave all other namespaces, see only the mount `root`, and give up all capabilities."""
+    """Make the mount `root` the whole file system, and give up all capabilities.
+
+    The process also gets new namespaces of each kind in `_NEW_OTHERS`. Its user namespace stays.
+    """
     os.setsid()
     _call("unshare", _NEW_OTHERS)
     os.chdir(root)

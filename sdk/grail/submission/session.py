@@ -555,8 +555,8 @@ class Session(NetworkAccess):
                 )
             except QuorumNotReached as exc:
                 rule = exc.rule
-                may_pass = not switches or rule in {"QuorumNotReached", *BEHIND}
-                if may_pass and report.refusing("HistoryMissing"):
+                may_switch = not switches or rule in {"QuorumNotReached", *BEHIND}
+                if may_switch and report.refusing("HistoryMissing"):
                     rule = "HistoryMissing"  # few enclaves are old, but the quorum needs them
                 switches += rule == "HistoryMissing"
                 first_switch = rule == "HistoryMissing" and switches == 1
