@@ -41,6 +41,13 @@ REGTEST = Chain(
     0x207FFFFF,
     no_retarget=True,
 )
+SIGNET = Chain(
+    "signet",
+    "tb",
+    BlockHash.from_hex("00000008819873e925422c1ff0f99f7cc9bbb232af63a077a480a3633bee1ef6"),
+    0x1E0377AE,
+)
+"""Every signet (BIP 325). Signets differ only in their challenge, the script that signs blocks."""
 
 
 @dataclass(frozen=True)

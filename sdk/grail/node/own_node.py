@@ -1,0 +1,257 @@
+"""Examines a Bitcoin node that this project did not start, and finds a network's first header.
+
+Nothing here changes the node, and nothing needs a coin. docs/own-node.md lists the options.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass
+from pathlib import Path
+
+from grail.bitcoin.network import REGTEST, SIGNET, Chain
+from grail.bitcoin.script import dust_limit, op_return
+from grail.bitcoin.spv import Header, PinnedHeader
+from grail.bitcoin.tx import Tx, TxIn
+from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit, Unavailable
+from grail.node.node import NOT_FOUND, WARMING_UP, Node
+from grail.node.rpc_answer import Fields
+from grail.storage.private_files import write_private
+from grail.types import OutPoint, Txid, TxOut
+
+CHAINS = {chain.name: chain for chain in (REGTEST, SIGNET)}
+"""The chains on which a network can run, by the names that nodes give them."""
+
+OLDEST = 30
+"""Oldest suitable version of Bitcoin Core. Older ones relay no OP_RETURN above 83 bytes."""
+
+SPELL_BYTES = 65_536
+"""Size of the OP_RETURN that a node must relay: the largest spell. Most have below 1,000 bytes."""
+
+CLUSTER = {"limitclustercount": 25, "limitclustersize": 101_000}
+"""Minimum limits of a cluster: a transaction with 24 unconfirmed ancestors, and its size in vB."""
+
+BLOCKS_BEHIND = 2
+"""A node counts as synced if it lacks at most this many blocks of the headers that it knows."""
+
+WALLET_CALLS = (
+    *("getbestblockhash", "getblock", "getblockchaininfo", "getblockcount", "getblockhash"),
+    *("getblockheader", "getmempoolentry", "getmempoolinfo", "getnetworkinfo", "getrawmempool"),
+    *("getrawtransaction", "gettxout", "sendrawtransaction", "submitpackage", "testmempoolaccept"),
+)
+OPERATOR_CALLS = (*WALLET_CALLS, "getindexinfo", "gettxspendingprevout")
+"""The RPC calls that `-rpcwhitelist` must allow."""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeChain:
+    """A node's chain, and the script that signs its blocks. Only a signet has that `challenge`."""
+
+    chain: Chain
+    challenge: bytes = b""
+
+    def __str__(self) -> str:
+        script = self.challenge.hex()
+        return f"the signet with the challenge {script}" if script else self.chain.name
+
+
+@dataclass(frozen=True, slots=True)
+class _Lack:
+    """Why a node is unfit, and the remedy."""
+
+    what: str
+    remedy: str
+
+
+async def examine(
+    node: Node,
+    expected: NodeChain | None = None,
+    *,
+    operator: bool = True,
+    calls: tuple[str, ...] = (),
+) -> NodeChain:
+    """Return the node's chain, if an operator can use the node. With `operator=False`: a wallet.
+
+    `expected` is the chain of a network that exists. `calls` are further RPC calls that the caller
+    needs. Raises `NodeUnfit`, which names all options that the node lacks, and `Unavailable` if
+    the node cannot be reached or refuses the login.
+    """
+    blocks = await _first_answer(node)
+    try:
+        found = _chain_of(blocks, expected)
+    except NodeUnfit as exc:
+        raise NodeUnfit(f"node {node.url}: {exc}", hint=exc.hint) from None
+    lacks = await _forbidden(node, (*(OPERATOR_CALLS if operator else WALLET_CALLS), *calls))
+    if not lacks:
+        network = Fields("getnetworkinfo", await node.call("getnetworkinfo"))
+        lacks = _of_version(network) or [
+            *_of_blocks(blocks, found.chain),
+            *(await _of_index(node, blocks) if operator else ()),
+            *await _of_mempool(node, network),
+        ]
+    if lacks:
+        raise NodeUnfit(
+            f"node {node.url}: {'; '.join(lack.what for lack in lacks)}",
+            hint="; ".join(lack.remedy for lack in lacks),
+        )
+    return found
+
+
+async def _first_answer(node: Node) -> Fields:
+    """Return the answer to `getblockchaininfo`. Errors get a hint for a node that is new to us."""
+    port = "give the node's RPC port (-rpcport): 18443 on regtest, 38332 on a signet"
+    try:
+        return Fields("getblockchaininfo", await node.call("getblockchaininfo"))
+    except NodeError as exc:
+        if exc.code != WARMING_UP:
+            raise
+        raise NodeUnfit(f"node {node.url}: it is still starting", hint="try again soon") from exc
+    except DecodeError as exc:
+        raise NodeUnfit(f"node {node.url}: this server is no Bitcoin node", hint=port) from exc
+    except Unavailable as exc:
+        if exc.__cause__ is not None:  # the connection has failed
+            exc.hint = f"is the node up, with -server? Then {port}"
+        raise
+
+
+def _chain_of(blocks: Fields, expected: NodeChain | None) -> NodeChain:
+    name = blocks.text("chain")
+    if name not in CHAINS:
+        raise NodeUnfit(
+            f"it is on the chain {name[:20]!r}, expected {expected or 'regtest or a signet'}",
+            hint="start a node with -regtest or -signet: networks run on no other chain",
+        )
+    found = NodeChain(CHAINS[name], blocks.bytes("signet_challenge") if name == "signet" else b"")
+    if expected is None or expected in (found, NodeChain(found.chain)):
+        return found
+    challenge = f" -signetchallenge={expected.challenge.hex()}" if expected.challenge else ""
+    raise NodeUnfit(
+        f"it is on {found}, expected {expected}",
+        hint=f"start a node with -{expected.chain.name}{challenge}, in a folder of its own",
+    )
+
+
+async def _forbidden(node: Node, calls: tuple[str, ...]) -> list[_Lack]:
+    """Try each call with more arguments than it takes, so that the node executes none of them."""
+    refused = []
+    for method in calls:
+        try:
+            with contextlib.suppress(NodeError):
+                await node.call(method, *[None] * 9)
+        except NodeUnfit:
+            refused.append(method)
+    if not refused:
+        return []
+    return [_Lack("this user may not make all calls", f"add {','.join(refused)} to -rpcwhitelist")]
+
+
+def _of_version(network: Fields) -> list[_Lack]:
+    version = network.uint("version") // 10_000
+    if version >= OLDEST:
+        return []
+    return [_Lack(f"it has version {version}", f"use Bitcoin Core {OLDEST} or newer")]
+
+
+def _of_blocks(blocks: Fields, chain: Chain) -> list[_Lack]:
+    lacks = []
+    if blocks.has("pruned") and blocks.flag("pruned"):
+        lacks.append(_Lack("it deletes old blocks", "start it once with -prune=0 -reindex"))
+    have, known = blocks.uint("blocks"), blocks.uint("headers")
+    if known - have > BLOCKS_BEHIND:
+        lacks.append(_Lack(f"it is still syncing, at block {have:,} of {known:,}", "wait for it"))
+    elif chain != REGTEST and blocks.flag("initialblockdownload"):
+        # Such a node ignores the transactions of its peers. On regtest, the next block ends this.
+        lacks.append(
+            _Lack(
+                f"it is still syncing: its last block, {have:,}, is more than a day old",
+                "give it a peer with -addnode, or have the signet's miner make a block",
+            )
+        )
+    return lacks
+
+
+async def _of_index(node: Node, blocks: Fields) -> list[_Lack]:
+    indexes = Fields("getindexinfo", await node.call("getindexinfo"))
+    if not indexes.has("txindex"):
+        return [_Lack("it has no index of transactions", "start it with -txindex=1")]
+    index = Fields("getindexinfo", indexes.get("txindex"))
+    have, known = index.uint("best_block_height"), blocks.uint("blocks")
+    if index.flag("synced") or have >= known:
+        return []
+    return [_Lack(f"its index is at block {have:,} of {known:,}", "wait until -txindex is built")]
+
+
+async def _of_mempool(node: Node, network: Fields) -> list[_Lack]:
+    lacks = []
+    if not network.flag("localrelay"):
+        lacks.append(_Lack("it takes no transactions from peers", "start it with -blocksonly=0"))
+    mempool = Fields("getmempoolinfo", await node.call("getmempoolinfo"))
+    for limit, least in CLUSTER.items():
+        if mempool.has(limit) and mempool.uint(limit) < least:
+            what = f"its {limit} is {mempool.uint(limit):,}, expected at least {least:,}"
+            lacks.append(_Lack(what, f"start it without -{limit}"))
+    script = b"\x51\x20" + bytes(range(32))
+    if await _is_refused(node, TxOut(0, op_return(bytes(SPELL_BYTES))), TxOut(100_000, script)):
+        lacks.append(
+            _Lack(
+                f"it relays no OP_RETURN of {SPELL_BYTES:,} bytes",
+                "use Bitcoin Core with -datacarrier=1 -datacarriersize=100000",
+            )
+        )
+    # Two such outputs, because a node accepts one below its dust limit at this step.
+    if await _is_refused(node, *[TxOut(dust_limit(script), script)] * 2):
+        what = f"it relays no output of {dust_limit(script)} sats"
+        lacks.append(_Lack(what, "start it without -dustrelayfee"))
+    return lacks
+
+
+async def _is_refused(node: Node, *outputs: TxOut) -> bool:
+    """Whether the node's policy refuses these outputs. A node checks them before the inputs."""
+    probe = Tx(2, (TxIn(OutPoint(Txid(bytes(range(32))), 0)),), outputs)
+    (answer,) = await node.testmempoolaccept([probe.serialize()])
+    return answer.reason != "missing-inputs"
+
+
+def keep_login(url: str, cookie: Path | str | None, file: Path) -> tuple[str, Path]:
+    """Return a node's URL without a password, and the absolute path of a file with its login.
+
+    If the URL has a name and a password, they are written to `file` (mode 0600). So settings and
+    command lines can name the node without a secret. Raises `InvalidInput`.
+    """
+    from grail.node.http_line import LOGIN_FILE, split_login  # only here: it imports httpx
+
+    address, login = split_login(url)
+    if login:
+        write_private(file, login.encode())
+        return address, file.absolute()
+    if not cookie:
+        raise InvalidInput(
+            f"node {address}: got no cookie",
+            hint=f"give DATADIR/regtest/.cookie or DATADIR/signet/.cookie, or {LOGIN_FILE}",
+        )
+    return address, Path(cookie).expanduser().absolute()
+
+
+async def pinned_header(node: Node, chain: Chain, coin: OutPoint) -> PinnedHeader:
+    """Return the header from which the enclaves of a network with this grail coin start.
+
+    Enclaves must check the coin's transaction, so the header is below its block. On a chain that
+    retargets, it is the last one that begins a period. The coin may still be in the mempool.
+    Raises `InvalidInput` if the node does not know the coin's transaction.
+    """
+    height = await node.getblockcount()  # asked first: an unconfirmed coin gets a later block
+    try:
+        block = (await node.transaction_status(coin.txid)).block
+    except NodeError as exc:
+        if exc.code != NOT_FOUND:
+            raise
+        raise InvalidInput(
+            f"node {node.url}: it does not know the transaction of the coin {coin}",
+            hint="broadcast the transaction first",
+        ) from exc
+    if block is not None:
+        height = min(height, (await node.getblockheader_info(block)).height - 1)
+    if not chain.no_retarget:
+        height -= height % chain.retarget_interval
+    (header,) = await node.headers(height, height)
+    return PinnedHeader(height, Header.parse(header))
