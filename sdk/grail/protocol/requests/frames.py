@@ -10,6 +10,7 @@
     first_roster/accept  FirstRoster                            null
     next_roster/sign     [epoch, [key..], quorum, .., text]     64-byte signature
     next_roster/agree    NextRoster                             null
+    notice/sign          digest of a notice; not relayed        64-byte signature
     record               DeployRecord (evidence.py)             [epoch, roster id (36 bytes)]
     vote                 request                                Vote, round 0
     open                 [round, request, Evidence]             Open
@@ -104,6 +105,7 @@ FIRST_ROSTER_SIGN: Final = "first_roster/sign"
 FIRST_ROSTER_ACCEPT: Final = "first_roster/accept"
 NEXT_ROSTER_SIGN: Final = "next_roster/sign"
 NEXT_ROSTER_AGREE: Final = "next_roster/agree"
+NOTICE_SIGN: Final = "notice/sign"
 RECORD: Final = "record"
 VOTE: Final = "vote"
 OPEN: Final = "open"

@@ -63,6 +63,14 @@ def next_roster_digest(
     return schnorr.tagged_hash("grail/next-roster/1", network + covered)
 
 
+def notice_digest(network: bytes, notice: bytes) -> bytes:
+    """Return H("grail/notice/enclave", NET || notice), by which an enclave signs a notice's digest.
+
+    The signature says only that the enclave's own host wrote the notice.
+    """
+    return schnorr.tagged_hash("grail/notice/enclave", network + notice)
+
+
 def next_roster_fields(roster: Roster) -> list[Any]:
     """Return the body of next_roster/sign: [epoch, [key..], quorum, internal key, text]."""
     return [roster.epoch, *roster_fields(roster)]
