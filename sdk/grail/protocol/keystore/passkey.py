@@ -34,6 +34,9 @@ PRESENT, VERIFIED, MORE = 0x01, 0x04, 0xC0
 """Flags in an answer: the user was present; the user was verified, by a PIN, a finger or the face;
 more data follows the counter."""
 
+BACKUP_ELIGIBLE, BACKED_UP = 0x08, 0x10
+"""Flags in an answer: the passkey may be copied to other devices (BE); it has been copied (BS)."""
+
 _HEAD: Final = struct.Struct(">32sBI")
 """The beginning of the authenticator data: SHA-256 of the RP ID, flags, signature counter."""
 
@@ -159,6 +162,12 @@ def check_authenticator(raw: bytes, rp_id: str) -> int:
     if bool(flags & MORE) != (len(raw) > _HEAD.size):
         raise PasskeyInvalid(
             "AnswerForm", "the length of the authenticator data contradicts its flags"
+        )
+    if flags & BACKED_UP and not flags & BACKUP_ELIGIBLE:
+        raise PasskeyInvalid(
+            "AnswerForm",
+            "the passkey says that it is backed up, and also that it cannot be backed up",
+            hint="its authenticator is faulty: update it, or use another passkey",
         )
     if page != hashlib.sha256(rp_id.encode()).digest():
         raise PasskeyInvalid("OriginWrong", "the passkey answered for another host", expected=rp_id)

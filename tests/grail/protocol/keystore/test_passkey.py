@@ -13,7 +13,15 @@ from hypothesis import strategies as st
 from passkeys import ORIGIN, Signer, base64url, fido2_takes
 
 from grail.errors import InvalidInput, PasskeyInvalid
-from grail.protocol.keystore.passkey import PRESENT, VERIFIED, Answer, check_answer
+from grail.protocol.keystore.passkey import (
+    BACKED_UP,
+    BACKUP_ELIGIBLE,
+    PRESENT,
+    VERIFIED,
+    Answer,
+    Passkey,
+    check_answer,
+)
 
 CHALLENGE = bytes(range(32))
 HERS, OTHER = Signer.of(), Signer.of()
@@ -69,6 +77,18 @@ def test_W4_a_page_inside_another_one() -> None:
 @pytest.mark.parametrize("flags", [0, PRESENT, VERIFIED])
 def test_W5_a_user_who_was_not_verified(flags: int) -> None:
     assert rule(HERS.answer(CHALLENGE, flags=flags)) == "UserUnverified"
+
+
+def test_W6_a_passkey_that_is_backed_up_and_may_not_be() -> None:
+    assert rule(HERS.answer(CHALLENGE, flags=PRESENT | VERIFIED | BACKED_UP)) == "AnswerForm"
+
+
+@pytest.mark.parametrize("backup", [0, BACKUP_ELIGIBLE, BACKUP_ELIGIBLE | BACKED_UP])
+def test_a_stored_passkey_answers_in_every_valid_backup_state(backup: int) -> None:
+    """An entry stores no flags, so it still opens after its passkey was synchronised."""
+    stored = Passkey.from_fields([HERS.credential, HERS.passkey.key, ORIGIN])
+    answer = HERS.answer(CHALLENGE, flags=PRESENT | VERIFIED | backup, counter=3)
+    assert check_answer(stored, answer, CHALLENGE) == 3
 
 
 def test_W6_another_type_key_or_encoding() -> None:
