@@ -105,3 +105,13 @@ def test_a_clone_on_windows_has_the_same_files() -> None:
 
     assert not re.findall(r"^120000 .*", git("ls-files", "--stage"), re.MULTILINE)
     assert git("check-attr", "eol", "docker/lab.py", ".ci/setup").count("eol: lf") == 2
+
+
+def test_the_images_first_program_is_checked_out_with_its_bytes_on_windows(tmp_path: Path) -> None:
+    """Linux would look for an interpreter whose name ends with CR."""
+    windows = ["git", "-c", "core.autocrlf=true", "-c", "core.symlinks=false"]
+    name = "docker/lab.py"
+    subprocess.run(
+        [*windows, "checkout-index", f"--prefix={tmp_path}/", name], cwd=ROOT, check=True
+    )
+    assert (tmp_path / name).read_bytes().startswith(b"#!/opt/grail/bin/python\n")
