@@ -17,6 +17,9 @@ relay reads this file repeatedly, because operators may join.
 `--seed FOLDER COPY` copies a folder at the first start. FOLDER is part of the container's image.
 COPY is in a volume, and the command works on it.
 
+`--volume FOLDER` makes everything in a volume private again at each start. Kubernetes may open all
+of a volume's files to the pod's group whenever it mounts the volume, and hosts refuse such files.
+
 When the command ends, the container ends with the same exit code. With `--while-open`, the relay
 kills the command when standard input ends. That happens when the process that started the container
 ends.
@@ -31,6 +34,7 @@ import re
 import shutil
 import signal
 import socket
+import stat
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
@@ -76,6 +80,20 @@ def seeded(seed: Path, copy: Path) -> None:
     copy.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     shutil.copytree(seed, beside)
     beside.rename(copy)
+
+
+def make_private(volume: Path) -> None:
+    """Remove the rights of group and others from this user's files and folders in a volume.
+
+    The volume's own folder keeps its mode, because a kubelet reads from it whether to change the
+    rest. Symbolic links are not followed.
+    """
+    for parent, folders, files in os.walk(volume):
+        for path in (Path(parent, name) for name in (*folders, *files)):
+            found = path.lstat()
+            mine = found.st_uid == os.geteuid() and not stat.S_ISLNK(found.st_mode)
+            if mine and found.st_mode & 0o077:
+                path.chmod(found.st_mode & 0o700)
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -167,6 +185,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--port", type=int, help="the port at which the command listens, if any")
     parser.add_argument("--peers", type=Path, help="a file with the other containers' ports")
     parser.add_argument("--seed", type=Path, nargs=2, metavar=("FOLDER", "COPY"))
+    parser.add_argument("--volume", type=Path, help="a folder whose content is made private")
     parser.add_argument("--log", type=Path, help="the file for the command's output")
     parser.add_argument("--while-open", action="store_true", help="end when standard input ends")
     parser.add_argument("command", nargs="*")
@@ -176,6 +195,8 @@ def main(arguments: list[str] | None = None) -> int:
     os.umask(0o077)
     if given.seed is not None:
         seeded(*given.seed)
+    if given.volume is not None:
+        make_private(given.volume)
     return asyncio.run(
         run(
             given.command,

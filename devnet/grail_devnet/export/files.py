@@ -42,6 +42,8 @@ def write(
         steps += ["docker compose up --detach --wait", "docker compose logs lab"]
     else:
         file, documents = out / "kubernetes.yaml", manifests(plan, where)
+        if not where.registry:
+            steps.append(f"# load {' and '.join(names)} into every node, or export with --registry")
         steps += [
             "kubectl apply -f kubernetes.yaml",
             "kubectl logs lab-0",

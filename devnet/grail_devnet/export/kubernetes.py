@@ -13,7 +13,16 @@ from typing import Any, Final
 
 from grail_devnet.backend import relay
 from grail_devnet.export.compose import image_name
-from grail_devnet.export.plan import LAB_PORT, SHARED, USER, Container, Operator, Place, Plan
+from grail_devnet.export.plan import (
+    LAB_PORT,
+    SHARED,
+    USER,
+    VOLUME,
+    Container,
+    Operator,
+    Place,
+    Plan,
+)
 
 ZONE: Final = "topology.kubernetes.io/zone"
 NETWORK: Final = "grail/network"
@@ -91,6 +100,9 @@ def _serving(
             "runAsUser": USER,
             "runAsGroup": USER,
             "fsGroup": USER,
+            # By default each mount opens all files to the group. Some storage drivers ignore this
+            # policy, so the relay also takes the group's rights back.
+            "fsGroupChangePolicy": "OnRootMismatch",
             "seccompProfile": {"type": "RuntimeDefault"},
         },
         "containers": [
@@ -118,10 +130,13 @@ def _container(
     if several:
         mounts.append({"name": "sockets", "mountPath": SHARED})
     if container.keeps:
-        mounts.append({"name": "state", "mountPath": "/state"})
+        mounts.append({"name": "state", "mountPath": VOLUME})
     made: dict[str, Any] = {
         "name": container.name,
         "image": image_name(plan, container, registry),
+        # Without a registry, a kubelet would look for the image's name on Docker Hub. With one, a
+        # later export has the same name, and a node's older copy would have other keys.
+        "imagePullPolicy": "Always" if registry else "Never",
         "command": list(map(_written, container.command)),
         "env": [{"name": name, "value": value} for name, value in container.environment],
         "resources": {

@@ -32,7 +32,10 @@ from grail_devnet.image.launch import removed
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.state import CALLS, StateFolder
 
-OWN: Final = "/state/own"
+VOLUME: Final = "/state"
+"""The folder whose files outlive a container."""
+
+OWN: Final = f"{VOLUME}/own"
 """The folder in which a container keeps its working copy of seed/NAME."""
 
 SHARED: Final = "/shared"
@@ -207,7 +210,7 @@ def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
                 ),
             )
         )
-    place = f"/state/grail-pro/devnet/{file.name}"
+    place = f"{VOLUME}/grail-pro/devnet/{file.name}"
     return Plan(
         file.name,
         _relayed(NODE, _port(file.node_url), _node_command(folder, file, password)),
@@ -225,7 +228,7 @@ def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
                 peers=f"{place}/network.json",
                 place=place,
             ),
-            environment=(("XDG_STATE_HOME", "/state"),),
+            environment=(("XDG_STATE_HOME", VOLUME),),
         ),
     )
 
@@ -239,7 +242,7 @@ def _relayed(
     container's seed to `place`.
     """
     relay = ("python", "-P", "-m", "grail_devnet.relay", "--port", str(port))
-    seeded = () if name == KEYS else ("--seed", f"/seed/{name}", place)
+    seeded = () if name == KEYS else ("--volume", VOLUME, "--seed", f"/seed/{name}", place)
     read = ("--peers", peers) if peers else ()
     return Container(
         name,

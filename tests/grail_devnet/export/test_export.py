@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from pathlib import Path
 
 import kubernetes_validate
 import pytest
 import yaml
 
-from grail.errors import Unavailable
+from grail.errors import InvalidInput, Unavailable
+from grail.storage.private_files import check_private, private_folder, read_private, write_private
 from grail_devnet.export.compose import compose
 from grail_devnet.export.kubernetes import CALLERS, manifests
-from grail_devnet.export.plan import Container, Operator, Place, Plan, exported
+from grail_devnet.export.plan import Container, Operator, Place, Plan, _relayed, exported
 from grail_devnet.network.state import StateFolder
 
 VERSION = "1.31"
@@ -35,6 +38,14 @@ PLAN = Plan(
 )
 
 
+def pods(place: Place) -> dict[str, dict]:
+    return {
+        each["metadata"]["name"]: each["spec"]["template"]["spec"]
+        for each in manifests(PLAN, place)
+        if each["kind"] == "StatefulSet"
+    }
+
+
 @pytest.mark.parametrize(
     "place", [Place(), Place("example.org/team/", ("north", "south"), "grail/enclave.json")]
 )
@@ -46,16 +57,59 @@ def test_the_manifests_are_valid(place: Place) -> None:
         kubernetes_validate.validate(each, VERSION, strict=True)
 
 
+@pytest.mark.parametrize(("registry", "policy"), [("", "Never"), ("example.org/team/", "Always")])
+def test_images_are_pulled_only_from_a_named_registry(registry: str, policy: str) -> None:
+    assert {
+        container["imagePullPolicy"]
+        for pod in pods(Place(registry)).values()
+        for container in pod["containers"]
+    } == {policy}
+
+
+def test_a_second_mount_is_asked_to_leave_the_files_private() -> None:
+    policies = {pod["securityContext"]["fsGroupChangePolicy"] for pod in pods(Place()).values()}
+    assert policies == {"OnRootMismatch"}
+
+
+def test_a_pod_starts_again_on_a_volume_whose_driver_ignores_the_policy(tmp_path: Path) -> None:
+    """The lab's command line, after what a kubelet does to a volume (pkg/volume/volume_linux.go)."""
+    volume, seed, outside = (
+        tmp_path / "state",
+        private_folder(tmp_path / "seed/lab"),
+        tmp_path / "x",
+    )
+    write_private(seed / "network.json", b"{}")
+    volume.mkdir()
+    outside.touch()
+    outside.chmod(0o644)
+    lab = _relayed("lab", 8888, ["true"], place="/state/grail-pro/devnet/default").command
+    line = [f"{tmp_path}{each}" if each.startswith("/") else each for each in lab[1:]]
+    del line[line.index("--port") : line.index("--port") + 2]  # it would listen on all addresses
+    subprocess.run([sys.executable, *line], check=True)
+    wallets = private_folder(volume / "grail-pro/wallets")  # beside the seed's copy
+    write_private(wallets / "alice", b"key")
+
+    for path in (volume, *volume.rglob("*")):
+        path.chmod(path.stat().st_mode | (0o2770 if path.is_dir() else 0o660))
+    (volume / "link").symlink_to(outside)
+    with pytest.raises(InvalidInput):
+        check_private(wallets)
+    subprocess.run([sys.executable, *line], check=True)
+
+    check_private(wallets)
+    check_private(volume / "grail-pro/devnet/default")
+    assert read_private(wallets / "alice", secret=True) == b"key"
+    assert read_private(volume / "grail-pro/devnet/default/network.json", secret=True) == b"{}"
+    assert volume.stat().st_mode & 0o2770 == 0o2770  # or OnRootMismatch would never apply
+    assert outside.stat().st_mode & 0o777 == 0o644
+
+
 def test_operators_are_spread_over_the_zones() -> None:
-    pods = {
-        each["metadata"]["name"]: each["spec"]["template"]["spec"]
-        for each in manifests(PLAN, Place(zones=("north", "south")))
-        if each["kind"] == "StatefulSet"
-    }
+    spread = pods(Place(zones=("north", "south")))
     zones = [
         terms["matchExpressions"][0]["values"]
         for name in ("operator-01", "operator-02", "operator-03")
-        for terms in pods[name]["affinity"]["nodeAffinity"][
+        for terms in spread[name]["affinity"]["nodeAffinity"][
             "requiredDuringSchedulingIgnoredDuringExecution"
         ]["nodeSelectorTerms"]
     ]
