@@ -309,6 +309,8 @@ def test_A15_no_debug_verbs() -> None:
         "roster/expect",
         "roster/leave",
         "roster/view",
+        "attest",
+        "notice/sign",
         "keystore/put",
         "keystore/copy",
         "keystore/get",

@@ -40,7 +40,7 @@ from grail.protocol.roster.liveness import LivenessTracker
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.protocol.roster.state import RosterState
 from grail.protocol.roster.texts import REMEMBERED, RosterTexts
-from grail.protocol.rounds.messages import BestHeader
+from grail.protocol.rounds.messages import BestHeader, Digest
 from grail.types import XOnlyKey
 from grail_enclave.state.dates import Dates
 from grail_enclave.state.records import Records
@@ -171,6 +171,10 @@ class AttestedPeers:
     def show(self, message: bytes) -> bytes:
         """Return an attestation document that binds a message to this enclave."""
         return self._own.shown(message)
+
+    def attest(self, nonce: Digest) -> bytes:
+        """Return a document that ties this enclave's key, build and configuration to a nonce."""
+        return self._own.challenged(nonce)
 
     def has_shown(self, key: XOnlyKey, message: bytes, document: bytes) -> bool:
         """Return whether a document binds a message to this key.

@@ -283,6 +283,7 @@ def linked() -> tuple[list[Frame], list[bytes]]:
         Frame(kinds.ROSTER_EXPECT, [bytes(key) for key in towns.roster.keys]),
         Frame(kinds.ROSTER_LEAVE, body=True),
         view,
+        Frame(kinds.ATTEST, bytes(32)),
     ]
     bodies = (answered.fields(), here.ask(carry), ticked, shown)
     return asked, [Reply(body).serialize() for body in bodies]

@@ -25,6 +25,7 @@ from grail.crypto import schnorr
 from grail.crypto.schnorr import KeyPair, tagged_hash
 from grail.errors import AttestationInvalid, GrailError, LinkInvalid, SignatureInvalid
 from grail.native import Ends
+from grail.protocol.attestation import challenge
 from grail.protocol.attestation.attested import MEASURED, Attested, attested
 from grail.protocol.attestation.cbor import MAX_DOCUMENT
 from grail.protocol.attestation.cose import Signed
@@ -78,6 +79,10 @@ class Own:
         `Unavailable` if the security module does not answer.
         """
         return self.module.document(None, message, self._claim.user_data(message))
+
+    def challenged(self, nonce: bytes) -> bytes:
+        """An attestation document for any caller's nonce. Raises `Unavailable`."""
+        return self.module.document(*challenge.document_fields(nonce, self._claim))
 
     def _document(self) -> Document:
         return Document.parse(Signed.parse(self.module.document(None, None, None)).payload)

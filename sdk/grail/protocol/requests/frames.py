@@ -31,6 +31,7 @@
     roster/expect        [key..]                                null
     roster/leave         true to leave, false to stay           null
     roster/view          null                                   RosterShown
+    attest               32-byte nonce                          attestation document
     keystore/put         Entry (keystore/entry.py)              null
     keystore/copy        Entry of other operators; not relayed  null
     keystore/get         the key of the entry's owner           Entry, or null
@@ -54,7 +55,7 @@ voting state for each roster.
 The frames from `link/dial` to `roster/view` are for enclaves that attest to each other
 (link_frames.py). The replies contain messages, which the host carries to the other end of the link.
 Other operators may send `link/answer`, `link/carry` and `roster/view`. Only the enclave's own host
-may send the other frames of this group.
+may send the other frames of this group. Anybody may send `attest` (attestation/challenge.py).
 
 `spent`, `epoch/closed` and `epoch/told` are for enclaves of release 0.3, whose locks end only by a
 proof of a conflict (`grail_host.old_enclaves`). Newer enclaves answer them with null.
@@ -142,6 +143,7 @@ ROSTER_SAY: Final = "roster/say"
 ROSTER_EXPECT: Final = "roster/expect"
 ROSTER_LEAVE: Final = "roster/leave"
 ROSTER_VIEW: Final = "roster/view"
+ATTEST: Final = "attest"
 KEYSTORE_PUT: Final = "keystore/put"
 KEYSTORE_COPY: Final = "keystore/copy"
 KEYSTORE_GET: Final = "keystore/get"
