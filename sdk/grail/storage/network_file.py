@@ -1,7 +1,9 @@
 """The file that describes a running network: its node, its operators, and their access token.
 
 A devnet writes this file into its own folder, which is below XDG_STATE_HOME and has mode 0700.
-`grail.connect` reads the file there, and never from the current folder (threat D22).
+`grail.connect` reads the file there, and never from the current folder (threat D22). `grail join`
+writes the file of a network of independent operators. Its folder is not among those of devnets, so
+no verb of `grail devnet` deletes its wallets.
 """
 
 from __future__ import annotations
@@ -21,6 +23,10 @@ from grail.types import XOnlyKey
 
 FILE = "network.json"
 FORMAT = 1
+JOINED_FORMAT = 2
+"""The format of a network with a charter. Versions that know no charters refuse it by its number,
+since they would check neither the hosts' certificates nor the apps' keys."""
+
 MAX_FILE = 1_000_000
 """Maximum number of bytes in the file. With 16 operators, it has approximately 5,000."""
 
@@ -40,7 +46,8 @@ class Operator:
     """An operator: the URL of its host, and the socket of its enclave on this machine.
 
     `zones` lists the data centres in which the operator has enclaves. If one enclave fails, another
-    one takes over, and the URL stays the same.
+    one takes over, and the URL stays the same. `certificate` is the only TLS certificate (DER)
+    that the host may show, on a network with a charter.
     """
 
     name: str
@@ -48,6 +55,7 @@ class Operator:
     url: str
     socket: Path
     zones: tuple[str, ...] = ()
+    certificate: bytes = field(default=b"", repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +67,7 @@ class NetworkFile:
     - `operators`: sorted by their keys
     - `manager`: the id and the start time of the process that runs the network
     - `token`: the access token for requests to the operators' hosts
+    - `charter`: the path of the charter, if independent operators run the network
     """
 
     name: str
@@ -70,6 +79,7 @@ class NetworkFile:
     operators: tuple[Operator, ...]
     manager: tuple[int, int]
     token: str = field(repr=False)
+    charter: Path | None = None
 
     @property
     def running(self) -> bool:
@@ -108,7 +118,7 @@ class NetworkFile:
 
     def save(self) -> None:
         """Write the file into the network's folder. Only the user can read the file."""
-        body = {
+        body: dict[str, Any] = {
             "format": FORMAT,
             "name": self.name,
             "chain": self.chain,
@@ -128,12 +138,27 @@ class NetworkFile:
             "place": place_of(self.folder),
             "token": self.token,
         }
+        if self.charter is not None:
+            body |= {"format": JOINED_FORMAT, "charter": str(self.charter)}
+            for listed, operator in zip(body["operators"], self.operators, strict=True):
+                listed["certificate"] = operator.certificate.hex()
         write_private(self.folder / FILE, json.dumps(body, indent=1).encode())
 
 
 def networks_folder() -> Path:
     """The folder that contains one folder for each devnet."""
     return private_folder(private_folder(state_root()) / "devnet")
+
+
+def joined_folder() -> Path:
+    """The folder that contains one folder for each network that was joined by an invite."""
+    return private_folder(private_folder(state_root()) / "networks")
+
+
+def joined_names() -> list[str]:
+    """The names of the networks that were joined by an invite, sorted."""
+    folders = sorted(joined_folder().iterdir())
+    return [each.name for each in folders if NAME.fullmatch(each.name) and (each / FILE).exists()]
 
 
 def check_name(name: str) -> None:
@@ -209,6 +234,38 @@ def find(name: str | None = None) -> NetworkFile:
     return alive[0]
 
 
+def find_any(name: str | None = None) -> NetworkFile:
+    """Find a running devnet, or a network that was joined by an invite. Raises as `find` does.
+
+    Without a name, a joined network is taken only if this machine has no other network, not even a
+    stopped devnet. So a script for a devnet never spends the coins of a joined network.
+    """
+    joined = joined_names()
+    if name in joined:
+        if (networks_folder() / name / FILE).exists():
+            raise InvalidInput(
+                f"a devnet and a joined network are both called {name!r}",
+                hint=f"give the joined network another name: rename {joined_folder() / name}",
+            )
+        return load(joined_folder() / name)
+    if not joined:
+        return find(name)
+    choose = f'name the network, as in --network {joined[0]} or grail.connect("{joined[0]}")'
+    if name is None and not any(_files()):
+        if len(joined) > 1:
+            raise InvalidInput(f"several networks are joined: {', '.join(joined)}", hint=choose)
+        return load(joined_folder() / joined[0])
+    if name is not None and not folder_of(name).exists():
+        names = ", ".join([*joined, *(each.name for each in running())])
+        raise Unavailable(f"no network is called {name!r}", hint=f"there are: {names}")
+    try:
+        return find(name)
+    except Unavailable as exc:
+        if name is None:
+            exc.hint = f"for a joined network, {choose}. {exc.hint}"
+        raise
+
+
 def _after(name: str) -> str:
     """The hint for a network that is not running, but whose folder still exists."""
     which = "" if name == "default" else f" --name {name}"
@@ -272,9 +329,10 @@ def place_of(folder: Path) -> int:
 
 
 def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
-    TooNew.check(f"network {folder.name!r}", body["format"], FORMAT)
-    if body["format"] != FORMAT:
-        raise DecodeError(f"format {body['format']}, expected {FORMAT}")
+    TooNew.check(f"network {folder.name!r}", body["format"], JOINED_FORMAT)
+    if body["format"] not in (FORMAT, JOINED_FORMAT):
+        raise DecodeError(f"format {body['format']}, expected {FORMAT} or {JOINED_FORMAT}")
+    joined = body["format"] == JOINED_FORMAT
     old = Path(body["configuration"]).parent
 
     def place(text: str) -> Path:
@@ -286,7 +344,7 @@ def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
     known = (body.get("place"),) if manager == ELSEWHERE else (None, place_of(folder))
 
     return NetworkFile(
-        name=str(body["name"]),
+        name=folder.name if joined else str(body["name"]),
         folder=folder,
         chain=str(body["chain"]),
         node_url=str(body["node"]["url"]),
@@ -299,6 +357,7 @@ def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
                 str(o["url"]),
                 place(o["socket"]),
                 tuple(map(str, o.get("zones", ()))),
+                bytes.fromhex(o["certificate"]) if joined else b"",
             )
             for o in body["operators"]
         ),
@@ -306,4 +365,5 @@ def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
         # network.
         manager=manager if body.get("place") in known else ENDED,
         token=str(body["token"]),
+        charter=place(body["charter"]) if joined else None,
     )

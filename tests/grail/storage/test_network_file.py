@@ -14,15 +14,20 @@ import pytest
 
 from grail.errors import DecodeError, InvalidInput, TooNew, Unavailable
 from grail.storage.network_file import (
+    ELSEWHERE,
+    ENDED,
     FILE,
     NetworkFile,
     Operator,
     find,
+    find_any,
     folder_of,
+    joined_folder,
     load,
     running,
     start_time,
 )
+from grail.storage.private_files import private_folder
 from grail.types import XOnlyKey
 
 
@@ -154,6 +159,7 @@ def edited(change) -> bytes:
         lambda: b" " * 2_000_000,
         lambda: edited(lambda body: body.pop("token")),
         lambda: edited(lambda body: body.update(format=2)),
+        lambda: edited(lambda body: body.update(format=3)),
         lambda: edited(lambda body: body["operators"][0].update(key="zz")),
         lambda: edited(lambda body: body.update(manager=5)),
     ],
@@ -170,7 +176,7 @@ def test_a_damaged_file_is_a_typed_error(damage) -> None:
 def newer(name: str) -> Path:
     """A network as a later version writes it: its file has names that this one does not know."""
     file = network(name)
-    (file.folder / FILE).write_text(json.dumps({"format": 2, "name": name, "node": "elsewhere"}))
+    (file.folder / FILE).write_text(json.dumps({"format": 3, "name": name, "node": "elsewhere"}))
     return file.folder
 
 
@@ -204,3 +210,55 @@ def test_a_copy_of_a_running_networks_folder_is_another_network_that_does_not_ru
     assert not copied.running
     assert copied.configuration == copied.folder / "f"
     assert copied.operators[0].socket == copied.folder / "s"
+
+
+def joined(name: str) -> NetworkFile:
+    """A network that was joined by an invite."""
+    like = network("model")
+    shutil.rmtree(like.folder)
+    folder = private_folder(joined_folder() / name)
+    made = replace(
+        like,
+        name=name,
+        folder=folder,
+        configuration=folder / "f",
+        charter=folder / "charter",
+        manager=ELSEWHERE,
+        operators=tuple(replace(each, certificate=b"DER") for each in like.operators),
+    )
+    made.save()
+    return made
+
+
+def test_a_joined_network_has_a_format_that_released_versions_refuse() -> None:
+    saved = joined("club")
+    assert load(saved.folder) == saved
+    assert json.loads((saved.folder / FILE).read_text())["format"] == 2
+    assert json.loads((network("one").folder / FILE).read_text())["format"] == 1
+    moved = saved.folder.rename(joined_folder() / "guild")
+    assert (load(moved).name, load(moved).charter) == ("guild", moved / "charter")
+
+
+def test_a_joined_network_is_the_default_only_if_there_is_no_other_network() -> None:
+    joined("club")
+    assert find_any().name == find_any("club").name == "club"
+    with pytest.raises(Unavailable):
+        find_any("clbu")
+    devnet = network("one")
+    assert (find_any().name, find_any("club").name) == ("one", "club")
+    replace(devnet, manager=ENDED).save()
+    with pytest.raises(Unavailable):  # a script for the devnet must not spend the club's coins
+        find_any()
+    shutil.rmtree(devnet.folder)
+    joined("guild")
+    with pytest.raises(InvalidInput):
+        find_any()
+
+
+def test_a_devnet_is_never_taken_for_a_joined_network_of_its_name() -> None:
+    joined("club")
+    with pytest.raises(Unavailable):
+        find("club")
+    network("club")
+    with pytest.raises(InvalidInput):
+        find_any("club")
