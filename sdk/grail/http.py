@@ -7,6 +7,7 @@ from the environment, decompress answers, and log each request.
 from __future__ import annotations
 
 import functools
+import hashlib
 import ssl
 from collections import defaultdict
 from collections.abc import Iterable
@@ -68,12 +69,14 @@ class HttpClient:
         seconds: float,
         max_bytes: int,
         authorization: str = "",
+        tls: ssl.SSLContext | None = None,
     ) -> Response:
         """Post a body to a server, and return the answer, whatever its status is.
 
         - `who`: the server's name in error messages, such as "node URL"
         - `seconds`: the timeout for the whole answer
         - `max_bytes`: the maximum size of the answer's body
+        - `tls`: `pinned(...)` or `unchecked()`, in place of the public certificate authorities
 
         Raises `Unavailable` or `TooLarge`, or `DecodeError` for a compressed body, which could
         expand without limit.
@@ -83,7 +86,13 @@ class HttpClient:
             headers["Authorization"] = authorization
         try:
             with anyio.fail_after(seconds):
-                return await self._send(_request(url, headers, body), who, max_bytes)
+                return await self._send(_request(url, headers, body), who, max_bytes, tls)
+        except _OtherCertificateError as exc:
+            raise Unavailable(
+                f"{who}: wrong certificate: {exc}",
+                hint=f"another server answers at this address, or the {who.partition(' ')[0]} has "
+                "a new certificate: ask its operator",
+            ) from exc
         except (TimeoutError, httpx.TimeoutException) as exc:
             raise Unavailable(f"{who}: no answer in time") from exc
         except (httpx.HTTPError, httpx.InvalidURL, OSError, UnicodeError) as exc:
@@ -92,7 +101,9 @@ class HttpClient:
                 hint=f"is the {who.partition(' ')[0]} up?",
             ) from exc
 
-    async def _send(self, request: httpx.Request, who: str, max_bytes: int) -> Response:
+    async def _send(
+        self, request: httpx.Request, who: str, max_bytes: int, tls: ssl.SSLContext | None
+    ) -> Response:
         """Send a request by a transport that carries no other request meanwhile.
 
         So a failed request can close its transport. A shared one would keep the connection of a
@@ -101,8 +112,8 @@ class HttpClient:
         """
         if self._given is not None:
             return await _exchange(self._given, request, who, max_bytes)
-        idle = self._idle[request.url.scheme, request.url.netloc]
-        transport = idle.pop() if idle else _transport(self._tls)
+        idle = self._idle[request.url.scheme, request.url.netloc, tls]
+        transport = idle.pop() if idle else _transport(tls or self._tls)
         is_reusable = False
         try:
             response = await _exchange(transport, request, who, max_bytes)
@@ -155,6 +166,44 @@ async def _exchange(
     finally:
         await response.aclose()
     return Response(response.status_code, dict(response.headers.items()), bytes(body))
+
+
+class _OtherCertificateError(Exception):
+    """A server showed another certificate than the pinned one. httpx passes this error on."""
+
+
+@functools.lru_cache(maxsize=64)
+def pinned(certificate: bytes) -> ssl.SSLContext:
+    """TLS settings that accept only this certificate (DER). Its names and dates do not matter.
+
+    The handshake proves that the server has the certificate's key. The certificate is compared as
+    the handshake's last step, so a wrong server gets no byte of a request.
+    """
+
+    class Pinned(ssl.SSLObject):
+        def do_handshake(self) -> None:
+            super().do_handshake()
+            shown = self.getpeercert(binary_form=True) or b""
+            if shown != certificate:
+                got, expected = (hashlib.sha256(c).hexdigest()[:16] for c in (shown, certificate))
+                raise _OtherCertificateError(f"got SHA-256 {got}..., expected {expected}...")
+
+    context = _without_authorities()
+    context.sslobject_class = Pinned
+    return context
+
+
+@functools.cache
+def unchecked() -> ssl.SSLContext:
+    """TLS settings that accept any certificate: for content with a known hash or a signature."""
+    return _without_authorities()
+
+
+def _without_authorities() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
 
 
 def trusted_by(urls: Iterable[str]) -> ssl.SSLContext:

@@ -11,11 +11,13 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
-from grail.errors import DecodeError, GrailError, Refused, Unavailable, one_line
+from grail.errors import DecodeError, GrailError, InvalidInput, Refused, Unavailable, one_line
 from grail.protocol.requests.frames import MAX_FRAME, Frame, Reply
 from grail.types import XOnlyKey
 
 if TYPE_CHECKING:
+    import ssl
+
     import httpx
 
     from grail.http import Response
@@ -40,11 +42,32 @@ class Transport(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """An operator's host: its URL, its access token, and the key of its enclave, if known."""
+    """An operator's host: its URL, its access token, and the key of its enclave, if known.
+
+    - `certificate`: the host's TLS certificate (DER). No other one is accepted then. Without it,
+      the host needs a certificate for its name from a public certificate authority.
+    - `is_unchecked`: accept any certificate. Anybody on the path can then answer for the host, so
+      the caller has to check each answer by a hash or a signature.
+
+    Raises `InvalidInput` for a certificate without HTTPS, and for an unchecked host with a token
+    or a certificate.
+    """
 
     url: str
-    token: str = field(repr=False)
+    token: str = field(default="", repr=False)
     key: XOnlyKey | None = field(default=None, compare=False)
+    certificate: bytes = field(default=b"", repr=False)
+    is_unchecked: bool = False
+
+    def __post_init__(self) -> None:
+        if self.certificate and not self.url.lower().startswith("https://"):
+            raise InvalidInput(
+                f"host {one_line(self.url[:200])}: it has a certificate, but no https:// URL"
+            )
+        if self.is_unchecked and (self.token or self.certificate):
+            raise InvalidInput(
+                f"host {one_line(self.url[:200])}: an unchecked host has no token or certificate"
+            )
 
 
 NOBODY = Host("http://127.0.0.1:9", "")
@@ -93,7 +116,9 @@ class HttpTransport:
 
         self.hosts = tuple(hosts)
         self._timeout = timeout
-        self._http = HttpClient((host.url for host in hosts), transport)
+        self._http = HttpClient(
+            (host.url for host in hosts if not (host.certificate or host.is_unchecked)), transport
+        )
 
     def __repr__(self) -> str:
         return f"HttpTransport({len(self.hosts)} hosts)"
@@ -133,6 +158,7 @@ class HttpTransport:
             authorization=host.token and f"Bearer {host.token}",
             seconds=self._timeout,
             max_bytes=MAX_FRAME,
+            tls=_tls(host),
         )
         if response.status != HTTPStatus.OK:
             raise host_refusal(host.url, response.status, response.body)
@@ -147,6 +173,14 @@ class HttpTransport:
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
+
+
+def _tls(host: Host) -> ssl.SSLContext | None:
+    from grail.http import pinned, unchecked
+
+    if host.certificate:
+        return pinned(host.certificate)
+    return unchecked() if host.is_unchecked else None
 
 
 def host_refusal(url: str, status: int, raw: bytes) -> GrailError:
