@@ -27,6 +27,7 @@ from grail.types import XOnlyKey
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
+from grail_host.runtime.settings import LOOPBACK
 
 PAUSE = 5.0
 """Seconds between two ticks. At each tick, the host fetches new messages from its enclave."""
@@ -55,6 +56,9 @@ MOST = 16
 """Maximum number of messages that a link carries between two ticks. As many may wait in its queue.
 Two enclaves usually exchange four messages, or a few more while one fetches old member lists."""
 
+LOCAL = f"http://{LOOPBACK}:"
+"""How the URL of a host begins if it runs on this machine and is not public."""
+
 log = logging.getLogger("grail_host")
 
 
@@ -78,10 +82,10 @@ class Line:
 class Carrier:
     """Opens the links of one enclave, and carries their messages.
 
-    Two hosts need only one link. The host whose URL comes later in alphabetical order opens it. A
-    host finds itself in the list of all hosts by the key of its enclave, or by its URL. A host that
-    is not in the list opens links to all others. So two hosts may end up with two links, but never
-    with none.
+    Two hosts need only one link. The host whose enclave has the greater key opens it, since both
+    see the same keys, while their URLs for each other may differ. A host also opens a link to each
+    host whose key it does not know. So two hosts may end up with two links, but never with none.
+    Hosts that all run on one machine see the same URLs, and compare those.
     """
 
     def __init__(self, enclave: EnclaveClient, peers: Peers, own: str) -> None:
@@ -93,8 +97,9 @@ class Carrier:
         self._hosts: tuple[Host, ...] = ()
         self._transport: Transport | None = None
         self._stack = AsyncExitStack()
-        self._lines: dict[str, Line] = {}
-        self._dialling: set[str] = set()
+        self._lines: dict[Host, Line] = {}
+        """By host with its token, and not by URL: a dishonest member may claim another's URL."""
+        self._dialling: set[Host] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self._sealing = asyncio.Lock()
         self._wait, self._alive = HURRY, 0
@@ -129,7 +134,7 @@ class Carrier:
         await self._together(
             self._bring(transport, place, line)
             for place, host in enumerate(self._hosts)
-            if (line := self._lines.get(host.url)) and line.waiting and not line.busy
+            if (line := self._lines.get(host)) and line.waiting and not line.busy
         )
         pause = self._pause(made)
         if pause >= HURRY:
@@ -141,12 +146,12 @@ class Carrier:
     def _hear(self, made: Tick) -> None:
         """Queue the enclave's new messages, and forget links that the enclave has closed."""
         out = {each.number: each.messages for each in made.out}
-        for url, line in list(self._lines.items()):
+        for host, line in list(self._lines.items()):
             line.waiting.extend(out.get(line.here, ()))
             line.left = MOST
             ended = not line.busy and line.here not in made.dialled
             if ended or len(line.waiting) > MOST:
-                self._give_up(url, line)
+                self._give_up(host, line)
 
     def _warn(self, made: Tick) -> None:
         """Log a warning if the enclave has had no link to any other member for a while."""
@@ -159,8 +164,8 @@ class Carrier:
             self._lonely = math.inf
             log.warning(
                 "the enclave has no link to any of %d other members, and signs nothing: "
-                "check that the setting `peers` has their hosts with the right URLs, and that "
-                "their `peers` have this host",
+                "check that this host reaches its `peers` at their URLs, and that they know and "
+                "reach this host",
                 made.members - 1,
             )
 
@@ -213,38 +218,45 @@ class Carrier:
         return self._wait
 
     def _undialled(self) -> list[int]:
-        named = [host.url for host in self._hosts if host.key is not None and host.key == self._key]
-        own = named[0] if named else self._own
-        listed = own in {host.url for host in self._hosts}
+        urls = {host.url for host in self._hosts}
+        is_one_machine = self._own in urls and all(url.startswith(LOCAL) for url in urls)
+
+        def dials(host: Host) -> bool:
+            if is_one_machine:
+                return host.url < self._own
+            if host.key is None or self._key is None:
+                return host.url != self._own
+            return host.key < self._key
+
         return [
             place
             for place, host in enumerate(self._hosts)
-            if (host.url < own or not listed) and host.url not in {*self._lines, *self._dialling}
+            if dials(host) and host not in self._lines and host not in self._dialling
         ]
 
     async def _dial(self, transport: Transport, place: int) -> None:
-        url = self._hosts[place].url
-        self._dialling.add(url)
+        host = self._hosts[place]
+        self._dialling.add(host)
         try:
             begun = Sealed.from_fields((await self._enclave.ask(Frame(frames.LINK_DIAL))).unwrap())
             with contextlib.suppress(GrailError, TimeoutError):
                 frame = Frame(frames.LINK_ANSWER, begun.messages[0])
                 answered = Sealed.from_fields(await self._asked(transport, place, frame))
                 # From now on, the enclave may hand out messages for this link at any tick.
-                line = self._lines[url] = Line(begun.number, answered.number, busy=True)
+                line = self._lines[host] = Line(begun.number, answered.number, busy=True)
                 await self._bring(transport, place, line, answered.messages)
         finally:
-            self._dialling.discard(url)
+            self._dialling.discard(host)
 
     async def _bring(
         self, transport: Transport, place: int, line: Line, back: Sequence[bytes] = ()
     ) -> None:
         """Carry the waiting messages of a link, and the answers to them, until none is left."""
-        url, whole = self._hosts[place].url, False
+        host, whole = self._hosts[place], False
         line.busy = True
         try:
             await self._taken(line, back)
-            while line.waiting and self._lines.get(url) is line:
+            while line.waiting and self._lines.get(host) is line:
                 if line.left == 0:
                     raise Unavailable(f"more than {MOST} messages since the last tick")
                 line.left -= 1
@@ -253,11 +265,11 @@ class Carrier:
                 await self._taken(line, read_messages(answer))
             whole = True
         except (GrailError, TimeoutError) as exc:
-            log.info("link to %s: %s", url, exc)
+            log.info("link to %s: %s", host.url, exc)
         finally:
             line.busy = False
             if not whole:  # the other enclave cannot decrypt any later message
-                self._give_up(url, line)
+                self._give_up(host, line)
 
     async def _taken(self, line: Line, messages: Sequence[bytes]) -> None:
         """Give messages of a link to this operator's enclave, and queue its answers."""
@@ -270,7 +282,7 @@ class Carrier:
         async with asyncio.timeout(CARRY_SECONDS):
             return (await transport.ask(place, frame)).unwrap()
 
-    def _give_up(self, url: str, line: Line) -> None:
-        if self._lines.get(url) is line:
-            del self._lines[url]
+    def _give_up(self, host: Host, line: Line) -> None:
+        if self._lines.get(host) is line:
+            del self._lines[host]
             self._lost = True

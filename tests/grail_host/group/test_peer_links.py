@@ -79,6 +79,38 @@ def test_R8_each_pair_of_hosts_is_linked_however_they_are_called(form: str, keye
     assert len(begun) == 6
 
 
+@pytest.mark.parametrize("known", range(16), ids="{:04b}".format)
+def test_R8_hosts_that_list_only_themselves_at_loopback_link_each_pair(known: int) -> None:
+    """Host n knows the others' keys if bit n of `known` is set. Keys and URLs sort differently."""
+    keys = [XOnlyKey(bytes([n]) * 32) for n in (3, 1, 4, 2)]
+    own, begun = "http://127.0.0.1:8101", list[frozenset[int]]()
+    for n in range(4):
+        made = Carrier(Mock(), Peers([]), own)
+        made._key = keys[n]
+        made._hosts = tuple(
+            Host(own if m == n else f"https://{m}.example.org", "", key if known >> n & 1 else None)
+            for m, key in enumerate(keys)
+        )
+        begun += [frozenset((n, place)) for place in made._undialled()]
+    assert set(begun) == {frozenset((n, m)) for n in range(4) for m in range(n)}
+    assert known < 15 or len(begun) == 6
+
+
+def test_S33_a_member_who_claims_the_url_of_another_does_not_end_that_link() -> None:
+    class Honest:
+        async def ask(self, place: int, _frame: Frame) -> Reply:
+            if place == 0:
+                raise Unavailable("401: the token was made for another host")
+            return Reply([])
+
+    made = linked(Enclave(), Honest(), PEERS[:1])
+    (honest,) = made._hosts
+    made._hosts = (Host(honest.url, "the token for the liar"), honest)
+    made._undialled = list  # type: ignore[method-assign]
+    asyncio.run(made.look())
+    assert list(made._lines) == [honest]
+
+
 def test_an_enclave_that_has_not_started_is_asked_once_a_look() -> None:
     down = AsyncMock(side_effect=Unavailable("down"))
     hosts = [Host(f"http://127.0.0.1:{port}", "") for port in range(1, 17)]
@@ -109,7 +141,7 @@ def linked(enclave: Any, hosts: Any, urls: Sequence[str] = PEERS) -> Carrier:
     """A host whose enclave has a link to each of these."""
     made = Carrier(enclave, None, "http://127.0.0.1:9")  # type: ignore[arg-type]
     made._hosts = tuple(Host(url, "") for url in urls)
-    made._lines = {url: Line(at, at) for at, url in enumerate(urls, 1)}
+    made._lines = {host: Line(at, at) for at, host in enumerate(made._hosts, 1)}
 
     async def connected() -> Any:
         return hosts
@@ -195,9 +227,9 @@ def test_S33_a_slow_peer_keeps_nobody_from_his_next_tick(monkeypatch: pytest.Mon
         for _ in range(5):
             await made.look()
         assert hosts.asked == [1, 5]
-        assert tuple(made._lines) == PEERS
+        assert tuple(made._lines) == made._hosts
         await asyncio.gather(*made._tasks)
-        assert tuple(made._lines) == PEERS[1:]
+        assert tuple(made._lines) == made._hosts[1:]
         assert hosts.asked[0] == 1
 
     asyncio.run(asyncio.wait_for(main(), 20))
@@ -209,10 +241,10 @@ def test_what_waits_for_a_slow_peer_is_bounded(monkeypatch: pytest.MonkeyPatch) 
 
     async def main() -> None:
         for _ in range(MOST + 1):
-            assert PEERS[0] in made._lines
+            assert made._hosts[0] in made._lines
             await made.look()
         await made.look()
-        assert tuple(made._lines) == PEERS[1:]
+        assert tuple(made._lines) == made._hosts[1:]
         await made._hang_up()
 
     asyncio.run(asyncio.wait_for(main(), 20))
@@ -255,4 +287,4 @@ def test_messages_go_over_in_the_order_in_which_they_were_sealed(
 
     asyncio.run(asyncio.wait_for(main(), 20))
     assert sorted(heard) == [b"give"] * 3 + [b"have"] * 3
-    assert tuple(made._lines) == PEERS[:1]
+    assert tuple(made._lines) == made._hosts[:1]
