@@ -99,7 +99,7 @@ async def _deal_anew(rosters: Sequence[Members], own: int) -> Held:
                 return await _dealt_by(dealers, group, rosters[-1], own)
     raise Unavailable(
         "no roster has a reachable quorum with shares of the same dealing",
-        hint="read the hosts' logs: grail devnet logs operator-01",
+        hint="check that the other operators' hosts are up, and read their logs",
     )
 
 

@@ -129,5 +129,5 @@ def require_quorum(answers: Sized, members: Members, what: str) -> None:
     if len(answers) < members.terms.quorum:
         raise Unavailable(
             f"only {len(answers)} members {what}, expected {members.terms.quorum}",
-            hint="read the hosts' logs: grail devnet logs operator-01",
+            hint="check that the other operators' hosts are up, and read their logs",
         )

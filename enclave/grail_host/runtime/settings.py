@@ -5,14 +5,16 @@ They do not affect what the enclave decides.
 
 from __future__ import annotations
 
+import ipaddress
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import msgspec
 
 from grail.errors import InvalidInput
 
 LOOPBACK = "127.0.0.1"
-"""The only address at which a host listens (threat D4)."""
+"""The only address at which a host listens, unless it has the setting `public` (threat D4)."""
 
 MIN_TOKEN = 32
 """Minimum number of characters of an access token: 128 bits in hex."""
@@ -29,11 +31,15 @@ class NodeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PeerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Another operator's host. `key` is its enclave's key; if empty, that host is asked for it."""
+    """Another operator's host. `key` is its enclave's key; if empty, that host is asked for it.
+
+    `certificate` is the path of the host's TLS certificate (PEM), if that is self-signed.
+    """
 
     url: str
     token: str
     key: str = ""
+    certificate: str = ""
 
     def __repr__(self) -> str:
         return f"PeerSettings(url={self.url!r}, token=<secret>)"
@@ -54,14 +60,67 @@ class KeySettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     root: str = ""
 
 
+class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The settings of a host that strangers may call (docs/protocol.md, "Who may call a host").
+
+    - `url`: the URL at which others reach the host. Behind a load balancer, its port may differ
+      from the port at which the host listens
+    - `address`: the IP address at which the host listens. `::` means all of IPv4 and IPv6
+    - `key`, `certificate`: the paths of the host's TLS key and certificate (PEM)
+    - `proxies`: the addresses or networks of HTTP proxies in front of the host. Only their header
+      `X-Forwarded-For` is read
+    - `requests`, `megabytes`: the quota per minute of each IP address without a token. Answers
+      count too
+    """
+
+    url: str
+    address: str = "0.0.0.0"  # noqa: S104 -- a public host is meant to be reached
+    key: str = ""
+    certificate: str = ""
+    proxies: tuple[str, ...] = ()
+    requests: int = 3_000
+    megabytes: int = 300
+
+    @property
+    def name(self) -> str:
+        """The host name in `url`, as a client writes it into the header `Host`."""
+        return (urlsplit(self.url).hostname or "").encode("idna").decode()
+
+    def check(self) -> None:
+        """Raise `InvalidInput` unless a host can listen with these settings."""
+        try:
+            is_local = ipaddress.ip_address(self.address).is_loopback
+            for proxy in self.proxies:
+                ipaddress.ip_network(proxy)
+            scheme, name = urlsplit(self.url).scheme, self.name
+        except ValueError as exc:
+            raise InvalidInput(f"public: {exc}") from exc
+        if scheme not in ("http", "https") or not name:
+            raise InvalidInput(
+                f"public.url: got {self.url[:200]!r}, expected one like https://host.example.org"
+            )
+        if bool(self.key) != bool(self.certificate):
+            raise InvalidInput("public: set both key and certificate, or neither")
+        if self.key and scheme != "https":
+            raise InvalidInput("public.url: a host with a certificate needs an https:// URL")
+        if not (self.key or self.proxies or is_local):
+            raise InvalidInput(
+                f"public: a host at {self.address} without TLS would show its peers' tokens",
+                hint="set `key` and `certificate`, or name the proxy that speaks TLS in `proxies`",
+            )
+        if min(self.requests, self.megabytes) < 1:
+            raise InvalidInput("public: quotas must be above zero")
+
+
 class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The settings file of a host, in JSON. Other names than these are refused.
 
     socket          address at which the enclave listens: a path, or `vsock:CID:PORT` on Nitro
     calls           address at which the enclave calls its host, to reach `store` and key service
-    port            port of the API on 127.0.0.1
+    port            port of the API: on 127.0.0.1, or on the address in `public`
+    public          lets strangers call the host (`PublicSettings`)
     token, tokens   access tokens, each with its own quota. Give the other operators' hosts a
-                    token that no wallet uses
+                    token that no wallet uses. A public host needs none: `token` may be ""
     configuration   path of the enclave's configuration
     node            the operator's own Bitcoin node
     peers           the hosts of all operators in any order; may include this host
@@ -69,7 +128,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
                     quota per minute for each token and IP address. It applies separately to votes,
                     to links between enclaves, and to all other requests
     keystore_megabytes
-                    what each token may add to the keystore in 30 days
+                    what each token may add to the keystore in 30 days, and all strangers together
     finish_after    seconds before the host publishes a transaction that its user did not publish
     journal         folder of the transactions that the host has to finish. Without it, a restarted
                     host does not know them
@@ -104,6 +163,20 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     zone: str = ""
     takeover_after: float = 5.0
     keystore_megabytes: int = KEYSTORE_MEGABYTES
+    public: PublicSettings | None = None
+
+    @property
+    def address(self) -> str:
+        """The IP address at which the host listens."""
+        return LOOPBACK if self.public is None else self.public.address
+
+    @property
+    def local_url(self) -> str:
+        """The URL at which programs on the host's own machine reach it."""
+        scheme = "https" if self.public is not None and self.public.key else "http"
+        address = ipaddress.ip_address(self.address)
+        name = LOOPBACK if address.is_unspecified else str(address)
+        return f"{scheme}://{f'[{name}]' if ':' in name else name}:{self.port}"
 
     def __repr__(self) -> str:
         return f"Settings(port={self.port}, socket={self.socket!r}, token=<secret>)"
@@ -119,19 +192,31 @@ def read_settings(path: Path) -> Settings:
         # The file may contain a token, so the error does not quote it.
         reason = exc if isinstance(exc, msgspec.DecodeError) else "not JSON in UTF-8"
         raise InvalidInput(f"settings {path}: {reason}") from exc
-    if min(map(len, (settings.token, *settings.tokens))) < MIN_TOKEN:
-        raise InvalidInput(f"settings {path}: a token has fewer than {MIN_TOKEN} characters")
+    try:
+        check_settings(settings)
+    except InvalidInput as exc:
+        raise InvalidInput(f"settings {path}: {exc}", hint=exc.hint) from exc
+    return settings
+
+
+def check_settings(settings: Settings) -> None:
+    """Raise `InvalidInput` unless a host can run with these settings."""
+    tokens = [settings.token, *settings.tokens]
+    if settings.public is not None:
+        settings.public.check()
+        tokens = tokens if settings.token else tokens[1:]
+    if any(len(token) < MIN_TOKEN for token in tokens):
+        raise InvalidInput(f"a token has fewer than {MIN_TOKEN} characters")
     if not 0 < settings.port < 1 << 16:
-        raise InvalidInput(f"settings {path}: port {settings.port} is out of range")
+        raise InvalidInput(f"port {settings.port} is out of range")
     times = settings.finish_after, settings.takeover_after
     quotas = settings.requests, settings.megabytes, settings.keystore_megabytes
     if min(quotas) < 1 or min(times) <= 0:
-        raise InvalidInput(f"settings {path}: quotas and times must be above zero")
+        raise InvalidInput("quotas and times must be above zero")
     if len({bool(settings.calls), bool(settings.store), settings.key is not None}) != 1:
-        raise InvalidInput(f"settings {path}: set all of calls, store and key, or none of them")
+        raise InvalidInput("set all of calls, store and key, or none of them")
     if settings.zone and not settings.store:
         raise InvalidInput(
-            f"settings {path}: zone {settings.zone[:60]!r} is set without a store",
+            f"zone {settings.zone[:60]!r} is set without a store",
             hint="set `calls`, `store` and `key`: the machines of one operator share a store",
         )
-    return settings

@@ -3,15 +3,22 @@
 A request is refused if its Host header names another server (DNS rebinding), or its Origin header
 names another website. A request that changes state also needs a token. The host never
 sends CORS headers, so browsers do not let another website read the responses.
+
+A public host also answers to its public name, and opens some paths to callers without a token. All
+its other paths need a token, whatever the method is.
 """
 
 from __future__ import annotations
 
 import hmac
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass, field
+from enum import Enum
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from grail_host.serving.addresses import Proxies, parse_address, requester_at
 from grail_host.serving.error_responses import problem
 
 NAMES = ("127.0.0.1", "localhost")
@@ -22,6 +29,18 @@ SAFE_METHODS = ("GET", "HEAD")
 KNOWN = "grail.known"
 """Key in the ASGI scope. Its value is the name of the caller's token, or "" if there is none."""
 
+ADDRESS = "grail.address"
+"""Key in the ASGI scope of a public host: the caller's IP address, or its /64 network for IPv6."""
+
+RECOGNISE = "grail.recognise"
+"""Key in the scope's `state`: a function that tells the connection the name of its caller."""
+
+MAX_STRANGERS = 512
+"""Maximum number of requests without a token that a public host handles at one time. The limit on
+connections is not enough, since a request's work goes on after its connection is closed."""
+
+_HOST = re.compile(r"(?:\[(?P<ipv6>[^\]]+)\]|(?P<name>[^:]+))(?::[0-9]{1,5})?")
+
 HEADERS = [
     (b"cache-control", b"no-store"),
     (b"content-security-policy", b"default-src 'none'; frame-ancestors 'none'"),
@@ -30,14 +49,60 @@ HEADERS = [
 ]
 
 
+class Callers(Enum):
+    """Who may call a path of a public host."""
+
+    PEERS = "peers"
+    """Only callers with a token: other operators' hosts, and the operator's own programs."""
+    ANYBODY = "anybody"
+    """Also strangers, within the quota of their IP address."""
+
+
+@dataclass(frozen=True, slots=True)
+class Public:
+    """What a public host knows about its callers.
+
+    `name` is the host name in its URL. `peer` returns the name of the peer with a given token, or
+    "" if there is none.
+    """
+
+    name: str
+    peer: Callable[[bytes], str] = lambda _token: ""
+    proxies: Proxies = field(default_factory=Proxies)
+
+    def is_named(self, header: str) -> bool:
+        """Whether a Host header has the host's name or an IP address, with any port.
+
+        A load balancer's health check names an IP address. DNS rebinding needs a domain name.
+        """
+        found = _HOST.fullmatch(header)
+        name = "" if found is None else found["ipv6"] or found["name"]
+        return name == self.name or parse_address(name) is not None
+
+
 class Guard:
     """ASGI middleware that checks the Host header, then the Origin header, then the token."""
 
-    def __init__(self, app: ASGIApp, *, port: int, token: str, tokens: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        app: ASGIApp,
+        *,
+        port: int,
+        token: str,
+        tokens: Sequence[str] = (),
+        public: Public | None = None,
+        open_paths: Collection[str] = (),
+    ) -> None:
+        """`open_paths` need no token if the host is `public`."""
         self._app = app
+        self._public = public
+        self._open_paths = frozenset(open_paths)
+        self._strangers = 0
         self._hosts = {name for each in NAMES for name in (each, f"{each}:{port}")}
         self._origins = {f"http://{each}:{port}" for each in NAMES}
-        self._tokens = {f"token {n}": each.encode() for n, each in enumerate((token, *tokens))}
+        self._tokens = {
+            f"token {n}": each.encode() for n, each in enumerate((token, *tokens)) if each
+        }
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass on requests that are allowed, and refuse all others."""
@@ -56,26 +121,44 @@ class Guard:
 
         given = [value for name, value in scope["headers"] if name.lower() == b"authorization"]
         known = self._known(given)
-        refusal = self._refusal(scope["method"], scope["headers"], known=known)
-        if refusal is None:
+        refusal = self._refusal(scope, known=known)
+        if refusal is not None:
+            await problem(*refusal)(scope, receive, sealed)
+        elif self._public is None:
             await self._app({**scope, KNOWN: known}, receive, sealed)
         else:
-            await problem(*refusal)(scope, receive, sealed)
+            if known and (recognise := scope.get("state", {}).get(RECOGNISE)):
+                recognise(known)
+            address = _address(scope, self._public.proxies)
+            self._strangers += not known
+            try:
+                await self._app({**scope, KNOWN: known, ADDRESS: address}, receive, sealed)
+            finally:
+                self._strangers -= not known
 
-    def _refusal(
-        self, method: str, headers: Iterable[tuple[bytes, bytes]], *, known: str
-    ) -> tuple[int, str, str] | None:
+    def _refusal(self, scope: Scope, *, known: str) -> tuple[int, str, str] | None:
         values: dict[bytes, list[bytes]] = {}
-        for name, value in headers:
+        for name, value in scope["headers"]:
             values.setdefault(name.lower(), []).append(value)
         hosts = [value.decode("latin-1").lower() for value in values.get(b"host", [])]
-        if len(hosts) != 1 or hosts[0] not in self._hosts:
+        if len(hosts) != 1 or not self._is_named(hosts[0]):
             return 421, "HostForbidden", "the Host header does not name this server"
         origins = [value.decode("latin-1").lower() for value in values.get(b"origin", [])]
         if any(origin not in self._origins for origin in origins):
             return 403, "OriginForbidden", "another site's pages may not call this host"
-        if method not in SAFE_METHODS and not known:
-            return 401, "TokenMissing", "the bearer token is missing or wrong"
+        return None if known else self._without_token(scope)
+
+    def _is_named(self, header: str) -> bool:
+        return header in self._hosts or (self._public is not None and self._public.is_named(header))
+
+    def _without_token(self, scope: Scope) -> tuple[int, str, str] | None:
+        if self._public is None:
+            if scope["method"] not in SAFE_METHODS:
+                return 401, "TokenMissing", "the bearer token is missing or wrong"
+        elif scope["path"] not in self._open_paths:
+            return 401, "TokenMissing", "this path is not public, and the caller is no known peer"
+        elif self._strangers >= MAX_STRANGERS:
+            return 503, "HostBusy", "the host has too many requests from callers without a token"
         return None
 
     def _known(self, authorization: list[bytes]) -> str:
@@ -85,4 +168,13 @@ class Guard:
         if scheme.lower() != b"bearer":
             return ""
         names = [name for name, one in self._tokens.items() if hmac.compare_digest(given, one)]
-        return "".join(names[:1])
+        if names or self._public is None:
+            return "".join(names[:1])
+        return self._public.peer(given)
+
+
+def _address(scope: Scope, proxies: Proxies) -> str:
+    headers: Iterable[tuple[bytes, bytes]] = scope["headers"]
+    forwarded = b",".join(value for name, value in headers if name.lower() == b"x-forwarded-for")
+    connected = (scope.get("client") or ("",))[0]
+    return requester_at(proxies.caller(connected, forwarded.decode("latin-1")))

@@ -16,10 +16,10 @@ import msgspec
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 
-from grail.errors import DecodeError, GrailError, Refused, TooLarge
+from grail.errors import DecodeError, GrailError, Refused, TooLarge, Unavailable
 from grail.protocol.requests import apps, frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame
-from grail_host.serving.access_checks import KNOWN
+from grail_host.serving.access_checks import ADDRESS, KNOWN, Callers
 from grail_host.serving.error_responses import answer_to, problem
 from grail_host.serving.keystore_quota import KeystoreQuota
 from grail_host.serving.pool_queues import TurnAnswer, TurnAsked, TurnDone
@@ -38,6 +38,30 @@ MAX_SMALL = 1_024
 NO_TOKEN_LIMIT = 120
 """Maximum total number of requests per minute from callers without an access token. That is enough
 to monitor a host, and too few to slow down the enclave for other callers."""
+
+PUBLIC_FRAMES = frozenset(
+    {
+        frames.STATUS,
+        frames.ROSTER_VIEW,
+        "attest",
+        *REQUESTS,
+        frames.ANCESTORS,
+        frames.KEYSTORE_PUT,
+        frames.KEYSTORE_GET,
+        frames.KEYSTORE_ASK,
+        frames.KEYSTORE_OPEN,
+    }
+)
+"""The frames that wallets send. A public host relays all other frames only for its peers."""
+
+RATIONED = frozenset({"attest", frames.KEYSTORE_ASK})
+"""Public frames that use something scarce: the attestation device, or room for one-time keys."""
+
+RATION = 60
+"""Maximum number of requests per minute from a stranger's IP address, for each of `RATIONED`."""
+
+DOWN = "the host's enclave or node does not answer"
+"""What strangers are told in place of an error that names the operator's sockets and URLs."""
 
 S = TypeVar("S", bound=msgspec.Struct)
 
@@ -70,7 +94,10 @@ Handler = Callable[[Request], Awaitable[bytes]]
 
 @dataclass(frozen=True)
 class Endpoint:
-    """One path of the API: its HTTP method, its handler, and the types of request and response."""
+    """One path of the API: its HTTP method, its handler, and the types of request and response.
+
+    `callers` says who may call the path if the host is public.
+    """
 
     method: str
     path: str
@@ -81,13 +108,16 @@ class Endpoint:
     body: type[msgspec.Struct] | None = None
     gives: str = JSON
     result: type[msgspec.Struct] | None = None
+    callers: Callers = Callers.PEERS
 
     async def respond(self, request: Request) -> Response:
         """Call the handler. If the handler raises an error, the response describes the error."""
         try:
             return Response(await self.handler(request), media_type=self.gives)
         except GrailError as exc:
-            return answer_to(exc)
+            answer = answer_to(exc)
+            is_private = isinstance(exc, Unavailable) and _is_stranger(request)
+            return problem(answer.status_code, "Unavailable", DOWN) if is_private else answer
         except TimeoutError:
             return problem(408, "BodySlow", f"the body took longer than {BODY_SECONDS:g} s")
         except ClientDisconnect:
@@ -95,22 +125,30 @@ class Endpoint:
 
 
 def _post(
-    path: str, summary: str, handler: Handler, body: type[msgspec.Struct] | None = None
+    path: str,
+    summary: str,
+    handler: Handler,
+    body: type[msgspec.Struct] | None = None,
+    callers: Callers = Callers.PEERS,
 ) -> Endpoint:
     """An endpoint that takes a CBOR frame, or this kind of JSON `body`."""
     name = "post" + "".join(part.title() for part in path.replace("/", "_").split("_"))
     kind, result = (CBOR, None) if body is None else (JSON, TurnAnswer)
-    return Endpoint("POST", f"/v1/{path}", name, summary, handler, kind, body, kind, result)
+    return Endpoint(
+        "POST", f"/v1/{path}", name, summary, handler, kind, body, kind, result, callers
+    )
 
 
 @dataclass(frozen=True)
 class Api:
-    """The handlers of all paths."""
+    """The handlers of all paths. `strangers` is the quota of each IP address at a public host."""
 
     service: HostService
     quota: Quota
     without_token: Quota = field(default_factory=lambda: Quota(NO_TOKEN_LIMIT, MAX_FRAME))
     keystore: KeystoreQuota = field(default_factory=KeystoreQuota)
+    strangers: Quota = field(default_factory=lambda: Quota(NO_TOKEN_LIMIT, MAX_FRAME))
+    rations: Quota = field(default_factory=lambda: Quota(RATION, 1))
 
     def endpoints(self) -> tuple[Endpoint, ...]:
         """All endpoints except the one for the OpenAPI description."""
@@ -122,34 +160,58 @@ class Api:
                 "The state of the host and its enclave.",
                 self.status,
                 result=HostStatus,
+                callers=Callers.ANYBODY,
             ),
             _post(
                 "turn",
                 "Queue up for a pool's newest output, or ask how many users are ahead.",
                 self.turn,
                 TurnAsked,
+                Callers.ANYBODY,
             ),
             _post(
-                "turn/done", "End a turn, so that the next one begins.", self.turn_done, TurnDone
+                "turn/done",
+                "End a turn, so that the next one begins.",
+                self.turn_done,
+                TurnDone,
+                Callers.ANYBODY,
             ),
-            _post(
+            self.route(
                 apps.ASK,
                 "An app's bundle or description, or null if this host does not have it.",
-                self._of_body(self.service.app),
+                self.service.app,
+                callers=Callers.ANYBODY,
             ),
-            _post(
+            self.route(
                 apps.KEEP,
                 "Store an app that is used by a transaction which the enclave or the node knows.",
-                self._of_body(self.service.keep_app),
+                self.service.keep_app,
+                callers=Callers.ANYBODY,
             ),
-            *(_post(kind, summary, self._relay(kind)) for kind, summary in SUMMARIES.items()),
+            *(
+                _post(kind, summary, self._relay(kind), callers=_callers_of(kind))
+                for kind, summary in SUMMARIES.items()
+            ),
         )
 
-    def _of_body(self, act: Callable[[bytes], Awaitable[bytes]]) -> Handler:
-        async def handle(request: Request) -> bytes:
-            return await act(await self._body(request))
+    def route(
+        self,
+        path: str,
+        summary: str,
+        act: Callable[[bytes], Awaitable[bytes]],
+        *,
+        callers: Callers = Callers.PEERS,
+        most: int = MAX_FRAME,
+    ) -> Endpoint:
+        """The endpoint `POST /v1/<path>`, where `act` answers a CBOR body of at most `most` bytes.
 
-        return handle
+        The request counts against the caller's quota.
+        """
+
+        async def handle(request: Request) -> bytes:
+            return self._charged(request, await act(await self._body(request, most=most)))
+
+        return _post(path, summary, handle, callers=callers)
 
     async def turn(self, request: Request) -> bytes:
         """Give the caller a place in a pool's queue."""
@@ -166,7 +228,7 @@ class Api:
         try:
             found = await self.service.enclave.status()
         except GrailError as exc:
-            told = HostStatus(f"down: {exc}")
+            told = HostStatus(f"down: {DOWN if _is_stranger(request) else exc}")
         else:
             told = HostStatus(
                 "up",
@@ -189,10 +251,14 @@ class Api:
             frame = Frame.parse(await self._body(request, most=most))
             if frame.kind != kind:
                 raise DecodeError(f"frame: got kind {frame.kind!r}, expected {kind!r} on this path")
-            if kind == frames.KEYSTORE_PUT:
+            if kind in RATIONED and _is_stranger(request):
+                self.rations.take(f"{_requester(request)} {kind}", 0)
+            if kind == frames.KEYSTORE_PUT and _is_stranger(request):
+                await self.keystore.take_public(_requester(request), frame, self.service.enclave)
+            elif kind == frames.KEYSTORE_PUT:
                 # By token alone: a program on this machine can choose among many addresses.
                 await self.keystore.take(request.scope[KNOWN], frame, self.service.enclave)
-            return await self.service.relay(frame)
+            return self._charged(request, await self.service.relay(frame))
 
         return relay
 
@@ -231,12 +297,36 @@ class Api:
         other requests. So a program that sends too many requests does not block the votes of other
         operators. All callers without a token share one quota. Quotas are not by IP address,
         because a malicious web page in a user's browser has the same address as the user.
+
+        A public host has a quota for each IP address of strangers, apart from those of its peers.
         """
         known = request.scope.get(KNOWN)
         if known:
             self.quota.take(f"{known} {_requester(request)} {_share(request.scope['path'])}", size)
+        elif _is_stranger(request):
+            self.strangers.take(_account(request), size)
         else:
             self.without_token.take("", size)
+
+    def _charged(self, request: Request, answer: bytes) -> bytes:
+        """Count an answer against a stranger's quota, since a short request can fetch megabytes."""
+        if _is_stranger(request):
+            self.strangers.charge(_account(request), len(answer))
+        return answer
+
+
+def _callers_of(kind: str) -> Callers:
+    return Callers.ANYBODY if kind in PUBLIC_FRAMES else Callers.PEERS
+
+
+def _is_stranger(request: Request) -> bool:
+    """Whether the host is public, and the caller has no token."""
+    return ADDRESS in request.scope and not request.scope[KNOWN]
+
+
+def _account(request: Request) -> str:
+    """A stranger's account in the quota. Votes have their own, so a download blocks no payment."""
+    return f"{_requester(request)} {_share(request.scope['path'])}"
 
 
 def _share(path: str) -> str:
@@ -247,4 +337,6 @@ def _share(path: str) -> str:
 
 
 def _requester(request: Request) -> str:
+    if ADDRESS in request.scope:
+        return str(request.scope[ADDRESS])
     return request.client.host if request.client else "unknown"

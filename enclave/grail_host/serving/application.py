@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 from functools import cache
 
 import msgspec
@@ -14,7 +15,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from grail_host.serving.access_checks import Guard
+from grail_host.serving.access_checks import Callers, Guard, Public
 from grail_host.serving.api import Endpoint
 from grail_host.serving.error_responses import problem
 from grail_host.serving.openapi import describe
@@ -32,21 +33,27 @@ def application(
     version: str,
     tokens: Sequence[str] = (),
     lifespan: Lifespan | None = None,
+    public: Public | None = None,
 ) -> Starlette:
-    """Make the application for these endpoints."""
+    """Make the application for these endpoints. With `public`, strangers may call some of them."""
 
     @cache  # few hosts are ever asked for it
     def described() -> bytes:
-        return msgspec.json.encode(describe(every, version))
+        return msgspec.json.encode(describe(every, version, is_public=public is not None))
 
     async def description(_request: Request) -> bytes:
         return described()
 
     own = Endpoint("GET", DESCRIPTION, "getDescription", "This description.", description)
-    every = (*endpoints, own)
+    every = (*endpoints, replace(own, callers=Callers.ANYBODY))
+    closed = {each.path for each in every if each.callers is not Callers.ANYBODY}
+    open_paths = {each.path for each in every} - closed
+    guard = Middleware(
+        Guard, port=port, token=token, tokens=tokens, public=public, open_paths=open_paths
+    )
     return Starlette(
         routes=[Route(e.path, e.respond, methods=[e.method], name=e.name) for e in every],
-        middleware=[Middleware(Guard, port=port, token=token, tokens=tokens)],
+        middleware=[guard],
         exception_handlers={HTTPException: _http_problem, Exception: _crashed},
         lifespan=lifespan,
     )

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from grail.protocol.requests.frames import MAX_FRAME
+from grail_host.serving.access_checks import Callers
 from grail_host.serving.api import CBOR, JSON, MAX_SMALL, Endpoint
 from grail_host.serving.error_responses import Problem
 
@@ -31,14 +32,18 @@ FAILURES = {
 EVERYWHERE = ("403", "421")
 
 
-def describe(endpoints: Sequence[Endpoint], version: str) -> dict[str, Any]:
-    """The description of these endpoints."""
+def describe(
+    endpoints: Sequence[Endpoint], version: str, *, is_public: bool = False
+) -> dict[str, Any]:
+    """The description of these endpoints, on a public host or on one that strangers cannot call."""
     named = [kind for each in endpoints for kind in (each.body, each.result) if kind is not None]
     types: list[type[msgspec.Struct]] = [Problem, *dict.fromkeys(named)]
     _, schemas = msgspec.json.schema_components(types, ref_template="#/components/schemas/{name}")
     paths: dict[str, Any] = {}
     for endpoint in endpoints:
-        paths.setdefault(endpoint.path, {})[endpoint.method.lower()] = _operation(endpoint)
+        needs_token = endpoint.callers is Callers.PEERS if is_public else bool(endpoint.takes)
+        operation = _operation(endpoint, needs_token=needs_token)
+        paths.setdefault(endpoint.path, {})[endpoint.method.lower()] = operation
     return {
         "openapi": "3.1.0",
         "info": {"title": TITLE, "version": version},
@@ -50,7 +55,7 @@ def describe(endpoints: Sequence[Endpoint], version: str) -> dict[str, Any]:
     }
 
 
-def _operation(endpoint: Endpoint) -> dict[str, Any]:
+def _operation(endpoint: Endpoint, *, needs_token: bool) -> dict[str, Any]:
     failures = FAILURES if endpoint.takes else {code: FAILURES[code] for code in EVERYWHERE}
     operation: dict[str, Any] = {
         "operationId": endpoint.name,
@@ -60,8 +65,10 @@ def _operation(endpoint: Endpoint) -> dict[str, Any]:
             **{code: _problem(text) for code, text in failures.items()},
         },
     }
-    if endpoint.takes:
+    if needs_token:
         operation["security"] = [{"token": []}]
+        operation["responses"]["401"] = _problem(FAILURES["401"])
+    if endpoint.takes:
         operation["requestBody"] = {
             "required": True,
             "description": _size(endpoint),

@@ -33,11 +33,7 @@ class Quota:
     def take(self, requester: str, size: int) -> None:
         """Count a request of `size` bytes. Raises `Refused` QuotaExceeded."""
         now = self._clock()
-        before, *left = self._left.get(requester) or (now, *self._full)
-        filled = [
-            min(full, had + full * (now - before) / self._seconds)
-            for full, had in zip(self._full, left, strict=True)
-        ]
+        filled = self._filled(requester, now)
         wanted = (1.0, float(size))
         short = [
             (want - had) / full * self._seconds
@@ -52,3 +48,16 @@ class Quota:
                 "this requester has exceeded its quota per minute",
                 hint=f"wait {max(short):.0f} s",
             )
+
+    def charge(self, requester: str, size: int) -> None:
+        """Count the bytes of an answer. A requester in debt is refused until the bucket refills."""
+        now = self._clock()
+        requests, left = self._filled(requester, now)
+        self._left.put(requester, (now, requests, left - size))
+
+    def _filled(self, requester: str, now: float) -> list[float]:
+        before, *left = self._left.get(requester) or (now, *self._full)
+        return [
+            min(full, had + full * (now - before) / self._seconds)
+            for full, had in zip(self._full, left, strict=True)
+        ]

@@ -12,9 +12,38 @@ from collections.abc import Callable
 from types import FrameType
 
 import uvicorn
+from starlette.types import ASGIApp
+
+from grail_host.serving.request_timeout import Deadline
 
 TICK_SECONDS = 1.0
 """Seconds between two updates of the header `Date`."""
+
+MAX_CONNECTIONS = 256
+"""Maximum number of open connections. Requests on further connections get status 503. A public host
+has other limits (`grail_host.serving.connections`)."""
+
+IDLE_SECONDS = 30
+"""Seconds for which a connection may stay open between two requests."""
+
+
+def server_config(app: ASGIApp, address: str, port: int) -> uvicorn.Config:
+    """The settings of uvicorn for a host."""
+    return uvicorn.Config(
+        app,
+        host=address,
+        port=port,
+        loop="asyncio",
+        http=Deadline,
+        ws="none",
+        log_level="warning",
+        access_log=False,
+        server_header=False,
+        proxy_headers=False,
+        limit_concurrency=MAX_CONNECTIONS,
+        timeout_keep_alive=IDLE_SECONDS,
+        timeout_graceful_shutdown=2,
+    )
 
 
 class Server(uvicorn.Server):

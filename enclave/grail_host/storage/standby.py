@@ -8,6 +8,7 @@ finds that host.
 from __future__ import annotations
 
 import asyncio
+import errno
 import logging
 import signal
 import socket
@@ -23,13 +24,13 @@ PAUSE_SECONDS: Final = 0.05
 log = logging.getLogger("grail_host")
 
 
-async def stand_by(lease: ZoneLease, port: int) -> None:
+async def stand_by(lease: ZoneLease, port: int, address: str = LOOPBACK) -> None:
     """Wait until this host may listen on its port. Meanwhile, SIGTERM or SIGINT ends it at once."""
     numbers = signal.SIGTERM, signal.SIGINT
     handlers = {number: signal.signal(number, signal.SIG_DFL) for number in numbers}
     try:
         await lease.taken.wait()
-        while not _is_free(port):  # noqa: ASYNC110 -- another process uses the port
+        while _is_taken(address, port):  # noqa: ASYNC110 -- by another process
             await asyncio.sleep(PAUSE_SECONDS)
     finally:
         for number, handler in handlers.items():
@@ -45,11 +46,12 @@ async def end_when_replaced(lease: ZoneLease) -> None:
         signal.raise_signal(signal.SIGTERM)
 
 
-def _is_free(port: int) -> bool:
-    with socket.socket() as probe:
+def _is_taken(address: str, port: int) -> bool:
+    """Whether another socket has the port. Other errors are reported when the host listens."""
+    with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            probe.bind((LOOPBACK, port))
-        except OSError:
-            return False
-    return True
+            probe.bind((address, port))
+        except OSError as exc:
+            return exc.errno == errno.EADDRINUSE
+    return False

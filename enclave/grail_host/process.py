@@ -1,0 +1,220 @@
+"""A host as a process: its parts, made from its settings, behind an HTTP server."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from dataclasses import replace
+from functools import cache, partial
+from importlib.metadata import PackageNotFoundError, version
+from pathlib import Path
+
+from starlette.applications import Starlette
+
+from grail.errors import InvalidInput
+from grail.node.node import Node
+from grail.protocol.requests.configuration import Configuration
+from grail.quorum.transport import Host
+from grail.types import XOnlyKey
+from grail_enclave.system.sockets import address
+from grail_host.host import OperatorHost
+from grail_host.runtime.card_peers import CardPeers
+from grail_host.runtime.certificate import read_certificate, server_context
+from grail_host.runtime.enclave_client import SocketClient
+from grail_host.runtime.peers import Cut, Peers
+from grail_host.runtime.settings import KeySettings, Settings, check_settings, read_settings
+from grail_host.serving.access_checks import Public
+from grail_host.serving.addresses import Proxies
+from grail_host.serving.api import Api, Endpoint
+from grail_host.serving.application import application
+from grail_host.serving.keystore_quota import KeystoreQuota
+from grail_host.serving.public_server import PublicServer
+from grail_host.serving.quota import Quota
+from grail_host.serving.server import Server, server_config
+from grail_host.storage.app_store import AppStore
+from grail_host.storage.enclave_calls import EnclaveCalls
+from grail_host.storage.journal import FolderJournal, Journal
+from grail_host.storage.standby import end_when_replaced, stand_by
+from grail_host.storage.store_journal import StoreJournal
+from grail_host.storage.zone_lease import ZoneLease
+
+Loop = Callable[[], Coroutine[None, None, None]]
+"""Background work that runs until it is cancelled."""
+
+log = logging.getLogger("grail_host")
+
+
+class HostProcess:
+    """A host that is ready to `serve`. Raises `InvalidInput` if the settings cannot be used.
+
+    - `path`: the file of the settings. The host reads it again later, since the peers and the keys
+      in it may change
+    - `peers`: the other operators by their cards, in place of the setting `peers`
+
+    Further endpoints and loops may use `enclave`, `node`, `peers` and `api`.
+    """
+
+    def __init__(
+        self, settings: Settings, path: Path | None = None, *, peers: CardPeers | None = None
+    ) -> None:
+        check_settings(settings)
+        public = settings.public
+        if peers is not None and public is None:
+            raise InvalidInput("settings: a host whose peers have cards needs the setting `public`")
+        self._settings, self._path, self._cards = settings, path, peers
+        self._tls = (
+            server_context(Path(public.key), Path(public.certificate))
+            if public is not None and public.key
+            else None
+        )
+        configuration = Configuration.from_file(Path(settings.configuration))
+        self.node = Node(settings.node.url, settings.node.cookie)
+        self.enclave = SocketClient(address(settings.socket))
+        cut = Cut(Path(settings.cut)) if settings.cut else None
+        if peers is None:
+            renewed = None if path is None else partial(_later, path)
+            self.peers = Peers(_hosts(settings), renewed=renewed, cut=cut)
+        else:
+            self.peers = Peers((), renewed=partial(peers.hosts, settings.local_url), cut=cut)
+        self.host = OperatorHost(
+            self.node,
+            self.enclave,
+            configuration,
+            self.peers,
+            settings.local_url,
+            finish_after=settings.finish_after,
+            journal=_journal(settings),
+            bundles=_bundles(settings.bundles),
+            apps=AppStore(Path(settings.apps)) if settings.apps else None,
+        )
+        self.api = Api(
+            self.host.service,
+            Quota(settings.requests, settings.megabytes * 1_000_000),
+            keystore=KeystoreQuota(settings.keystore_megabytes * 1_000_000),
+        )
+        if public is not None:
+            strangers = Quota(public.requests, public.megabytes * 1_000_000)
+            self.api = replace(self.api, strangers=strangers)
+
+    def serve(self, endpoints: Sequence[Endpoint] = (), loops: Sequence[Loop] = ()) -> int:
+        """Run the host until a signal stops it. Returns 0, or 3 if it could not start."""
+        server = self.server(endpoints, loops)
+        with contextlib.suppress(KeyboardInterrupt):
+            server.run()
+        return 0 if server.started else 3
+
+    def server(self, endpoints: Sequence[Endpoint] = (), loops: Sequence[Loop] = ()) -> Server:
+        """The host's HTTP server, not yet running."""
+        settings = self._settings
+        config = server_config(self.application(endpoints, loops), settings.address, settings.port)
+        if settings.public is None:
+            return Server(config)
+        return PublicServer(config, self._tls, Proxies.of(settings.public.proxies))
+
+    def application(
+        self, endpoints: Sequence[Endpoint] = (), loops: Sequence[Loop] = ()
+    ) -> Starlette:
+        """The host's ASGI application, with further endpoints and loops.
+
+        On a standby machine, the loops begin when the machine takes over.
+        """
+        settings, public = self._settings, None
+        if settings.public is not None:
+            public = Public(settings.public.name, proxies=Proxies.of(settings.public.proxies))
+            if self._cards is not None:
+                public = replace(public, peer=self._cards.caller)
+        return application(
+            (*self.api.endpoints(), *endpoints),
+            port=settings.port,
+            token=settings.token,
+            tokens=settings.tokens,
+            version=installed_version(),
+            lifespan=lambda _app: self._running(loops),
+            public=public,
+        )
+
+    @contextlib.asynccontextmanager
+    async def _running(self, loops: Sequence[Loop]) -> AsyncIterator[None]:
+        settings = self._settings
+        async with contextlib.AsyncExitStack() as stack:
+            if settings.key is not None:
+                lease = None
+                if settings.zone:
+                    patience, height = settings.takeover_after, self.node.getblockcount
+                    lease = ZoneLease(settings.zone, settings.store, patience, height)
+                    stack.callback(lease.close)
+                there, configuration = address(settings.calls), Path(settings.configuration)
+                keys = partial(_keys, settings, self._path)
+                calls = EnclaveCalls(there, settings.store, keys, lease, configuration)
+                await stack.enter_async_context(calls.listening())
+                if lease is not None:
+                    stack.callback(asyncio.create_task(end_when_replaced(lease)).cancel)
+                    await stand_by(lease, settings.port, settings.address)
+            self.peers.renew()
+            await stack.enter_async_context(self.host.running([partial(_logged, x) for x in loops]))
+            yield
+        await self.enclave.aclose()
+        await self.node.aclose()
+
+
+def log_to_stderr() -> None:
+    """Write the host's log to the standard error stream, with times."""
+    logging.basicConfig(
+        level=logging.INFO,
+        format="%(asctime)s %(levelname)s %(name)s: %(message)s",
+        datefmt="%Y-%m-%dT%H:%M:%S%z",
+    )
+
+
+async def _logged(loop: Loop) -> None:
+    try:
+        await loop()
+    except Exception:  # a bug: nobody awaits the loop until the host stops
+        log.exception("a background loop has ended")
+
+
+def _hosts(settings: Settings) -> list[Host]:
+    return [
+        Host(
+            peer.url,
+            peer.token,
+            XOnlyKey.from_hex(peer.key) if peer.key else None,
+            read_certificate(Path(peer.certificate)) if peer.certificate else b"",
+        )
+        for peer in settings.peers
+    ]
+
+
+def _journal(settings: Settings) -> Journal:
+    if settings.zone:
+        return StoreJournal(settings.store)
+    return FolderJournal(Path(settings.journal)) if settings.journal else Journal()
+
+
+def _keys(settings: Settings, path: Path | None) -> list[KeySettings]:
+    """The operator's KMS keys in the current settings file. The first protects new records."""
+    now = settings if path is None else read_settings(path)
+    return [key for key in (now.key, *now.earlier_keys) if key is not None]
+
+
+def _later(path: Path) -> list[Host]:
+    """The peers in the current settings file, which changes when operators join or leave."""
+    return _hosts(read_settings(path))
+
+
+def _bundles(paths: Sequence[str]) -> list[bytes]:
+    try:
+        return [Path(path).read_bytes() for path in paths]
+    except OSError as exc:
+        raise InvalidInput(f"bundle {exc.filename}: {exc.strerror}") from exc
+
+
+@cache
+def installed_version() -> str:
+    """The version of the installed package, or "source" if the code runs from its source folder."""
+    try:
+        return version("grail-pro")
+    except PackageNotFoundError:
+        return "source"

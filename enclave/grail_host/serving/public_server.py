@@ -1,0 +1,143 @@
+"""The HTTP server of a host that strangers may call.
+
+It accepts connections itself. uvicorn learns of a connection only after the TLS handshake, so it
+could not limit the connections that never finish one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import resource
+import socket
+import ssl
+from functools import partial
+
+import uvicorn
+
+from grail_host.serving.access_checks import RECOGNISE
+from grail_host.serving.addresses import Proxies, requester_at
+from grail_host.serving.connections import Connections
+from grail_host.serving.request_timeout import HEAD_SECONDS, Deadline
+from grail_host.serving.server import Server
+
+OPEN_FILES = 8_192
+"""The limit on open files that the host asks for: enough for the connections of all its callers."""
+
+RETRY_SECONDS = 0.1
+"""Seconds until the next attempt, if no connection could be accepted."""
+
+log = logging.getLogger("grail_host")
+
+
+class PublicServer(Server):
+    """A server with limits on each caller's connections. Without `tls`, it speaks plain HTTP."""
+
+    def __init__(
+        self, config: uvicorn.Config, tls: ssl.SSLContext | None, proxies: Proxies
+    ) -> None:
+        config.limit_concurrency = None  # it would count peers and strangers together
+        super().__init__(config)
+        self.connections = Connections()
+        self._tls, self._proxies = tls, proxies
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        """Start the application, and only then listen. So a standby machine fails health checks."""
+        await super().startup(sockets=[])
+        if not self.started:
+            return
+        _allow_open_files()
+        try:
+            listeners = sockets or [_listen(self.config.host, self.config.port)]
+        except OSError as exc:
+            where = f"port {self.config.port} of {self.config.host}"
+            log.error("the host cannot listen at %s: %s", where, exc.strerror)  # noqa: TRY400
+            await self.lifespan.shutdown()
+            self.started, self.should_exit = False, True
+            return
+        self._tasks |= {asyncio.create_task(self._accept(each)) for each in listeners}
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Stop listening, end the handshakes, and let uvicorn finish the requests."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await super().shutdown(sockets)
+
+    async def _accept(self, listener: socket.socket) -> None:
+        loop = asyncio.get_running_loop()
+        listener.setblocking(False)
+        with listener:
+            while True:
+                try:
+                    accepted, (address, *_) = await loop.sock_accept(listener)
+                except ConnectionError:
+                    continue
+                except OSError as exc:
+                    log.warning("the host cannot accept a connection: %s", exc)
+                    await asyncio.sleep(RETRY_SECONDS)
+                    continue
+                connection = _Connection(self, accepted)
+                is_proxy = address in self._proxies
+                self.connections.admit(connection, requester_at(address), is_proxy=is_proxy)
+                task = asyncio.create_task(connection.open(self._tls))
+                self._tasks.add(task)
+                task.add_done_callback(self._tasks.discard)
+                await asyncio.sleep(0)  # `sock_accept` does not yield while connections wait
+
+
+class _Connection(Deadline):
+    """An HTTP connection that is counted from before its TLS handshake."""
+
+    def __init__(self, server: PublicServer, accepted: socket.socket) -> None:
+        recognise = partial(server.connections.recognise, self)
+        state = {**server.lifespan.state, RECOGNISE: recognise}
+        super().__init__(server.config, server.server_state, state)
+        self._all, self._socket = server.connections, accepted
+        self._heard = self.loop.time()
+
+    async def open(self, tls: ssl.SSLContext | None) -> None:
+        """Do the handshake, and then serve requests."""
+        seconds = None if tls is None else HEAD_SECONDS
+        try:
+            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            await self.loop.connect_accepted_socket(
+                lambda: self,
+                self._socket,
+                ssl=tls,
+                ssl_handshake_timeout=seconds,
+                ssl_shutdown_timeout=seconds,
+            )
+        except OSError:  # a health check, a port scan, or a caller without TLS
+            self._all.remove(self)
+
+    @property
+    def worth(self) -> tuple[bool, float]:
+        return not self._is_idle and not self.cycle.more_body, self._heard
+
+    def drop(self) -> None:
+        if self.transport is not None:
+            self.transport.abort()
+        with contextlib.suppress(OSError):  # this also ends a handshake
+            self._socket.shutdown(socket.SHUT_RDWR)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._all.remove(self)
+        super().connection_lost(exc)
+
+
+def _listen(address: str, port: int) -> socket.socket:
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    is_dual = address == "::" and socket.has_dualstack_ipv6()
+    return socket.create_server(
+        (address, port), family=family, backlog=socket.SOMAXCONN, dualstack_ipv6=is_dual
+    )
+
+
+def _allow_open_files() -> None:
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
+    if soft != resource.RLIM_INFINITY and soft < wanted:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
