@@ -28,8 +28,13 @@ from grail_host.storage.record_store import RecordStore, open_store
 PAUSE_SECONDS: Final = 1.0
 """Seconds between two renewals of the lease, and between two checks of another machine's lease."""
 
-LOST_PATIENCE: Final = 6
-"""Multiple of `takeover_after` for which an active machine goes on without reaching the store."""
+LOST_SECONDS: Final = 180.0
+"""Seconds for which an active machine goes on without reaching the store. A failover of Amazon RDS
+takes up to 120 seconds. Meanwhile the enclave can store nothing, so it gives no vote."""
+
+RECONNECT_PATIENCE: Final = 4
+"""Multiple of `takeover_after` for which a standby machine waits after the store is back. The
+active machine may still wait for a connection to the failed server to time out."""
 
 BOOT: Final = Path("/proc/sys/kernel/random/boot_id")
 """A random id that Linux creates at each boot. Copies of one machine have different ids."""
@@ -75,6 +80,7 @@ class ZoneLease:
     async def take(self) -> bool:
         """Wait until this machine gets the lease. Returns True."""
         seen, since = None, time.monotonic()
+        not_before = since
         while True:
             looked = time.monotonic()
             try:
@@ -82,7 +88,8 @@ class ZoneLease:
                 own = lease.holder in ("", self._machine)
                 if lease != seen or not (own or await self._has_node()):
                     seen, since = lease, time.monotonic()
-                if time.monotonic() - since >= self._wait(own) and await self._asked(
+                due = since + self._wait(own)
+                if time.monotonic() >= (due if own else max(due, not_before)) and await self._asked(
                     partial(RecordStore.take_lease, machine=self._machine, seen=lease)
                 ):
                     self._fruitless = True  # until the enclave reports that it works
@@ -97,6 +104,7 @@ class ZoneLease:
             except Unavailable as exc:
                 log.warning("lease: %s", exc)
                 since = time.monotonic()  # without the store, no renewals can be seen
+                not_before = since + RECONNECT_PATIENCE * self._patience
             await asyncio.sleep(PAUSE_SECONDS)
             if time.monotonic() - looked > self._patience:
                 since = time.monotonic()  # this machine was paused, and may have missed renewals
@@ -145,7 +153,7 @@ class ZoneLease:
                 raise
             except Unavailable as exc:
                 log.warning("lease: %s", exc)
-                if time.monotonic() - reached > LOST_PATIENCE * self._patience:
+                if time.monotonic() - reached > LOST_SECONDS:
                     self.lost.set()
                     raise StoreTaken(f"{self._machine} does not reach the store") from exc
             await asyncio.sleep(PAUSE_SECONDS)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
@@ -133,7 +134,8 @@ def test_a_zone_whose_enclave_does_not_start_lets_another_one_try(lease):
 
 
 def test_a_machine_that_does_not_reach_the_store_for_long_gives_up_its_port(lease, monkeypatch):
-    a = lease("zone-a", 0.02)
+    a = lease("zone-a")
+    monkeypatch.setattr(zone_lease, "LOST_SECONDS", 0.1)
 
     def unreachable(*_):
         raise Unavailable("store: no connection")
@@ -145,6 +147,51 @@ def test_a_machine_that_does_not_reach_the_store_for_long_gives_up_its_port(leas
             monkeypatch.setattr(zone_lease.RecordStore, "renew_lease", unreachable)
             with pytest.raises(StoreTaken, match="does not reach the store"):
                 await asyncio.wait_for(renewed, 5)
+
+    asyncio.run(main())
+
+
+def failing_over(monkeypatch, method, seconds):
+    """A clock on which each call of a store's method takes a second, and fails until `seconds`."""
+    clock, real = SimpleNamespace(now=0), getattr(zone_lease.RecordStore, method)
+
+    def called(*given):
+        clock.now += 1
+        if clock.now <= seconds:
+            raise Unavailable("store: no connection")
+        return real(*given)
+
+    monkeypatch.setattr(zone_lease, "PAUSE_SECONDS", 0)
+    monkeypatch.setattr(zone_lease, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    monkeypatch.setattr(zone_lease.RecordStore, method, called)
+    return clock
+
+
+def test_K8_the_working_machine_outlasts_a_failover_of_its_database(lease, monkeypatch):
+    a = lease("zone-a", 5)
+
+    async def main():
+        assert await a.take()
+        clock = failing_over(monkeypatch, "renew_lease", 120 + 15)  # and a connection's timeout
+        with a.working():
+            renewed = await kept(a)
+            while clock.now < 140 and not renewed.done():  # noqa: ASYNC110
+                await asyncio.sleep(0)
+        assert not a.lost.is_set()
+        renewed.cancel()
+        assert await a.is_still_ours()
+
+    asyncio.run(main())
+
+
+def test_K8_after_a_failover_the_working_machine_gets_time_to_reconnect(lease, monkeypatch):
+    a, b = lease("zone-a", 5), lease("zone-b", 5)
+
+    async def main():
+        assert await a.take()
+        clock = failing_over(monkeypatch, "lease", 120)
+        assert await b.take()
+        assert clock.now == 120 + 20
 
     asyncio.run(main())
 
