@@ -11,7 +11,7 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections import OrderedDict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Literal
 
@@ -42,6 +42,16 @@ class AppStore:
         self._checks, self._waiting = anyio.CapacityLimiter(1), 0
         for path in [] if self._folder is None else sorted(self._folder.glob("[0-9a-f]*.bundle")):
             self._read(path)
+
+    @property
+    def folder(self) -> Path | None:
+        """The folder of the files, if there is one."""
+        return self._folder
+
+    @property
+    def bundles(self) -> Mapping[bytes, Bundle]:
+        """The stored bundles by vk."""
+        return self._bundles
 
     def _read(self, path: Path) -> None:
         """Read a bundle and its description. A damaged file is deleted."""

@@ -28,6 +28,7 @@ from grail.contract.description import (
     PaymentOut,
     Payout,
 )
+from grail.contract.keys.key_file import key_file
 from grail.contract.maps import compact, journal_bytes
 from grail.contract.maps.journal import Journal
 from grail.contract.maps.witness import Access
@@ -111,6 +112,7 @@ def _parsed(value: Any, bundle: Bundle) -> Description:
             digest=files.digest,
             vk=bundle.action(action).vk,
             _files=files,
+            key_file=key_file(bundle, action),
         )
     read = _Reader({**compiled}, journal, iter(accesses))
     classes = tuple(map(_read_class, coins))

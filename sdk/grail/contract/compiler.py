@@ -2,7 +2,7 @@
 
 The Groth16 keys are derived from a seed, so they are the same on every machine. Anybody who knows
 the seed can forge proofs. So the bundle marks its trusted setup as `single_party` (threat Z8 in
-docs/threats.md).
+docs/threats.md). `grail.contract.keys.zkeys` gives a compiled app the keys of a ceremony instead.
 
 Circuits and keys are cached on disk, so that later programs start faster. For the project's own
 apps, the cache key is a hash of all source files. Other apps may depend on files that the compiler
@@ -21,20 +21,18 @@ from pathlib import Path
 from grail import codec, native
 from grail.contract.action_spec import ActionSpec
 from grail.contract.key_cache import Cache
+from grail.contract.keys.key_file import DEVNET_SETUP as DEVNET_SETUP  # noqa: PLC0414 -- exports it
+from grail.contract.keys.key_file import KeyFile, ZkeyProver, seed_setup
 from grail.contract.zkapp import TracedAction, ZkApp, program_inputs, trace
 from grail.crypto.schnorr import tagged_hash
 from grail.display import Cell, Table
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect, Unsatisfied
-from grail.protocol.charms.bundle import Bundle, Setup
+from grail.protocol.charms.bundle import Bundle
 from grail.runtime.copying import Immutable
 from grail.runtime.old_names import old_names
 from grail.zk import groth16
 
 PACKAGE = Path(__file__).parents[1]
-
-DEVNET_SETUP = b"grail devnet setup 1"
-"""The seed of the devnet's keys. Everybody knows this seed and can forge proofs with it. Never use
-these keys for real money."""
 
 Private = Mapping[str, int | Sequence[int]]
 """Private inputs by name. The value is a list if the action declares several inputs under one name.
@@ -142,6 +140,7 @@ class CompiledCircuit(Immutable):
 
     - `facts`, `private`: the inputs' names, in order. Facts are numbers read from the transaction.
     - `free`: the facts that no constraint uses, each with the reason.
+    - `key_file`: the proving key from a ceremony, or None if the key is derived from a seed.
     """
 
     name: str
@@ -153,6 +152,7 @@ class CompiledCircuit(Immutable):
     digest: bytes
     vk: bytes
     _files: Files
+    key_file: KeyFile | None = None
 
     @cached_property
     def _circuit(self) -> tuple[bytes, bytes]:
@@ -175,12 +175,24 @@ class CompiledCircuit(Immutable):
 
     @property
     def pk(self) -> bytes:
-        """The proving key."""
-        return self._files.pk(self.r1cs)
+        """The proving key: a `.zkey` file if it comes from a ceremony."""
+        return self._files.pk(self.r1cs) if self.key_file is None else self.key_file.read()
+
+    @property
+    def is_loaded(self) -> bool:
+        """Whether the proving key is in memory."""
+        return "prover" in vars(self)
+
+    def load(self, zkey: bytes) -> None:
+        """Check and load the key of a ceremony. Raises `Incorrect` or `DecodeError`."""
+        assert self.key_file is not None  # keys from a seed have no file
+        vars(self)["prover"] = self.key_file.prover(zkey, self.r1cs, self.program)
 
     @cached_property
-    def prover(self) -> groth16.Prover:
-        """The circuit loaded for proving. A cached key that cannot be loaded is made anew."""
+    def prover(self) -> groth16.Prover | ZkeyProver:
+        """The circuit loaded for proving. A seed's cached key that is damaged is made anew."""
+        if self.key_file is not None:
+            return self.key_file.prover(self.pk, self.r1cs, self.program)
         try:
             return groth16.Prover(self.r1cs, self.pk, self.program)
         except DecodeError:
@@ -218,6 +230,7 @@ class CompiledApp(Table, Immutable):
 
     A `simulated` app, for tests, forges its proofs with the secrets of the trusted setup. Such a
     proof takes a millisecond, and every verifier accepts it. The constraints are still checked.
+    Nobody has the secrets of a ceremony, so its proofs are always real.
     """
 
     name: str
@@ -270,8 +283,9 @@ class CompiledApp(Table, Immutable):
         """
         circuit = self._circuit(action)
         inputs = circuit.inputs(digest, facts, private or {})
+        simulated = self.simulated and circuit.key_file is None
         try:
-            proved = (circuit.simulator if self.simulated else circuit.prover).prove(inputs)
+            proved = (circuit.simulator if simulated else circuit.prover).prove(inputs)
         except Unsatisfied as exc:
             failed = exc
         else:
@@ -337,15 +351,9 @@ def _compiled(spec: ActionSpec, files: Files) -> CompiledCircuit:
 
 
 def _bundle(app: type[ZkApp], vks: Mapping[str, bytes], seed: bytes) -> Bundle:
-    # there is no powers-of-tau file, so both hashes are made from the seed
-    setup = Setup(
-        ptau=tagged_hash("grail/setup/ptau", seed),
-        contributions=(tagged_hash("grail/setup/contribution", seed),),
-        single_party=True,
-    )
     kinds = {number: kind.described() for number, kind in app.kinds().items()}
     actions = {spec.number: replace(spec, vk=vks[spec.name]) for spec in app.actions()}
-    return Bundle(kinds, actions, setup, app.backed)
+    return Bundle(kinds, actions, seed_setup(seed), app.backed)
 
 
 # ---------------------------------------------------------------------- the compiled app on disk

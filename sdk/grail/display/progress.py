@@ -88,3 +88,34 @@ def showing(what: str, steps: int, *, shown: bool) -> Iterator[Step]:
         yield bar
     finally:
         bar.close()
+
+
+Transferred = Callable[[int, int], None]
+"""A function that is called with the bytes that are done, and with the bytes in total."""
+
+
+@contextmanager
+def transferring(what: str, *, shown: bool) -> Iterator[Transferred]:
+    """Show a progress bar for a download or an upload during the `with` block."""
+    readable_at = time.monotonic() + DELAY
+    cell = CellLine() if shown and "ipykernel" in sys.modules else None
+    bar: Any = None
+    if shown and sys.stderr.isatty():
+        from tqdm import tqdm
+
+        bar = tqdm(desc=what, leave=False, delay=DELAY, unit="B", unit_scale=True)
+
+    def progress(done: int, total: int) -> None:
+        if bar is not None:
+            bar.total = total
+            bar.update(done - bar.n)
+        if cell is not None and time.monotonic() >= readable_at:
+            filled = "█" * (20 * done // max(total, 1))
+            cell.say(f"{what}: {filled:░<20} {done / 1e6:.1f} of {total / 1e6:.1f} MB")
+
+    try:
+        yield progress
+    finally:
+        for each in (bar, cell):
+            if each is not None:
+                each.close()

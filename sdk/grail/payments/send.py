@@ -100,6 +100,7 @@ class _Call:
     operation: Operation
     intent: bytes
     step: Step
+    shown: bool = False
     cancel: bool = False  # whether the coins of other pending transactions may be spent
     warned: bool = False
     made: set[Txid] = field(default_factory=set)  # the transactions of its own attempts
@@ -144,7 +145,7 @@ async def send(
     intent = intent_of(operation.name, operation.identity, once)
     await lock_key(session, account.script, intent)
     with showing(operation.name, STEPS, shown=wallet.shown) as step:
-        call = _Call(session, account, wallet.shortlist, operation, intent, step)
+        call = _Call(session, account, wallet.shortlist, operation, intent, step, wallet.shown)
         if operation.app is None:
             return await _rebuilding_if_overtaken(call)
         return await _in_turn(call, [operation.app, *operation.other_apps], patience)
@@ -264,7 +265,9 @@ async def _attempt(call: _Call) -> Receipt | _Overtaken:
     built, job = await _build(call), None
     try:
         async with steps.reserve(session, built, intent, fee_limit, cancel=call.cancel):
-            job = await steps.prove(session, name, built, [account], intent=intent, step=step)
+            job = await steps.prove(
+                session, name, built, [account], intent=intent, step=step, shown=call.shown
+            )
             call.made.add(job.txid)
             await steps.store(session, job)
             tx, signatures = await steps.sign(session, job, step)

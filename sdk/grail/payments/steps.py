@@ -22,6 +22,7 @@ from grail.node.node_errors import least_fee
 from grail.payments import ancestor_fees, coin_selection
 from grail.payments.flow import flow_of
 from grail.payments.hints import KEPT_HINT, OUTDATED_HINT, REPEAT_HINT, ROOM_HINT, if_stopped
+from grail.payments.keys import files
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import SendContext, Step, no_progress
@@ -87,9 +88,14 @@ async def prove(
     *,
     intent: bytes,
     step: Step,
+    shown: bool = False,
 ) -> Outgoing:
-    """Make the proofs and the users' signatures. Raises `Unsatisfied` or `SpellIncorrect`."""
+    """Make the proofs and the users' signatures. Raises `Unsatisfied` or `SpellIncorrect`.
+
+    Missing proving keys are fetched first, with a progress bar if `shown` is set.
+    """
     step("prove")
+    await files.load(session, built.acts, shown=shown)
     proven = await anyio.to_thread.run_sync(built.prove)
     if proven.spell is not None and proven.check().quorum_inputs:
         request = await session.request(proven, *accounts)

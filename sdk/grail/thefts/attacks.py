@@ -18,6 +18,7 @@ from grail.client.deposits import PendingDeposit
 from grail.client.find_app import find_app
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
+from grail.payments.keys import files
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.requests.frames import Frame, vote_frame
@@ -54,10 +55,11 @@ async def _swap(
     private = {"amount": amount, "a_to_b": int(port.side(give) is Side.A)}
     method = app.description.method("swap")
     planned = app.plan(method, Arguments((), private), _purse(session, account))
-    return await _proven(planned.built)
+    return await _proven(session, planned.built)
 
 
-async def _proven(built: Assembled) -> Assembled:
+async def _proven(session: Session, built: Assembled) -> Assembled:
+    await files.load(session, built.acts)
     return await anyio.to_thread.run_sync(built.prove)
 
 
@@ -86,7 +88,7 @@ async def _peg_in(session: Session, pending: PendingDeposit) -> Assembled:
     await session.refresh()
     coin = session.ledger.coin(pending.coin.outpoint) or pending.coin
     built = draft_peg_in(session.context(), session.apps.zkbtc, pending.deposit, coin, session.rate)
-    return await _proven(built)
+    return await _proven(session, built)
 
 
 async def inflated_mint(session: Session, pending: PendingDeposit) -> Attack:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin.network import REGTEST
 from grail.client.deposits import PendingDeposit
 from grail.display import Cell, Html, Renderable, tag
@@ -17,6 +18,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InvalidInput, NodeError
 from grail.node.node import VERIFY_REJECTED
+from grail.payments.keys import files
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
@@ -129,6 +131,7 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
     if session.network.chain != REGTEST:
         raise InvalidInput("thefts can be tried only on networks of play money")
     await session.refresh()
+    await files.load_one(session, session.apps.zkbtc, SETTLE)
     purse = Purse(session.usable(thief.script), thief.script, session.rate)
     if isinstance(loot, PendingDeposit):
         what, built = _deposit(session, loot, purse, how)

@@ -21,6 +21,7 @@ from grail.display.user_input import as_given
 from grail.draft.assembled import Assembled
 from grail.errors import GrailError, InvalidInput
 from grail.payments.flow import squares
+from grail.payments.keys import files
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
@@ -117,6 +118,7 @@ async def spend_twice(session: Session, account: Account, pending: PendingDeposi
     replace(pending, coin=coin, tip=tip).check_served(tip + 1)
     context, app, rate = session.context(), session.apps.zkbtc, session.rate
     drafts = [draft_peg_in(context, app, pending.deposit, coin, rate + more) for more in (0, 1)]
+    await files.load(session, drafts[0].acts)
     both = [await anyio.to_thread.run_sync(draft.prove) for draft in drafts]
     requests = [await session.request(built) for built in both]
     frames = [vote_frame(request) for request in requests]

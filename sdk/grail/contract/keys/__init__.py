@@ -1,0 +1,1 @@
+"""Apps whose proving keys come from a ceremony, as `.zkey` files."""

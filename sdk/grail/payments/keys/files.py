@@ -1,0 +1,57 @@
+"""Fetches the proving keys of a ceremony from the operators' hosts, before a wallet proves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+import anyio
+
+from grail.contract.compiler import CompiledApp
+from grail.draft.assembled import Act
+from grail.errors import Unavailable
+from grail.payments.send_context import SendContext
+from grail.protocol.requests.files import MAX_FILE
+from grail.quorum import files
+
+DROPPED_HINT = (
+    "if hosts are down, try again later. If they have dropped the key, the app's author or any "
+    "user who has it can send it again: `grail app keys APP --send`"
+)
+
+
+async def load(session: SendContext, acts: Iterable[Act], *, shown: bool = False) -> None:
+    """Load the proving keys of these actions, and fetch those that this machine lacks.
+
+    Raises `Unavailable` if no host has a key, and `Incorrect` if a key is not for its circuit.
+    """
+    for act in acts:
+        await load_one(session, act.app, act.action, shown=shown)
+
+
+async def load_one(
+    session: SendContext, app: CompiledApp, action: str, *, shown: bool = False
+) -> None:
+    """Load one action's proving key. See `load`."""
+    circuit = app.circuits[action]
+    if circuit.key_file is not None and not circuit.is_loaded:
+        raw = await read(session, app, action, shown=shown)
+        await anyio.to_thread.run_sync(circuit.load, raw)
+
+
+async def read(session: SendContext, app: CompiledApp, action: str, *, shown: bool) -> bytes:
+    """Return an action's `.zkey`, from this machine or from a host. Raises `Unavailable`."""
+    circuit = app.circuits[action]
+    assert circuit.key_file is not None  # keys from the seed have no file
+    if (raw := await anyio.to_thread.run_sync(circuit.key_file.find)) is not None:
+        return raw
+    # A key has 320 bytes for each wire, 64 for each row of a domain that is less than twice the
+    # constraints, 44 for each term (36 in the constraint system), and its list of contributions.
+    most = 320 * circuit.wires + 128 * circuit.constraints + 2 * len(circuit.r1cs) + 4_000_000
+    hosts = session.ranked(session.context().roster.keys)
+    what = f"the proving key of {app.name}.{action}"
+    try:
+        digest = circuit.key_file.named()
+        return await files.fetch(digest, hosts, most=min(most, MAX_FILE), what=what, shown=shown)
+    except Unavailable as exc:
+        exc.hint = DROPPED_HINT
+        raise

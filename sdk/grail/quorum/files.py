@@ -1,0 +1,138 @@
+"""Downloads files from the operators' hosts by their SHA-256, and uploads apps' proving keys.
+
+One honest host is enough: the hash of each file is checked, and a host that is dead, slow or wrong
+is passed over.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import secrets
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from random import SystemRandom
+
+import anyio
+
+from grail.display.progress import Transferred, transferring
+from grail.errors import GrailError, Incorrect, TooLarge, Unavailable
+from grail.protocol.requests import files
+from grail.protocol.requests.files import MAX_FILE, PIECE, UPLOAD_ID, Upload
+from grail.quorum.transport import HostTransport
+from grail.storage.hashed_files import HashedFiles, user_files
+
+SECONDS = (3.0, 30.0)
+"""Timeout for a piece in the first and in the second pass over the hosts. The second pass serves a
+user whose own connection is slow."""
+
+
+@dataclass
+class _Download:
+    """What one host has sent of a file. Pieces of different hosts are never mixed."""
+
+    host: int
+    size: int | None = None
+    data: bytearray = field(default_factory=bytearray)
+
+
+async def fetch(
+    digest: bytes,
+    hosts: HostTransport,
+    *,
+    most: int = MAX_FILE,
+    what: str = "a file",
+    shown: bool = False,
+    cache: HashedFiles | None = None,
+) -> bytes:
+    """Return the file with this SHA-256, from the cache or from any host that has it.
+
+    A host is passed over if it announces more than `most` bytes. `what` names the file in errors
+    and in the progress bar, which `shown` turns on. The file is stored in `cache`, by default the
+    user's, unless that cannot be written. Raises `Unavailable` with each host's fault.
+    """
+    cache = cache or user_files()
+    if (raw := await anyio.to_thread.run_sync(cache.get, digest)) is not None:
+        return raw
+    left = [_Download(host) for host in range(len(hosts.hosts))]
+    SystemRandom().shuffle(left)  # spreads the load
+    faults: dict[int, str] = {}
+    with transferring(what, shown=shown) as progress:
+        for seconds in SECONDS:
+            now, left = left, []
+            for download in now:
+                try:
+                    raw = await _download(
+                        download, digest, hosts, most=most, seconds=seconds, progress=progress
+                    )
+                except TimeoutError:
+                    faults[download.host] = f"no piece within {seconds:g} s"
+                    left.append(download)
+                except GrailError as exc:
+                    faults[download.host] = str(exc)
+                    download.data.clear()
+                else:
+                    with contextlib.suppress(GrailError):
+                        await anyio.to_thread.run_sync(cache.put, raw)
+                    return raw
+    raise Unavailable(
+        f"no operator's host delivers {what} (SHA-256 {digest.hex()}): {told(hosts, faults)}",
+        hint="try again later",
+    )
+
+
+async def _download(
+    download: _Download,
+    digest: bytes,
+    hosts: HostTransport,
+    *,
+    most: int,
+    seconds: float,
+    progress: Transferred,
+) -> bytes:
+    data = download.data
+    while download.size is None or len(data) < download.size:
+        with anyio.fail_after(seconds):
+            body = await hosts.post(download.host, files.ASK, files.ask(digest, len(data)))
+        piece = files.read_answer(body, len(data))
+        if piece is None:
+            raise Unavailable("it does not have the file")
+        if piece.size > most:
+            raise TooLarge(f"it announces {piece.size:,} bytes, expected at most {most:,}")
+        download.size = piece.size
+        data += piece.data
+        progress(len(data), piece.size)
+    if hashlib.sha256(data).digest() != digest:
+        raise Incorrect("it sends a file with another hash")
+    return bytes(data)
+
+
+def told(hosts: HostTransport, faults: dict[int, str]) -> str:
+    """Return the hosts' faults as one line. Hosts with the same fault are named together."""
+    urls: dict[str, list[str]] = {}
+    for host, fault in sorted(faults.items()):
+        url = hosts.hosts[host].url
+        urls.setdefault(fault.removeprefix(f"host {url}: "), []).append(url)
+    return "; ".join(f"{', '.join(each)}: {fault}" for fault, each in urls.items()) or "no host"
+
+
+async def has(digest: bytes, hosts: HostTransport, host: int) -> bool:
+    """Whether a host says that it has a file. Raises `GrailError` and `TimeoutError`."""
+    with anyio.fail_after(SECONDS[0]):
+        body = await hosts.post(host, files.ASK, files.ask(digest, MAX_FILE))
+    return files.read_answer(body, MAX_FILE) is not None
+
+
+async def send(
+    vk: bytes, raw: bytes, hosts: HostTransport, host: int, sent: Callable[[int], None]
+) -> None:
+    """Upload a proving key of the app with this vk to a host that has the app's bundle.
+
+    `sent` gets the length of each piece. Raises `GrailError` and `TimeoutError`.
+    """
+    id_, digest = secrets.token_bytes(UPLOAD_ID), hashlib.sha256(raw).digest()
+    for offset in range(0, len(raw), PIECE):
+        upload = Upload(id_, vk, digest, len(raw), offset, raw[offset : offset + PIECE])
+        with anyio.fail_after(SECONDS[-1]):
+            await hosts.post(host, files.KEEP, files.keep(upload))
+        sent(len(upload.data))
