@@ -42,6 +42,7 @@ from grail.protocol.roster.state import RosterState
 from grail.protocol.roster.texts import REMEMBERED, RosterTexts
 from grail.protocol.rounds.messages import BestHeader, Digest
 from grail.types import XOnlyKey
+from grail.wire import read, written
 from grail_enclave.state.dates import Dates
 from grail_enclave.state.records import Records
 
@@ -50,6 +51,10 @@ TEXT: Final = b"text"
 
 NEXT_TEXTS: Final = b"next texts"
 """Name of the stored record with the texts that the operator has proposed for the next roster."""
+
+MET: Final = b"met"
+"""Name of the stored record with the expected keys that this enclave has met as new keys, and the
+digest of the roster text at that time."""
 
 MAX_TALKS: Final = 16
 """Maximum number of peers with which one `tick` begins to exchange heartbeats."""
@@ -97,6 +102,8 @@ class AttestedPeers:
         ground = SigningDomain(configuration.network.id, configuration.digest)
         self._pulse = LivenessTracker(ground, key.public, clock)
         self._expected: frozenset[XOnlyKey] = frozenset()
+        met = records.get(MET)
+        self._met = (b"", ()) if met is None else read(tuple[bytes, Keys], decode(met), "met")
         # Random, so that no host can predict which peers this enclave talks to.
         self._draw = secrets.SystemRandom()
 
@@ -132,9 +139,17 @@ class AttestedPeers:
         alone gives no vote. Before the first roster, at most `MAX_MEMBERS` keys that nobody
         announced may have links. Announced keys do not count towards this limit, so an attacker who
         connects with many new keys cannot lock them out (threat R10).
+
+        A key that was restored from a store must have a seat, or this enclave must have met it as a
+        new key since the last change of the roster. So founders and newcomers may restart.
         """
         newest, key = self._texts.newest, peer.key
-        if peer.restored and (newest is None or key not in newest.keys):
+        text = b"" if newest is None else newest.text
+        met = self._met[1] if self._met[0] == text else ()
+        if not peer.restored and key in self._expected and key not in met:
+            self._met = text, (*(each for each in met if each in self._expected), key)
+            self._records.put(MET, encode(written(self._met)))
+        if peer.restored and key not in met and (newest is None or key not in newest.keys):
             # Somebody who stole a stored key must not get a new seat with it.
             raise Refused(
                 "NotMember",
@@ -162,6 +177,7 @@ class AttestedPeers:
     def expect(self, keys: Keys) -> None:
         """Let these keys have links before they have a seat. Replaces the keys of earlier calls."""
         self._expected = frozenset(keys)
+        self._board.sweep()  # admits the open links again, and so meets their keys
 
     @property
     def linked(self) -> frozenset[XOnlyKey]:

@@ -31,6 +31,8 @@ from grail.protocol.requests.key_frames import (
     Packets,
     SignedFirst,
     dealing_digest,
+    packet_digest,
+    session_digest,
 )
 from grail.runtime.copying import copied
 from grail.types import XOnlyKey
@@ -200,23 +202,19 @@ class GroupKeys:
                 "a different first message in this enclave's seat",
                 "the message that this enclave made for this key generation",
             )
-        session = schnorr.tagged_hash(
-            "grail/key/session/1", self._network + encode([said.first for said in firsts])
-        )
-        self._ceremony = replace(ceremony, session=session)
-        if ceremony.dealing is None:
-            return [b""]
+        session = session_digest(self._network, [said.first for said in firsts])
         others = {
             seat: said.first for seat, said in enumerate(firsts, start=1) if seat != ceremony.seat
         }
         try:
-            packets = ceremony.dealing.deal(others, session)
+            packets = {} if ceremony.dealing is None else ceremony.dealing.deal(others, session)
         except Incorrect as exc:
             raise _invalid(
                 str(exc), "as many commitments as the quorum, and a proof of knowledge"
             ) from exc
+        self._ceremony = replace(ceremony, session=session)
         signed = {
-            seat: self._key.sign(_packet_digest(session, ceremony.seat, seat, packet)) + packet
+            seat: self._key.sign(packet_digest(session, ceremony.seat, seat, packet)) + packet
             for seat, packet in packets.items()
         }
         return [signed.get(seat, b"") for seat in range(1, len(firsts) + 1)]
@@ -498,7 +496,7 @@ def _deal(share: Share, joined: Mapping[int, bytes], quorum: int, session: bytes
 def _signed_packet(ceremony: _Ceremony, sender: int, signed: bytes) -> bytes:
     """Verify the sender's signature, and return the encrypted part. Raises `Refused` KeyInvalid."""
     signature, packet = signed[:64], signed[64:]
-    digest = _packet_digest(ceremony.session, sender, ceremony.seat, packet)
+    digest = packet_digest(ceremony.session, sender, ceremony.seat, packet)
     try:
         schnorr.verify(ceremony.terms.keys[sender - 1], digest, signature)
     except Incorrect as exc:
@@ -508,10 +506,6 @@ def _signed_packet(ceremony: _Ceremony, sender: int, signed: bytes) -> bytes:
             "the same first messages for all; begin again, with other hosts if it repeats",
         ) from exc
     return packet
-
-
-def _packet_digest(session: bytes, sender: int, receiver: int, packet: bytes) -> bytes:
-    return schnorr.tagged_hash("grail/key/packet/1", session + encode([sender, receiver, packet]))
 
 
 def _check_dealers(now: KeyTerms, before: GroupKey) -> None:

@@ -17,7 +17,7 @@ from grail.protocol.rounds.messages import MAX_OPERATORS
 from grail.wire import U32, Max, Serializable
 
 MAX_STATEMENT: Final = 32_768
-"""Maximum number of bytes. A founder's statement has under 20,000 with the most operators."""
+"""Maximum number of bytes. This is enough for the most operators."""
 
 Points = Annotated[bytes, Max(4_096)]
 """A first message or a group key. Both have at most one point for each operator."""
@@ -46,6 +46,7 @@ class Statement(Serializable):
     - `agreed`: the digest of the next roster's text, once the operator has agreed to it.
     - `next_signature`: a newcomer's signature of that roster.
 
+    `unlinked` has the keys of founders or newcomers to which the enclave still lacks a link.
     `restarted` says that the enclave has restarted with a stored key that has no seat yet. Only
     enclaves that met this key before the restart still link with it.
     """
@@ -61,6 +62,7 @@ class Statement(Serializable):
     founded: bool = False
     agreed: MaybeDigest = b""
     next_signature: MaybeSignature = field(default=b"", repr=False)
+    unlinked: Keys = field(default=(), repr=False)
     restarted: bool = False
 
     def serialize(self) -> bytes:
@@ -70,4 +72,4 @@ class Statement(Serializable):
     @classmethod
     def parse(cls, raw: bytes) -> Self:
         """Decode a statement. Raises `DecodeError` or `InvalidInput`."""
-        return cls.from_fields(decode(raw, max_bytes=MAX_STATEMENT, max_items=256, max_depth=3))
+        return cls.from_fields(decode(raw, max_bytes=MAX_STATEMENT, max_items=320, max_depth=3))

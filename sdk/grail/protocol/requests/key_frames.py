@@ -208,6 +208,16 @@ def carried_frame(carrier: XOnlyKey, signature: bytes, frame: Frame) -> Frame:
     return Frame(KEY_CARRIED, [bytes(carrier), signature, frame.kind, frame.body])
 
 
+def session_digest(network: bytes, firsts: Sequence[bytes]) -> bytes:
+    """Return H("grail/key/session/1", NET || [first..]), which identifies a key generation."""
+    return tagged_hash("grail/key/session/1", network + encode(list(firsts)))
+
+
+def packet_digest(session: bytes, sender: int, receiver: int, packet: bytes) -> bytes:
+    """Return the digest that a member signs for its encrypted part. Members are given by seat."""
+    return tagged_hash("grail/key/packet/1", session + encode([sender, receiver, packet]))
+
+
 def read_packets(body: Any) -> tuple[bytes, ...]:
     """Read the body of key/finish, or the answer to key/deal. Raises `DecodeError`."""
     return read(Packets, body, "packets")

@@ -1,0 +1,111 @@
+"""A wallet's part in founding a network: the configuration, and the deploy of zkBTC.
+
+The configuration names one coin, the *grail outpoint*. The deploy spends this coin, and creates the
+Grail NFT with the first roster. The hosts find the deploy on the chain, and show it to their
+enclaves once it is `k` blocks deep.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import anyio
+
+from grail.apps.zkbtc.deploy import draft_deploy
+from grail.apps.zkbtc.roster import check_provable
+from grail.bitcoin.addresses import Roster
+from grail.bitcoin.network import Chain, Network
+from grail.bitcoin.tx import Tx
+from grail.contract.compiler import CompiledApp
+from grail.draft.draft import Purse
+from grail.errors import InvalidInput
+from grail.node.node import Node
+from grail.node.own_node import pinned_header
+from grail.protocol.requests.attesting import Attesting
+from grail.protocol.requests.configuration import Configuration
+from grail.types import OutPoint, TxOut
+from grail.wallet.account import Account
+from grail.wallet.coins import Coin
+
+FEE_RATE = 2
+"""Default fee rate of the deploy in sat/vB."""
+
+
+@dataclass(frozen=True, slots=True)
+class Deployed:
+    """The deploy transaction, its fee, and its proof's number of constraints and proving time."""
+
+    tx: Tx
+    fee: int
+    constraints: int
+    proving_seconds: float
+
+
+async def configure(
+    node: Node,
+    chain: Chain,
+    coin: OutPoint,
+    zkbtc_vk: bytes,
+    *,
+    operators: int,
+    quorum: int,
+    k: int | None = None,
+    single_party: bool = False,
+    attesting: Attesting | None = None,
+) -> Configuration:
+    """Return the configuration of a new network, whose deploy will spend `coin`.
+
+    Enclaves can check only transactions in blocks after the pinned header, and they must check the
+    coin. So this pins the last possible header below the coin's block. The coin may be unconfirmed.
+    Raises `InvalidInput` for a spent coin or an impossible quorum.
+    """
+    check_provable(operators, quorum)
+    return Configuration(
+        Network(chain, coin) if k is None else Network(chain, coin, k=k),
+        await pinned_header(node, chain, coin),
+        zkbtc_vk,
+        operators=operators,
+        quorum=quorum,
+        single_party=single_party,
+        attesting=attesting,
+    )
+
+
+async def publish_deploy(
+    node: Node,
+    configuration: Configuration,
+    app: CompiledApp,
+    roster: Roster,
+    account: Account,
+    *,
+    fee_rate: int = FEE_RATE,
+) -> Deployed:
+    """Prove, sign and send the deploy. This does not wait for a block.
+
+    `app` is zkBTC, and `account` owns the grail outpoint, which also pays the fee. Raises
+    `InvalidInput` if that coin is spent or another account's, or if `app` has other keys.
+    """
+    outpoint = configuration.network.grail_outpoint
+    held = await node.gettxout(outpoint)
+    if held is None:
+        raise InvalidInput(f"the grail outpoint {outpoint} is spent: zkBTC is deployed already")
+    if held.script != account.script:
+        raise InvalidInput(
+            f"the grail outpoint {outpoint} does not belong to {account.address}",
+            hint="publish with the wallet whose coin the configuration names",
+        )
+    if app.vk != configuration.zkbtc_vk:
+        raise InvalidInput(
+            f"zkBTC has the vk {app.vk.hex()}, expected {configuration.zkbtc_vk.hex()}",
+            hint="use the proving keys that the network was configured with",
+        )
+    coin = Coin(outpoint, TxOut(held.sats, held.script))
+    height = await node.getblockcount() + 1
+    purse = Purse((), account.script, fee_rate)
+    draft = draft_deploy(configuration.network, app, roster, coin, purse, height=height)
+    # This runs in a thread, because proving would block the event loop.
+    proven = await anyio.to_thread.run_sync(draft.prove)
+    proven.check()
+    tx = proven.signed_by(account)
+    await node.sendrawtransaction(tx.serialize())
+    return Deployed(tx, proven.fee, proven.constraints, proven.proving_seconds)
