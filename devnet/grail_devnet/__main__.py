@@ -42,6 +42,8 @@ def main() -> int:
     parser.add_argument("--replicas", type=int, default=1)
     parser.add_argument("--zones", type=int, default=ZONES)
     parser.add_argument("--node-port", type=int)
+    parser.add_argument("--node", action="store_true", help="read a node's URL from stdin")
+    parser.add_argument("--cookie")
     parser.add_argument("--block-time", type=float)
     parser.add_argument("--no-deploy", dest="deploy", action="store_false")
     parser.add_argument("--rogue", help="the operator that runs a faulty build")
@@ -50,6 +52,7 @@ def main() -> int:
     parser.add_argument("--again", action="store_true", help="continue a stopped network")
     parser.add_argument("--upgrade", action="store_true", help="upgrade enclaves after the start")
     given = vars(parser.parse_args())
+    given["node"] = sys.stdin.read() if given["node"] else None
     name, folder = given.pop("name"), given.pop("folder")
     salvage, again, upgrade = (given.pop(each) for each in ("salvage", "again", "upgrade"))
     begin: Callable[..., Devnet] = Devnet.salvage if salvage else Devnet.start if again else Devnet

@@ -28,6 +28,7 @@ from grail.display.progress import showing
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.node import Node, NodeSync
+from grail.node.own_node import is_on_own_node
 from grail.protocol.attestation.attested import MEASURED
 from grail.protocol.attestation.builds import read_build
 from grail.protocol.attestation.pcr import CONFIGURATION, measured
@@ -56,6 +57,7 @@ from grail_devnet.image.changed import copied
 from grail_devnet.image.launch import removed
 from grail_devnet.image.measure import measure
 from grail_devnet.network import clusters, miner, partitions, reverting, saved_states, status
+from grail_devnet.network.ending import detach, end
 from grail_devnet.network.equivocator import Equivocated, equivocate
 from grail_devnet.network.impostor import CHANGED, TurnedAway, attempt
 from grail_devnet.network.launcher import believe, disbelieve, policy
@@ -76,6 +78,7 @@ from grail_devnet.network.state import (
 from grail_devnet.network.state_lock import locked
 from grail_devnet.network.status import Status
 from grail_devnet.network.upgrade import Upgrade, installed
+from grail_devnet.network.users_node import UsersNode, refuse
 
 LINE = b"# another build\n"
 """The line that `accept_build()` appends to a file, once more for each new build."""
@@ -113,6 +116,8 @@ class Devnet(Renderable):
         zones: int = ZONES,
         containers: bool = False,
         block_time: float | None = None,
+        node: str | None = None,
+        cookie: Path | str | None = None,
     ) -> None:
         """Start a network, and return when it can sign.
 
@@ -124,6 +129,8 @@ class Devnet(Renderable):
           operator works as long as one of them works.
         - `containers`: run the node, the hosts and the enclaves in containers on this machine.
         - `block_time`: mine a block at this interval in seconds.
+        - `node`, `cookie`: the URL of your own regtest node, and the file with its cookie or with
+          USER:PASSWORD. The devnet mines blocks there, but never stops or rewinds the node.
         - `daemon`: this process only runs the network, so `down()` may end the process, too.
         - `successor_vk`: has no effect any more.
 
@@ -141,8 +148,11 @@ class Devnet(Renderable):
         if folder is None:
             clear_unnamed(networks_folder())
         name = name or f"py-{os.getpid()}-{secrets.token_hex(3)}"
-        plan = Plan(operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones)
         path = folder or folder_of(name)
+        theirs = UsersNode.of(
+            node, cookie, path, node_port=node_port, bitcoind=bitcoind, containers=containers
+        )
+        plan = Plan(operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, theirs)
         if kept := saved_states.set_aside(path):
             notebook.note(kept)
         self._claim = claim = Claim.take(path, daemon=daemon)
@@ -153,7 +163,7 @@ class Devnet(Renderable):
             raise
         self._portal, self._nodes = Portal(), list[Node]()
         self._end: Callable[[], object] = weakref.finalize(
-            self, _end, claim, backend, self._portal, self._nodes
+            self, end, claim, backend, self._portal, self._nodes
         )
         try:
             with showing("devnet", plan.operators + 7, shown=progress is None) as bar:
@@ -262,7 +272,7 @@ class Devnet(Renderable):
         self._claim = claim = Claim.take(path, daemon=daemon, keep=True)
         self._portal, self._nodes = Portal(), []
         backend = backends.attach(claim.folder.path)
-        self._end = weakref.finalize(self, _end, claim, backend, self._portal, self._nodes)
+        self._end = weakref.finalize(self, end, claim, backend, self._portal, self._nodes)
         try:
             manager = (os.getpid(), start_time(os.getpid()) or 0)
             say = progress or (lambda _: None)
@@ -297,7 +307,7 @@ class Devnet(Renderable):
     def _attach(self, file: NetworkFile) -> None:
         self._portal, self._nodes = Portal(), []
         backend = backends.attach(file.folder)
-        self._end = weakref.finalize(self, _detach, backend, self._portal, self._nodes)
+        self._end = weakref.finalize(self, detach, backend, self._portal, self._nodes)
         self._open(file, backend)
 
     def _title(self) -> str:
@@ -671,6 +681,7 @@ class Devnet(Renderable):
         state with this name is replaced. Returns the folder of the saved state. Raises
         `InvalidInput` and `Unavailable`.
         """
+        refuse(self.folder.path, "saving a state")
         with locked(self.folder.path):
             self._portal.call(bitcoind_process.save_mempool, self.node.inner)
             own = self.running_here(self.folder.path)
@@ -738,7 +749,7 @@ class Devnet(Renderable):
         ended.
         """
         if self._managed_here:
-            if self._nodes:
+            if self._nodes and not is_on_own_node(self.folder.path):
                 self._portal.call(bitcoind_process.save_mempool, self.node.inner)
             self._claim.kept = self._claim.stopped = True
             self._end()
@@ -774,24 +785,3 @@ class Devnet(Renderable):
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-
-def _end(claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
-    """End a network of this process. This also runs when its `Devnet` is garbage collected."""
-    try:
-        _disconnect(portal, nodes)  # first, so that an interrupted start starts nothing more
-        backend.stop()
-    finally:
-        backend.close()
-        claim.release()
-
-
-def _detach(backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
-    _disconnect(portal, nodes)
-    backend.close()
-
-
-def _disconnect(portal: Portal, nodes: list[Node]) -> None:
-    while nodes:
-        portal.call(nodes.pop().aclose)
-    portal.close()

@@ -39,13 +39,13 @@ def attach(name: str | None) -> Devnet:
     return Devnet.attach(name)
 
 
-def run_manager(name: str, *options: str, steps: int, as_json: bool) -> None:
+def run_manager(name: str, *options: str, steps: int, as_json: bool, secret: str = "") -> None:
     """Start a manager in the background, and show its progress until its network is ready."""
     from grail.display.progress import showing
     from grail_devnet.network.daemon import start_daemon
 
     with showing("devnet", steps, shown=sys.stderr.isatty()) as bar:
-        start_daemon(name, options, bar if sys.stderr.isatty() or as_json else say)
+        start_daemon(name, options, bar if sys.stderr.isatty() or as_json else say, secret)
 
 
 def say(step: str) -> None:

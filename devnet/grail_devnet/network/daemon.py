@@ -13,17 +13,25 @@ from grail.errors import InvalidInput, NodeUnfit, TooNew, Unavailable
 from grail_devnet.backend.processes import python
 
 
-def start_daemon(name: str, options: Sequence[str], progress: Callable[[str], None]) -> None:
-    """Run `python -m grail_devnet`, and return when its network is ready. Raises its error."""
+def start_daemon(
+    name: str, options: Sequence[str], progress: Callable[[str], None], secret: str = ""
+) -> None:
+    """Run `python -m grail_devnet`, and return when its network is ready. Raises its error.
+
+    `secret` goes to its standard input, because other users can read a command line.
+    """
     with subprocess.Popen(
         python("grail_devnet", "--name", name, *options),
-        stdin=subprocess.DEVNULL,
+        stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         start_new_session=True,
         text=True,
     ) as manager:
         try:
+            assert manager.stdin is not None
+            with contextlib.suppress(BrokenPipeError), manager.stdin:
+                manager.stdin.write(secret)
             # The caller needs this module afterwards. Import it while the manager starts.
             import_module("grail_devnet.devnet")
             _follow(manager, progress)

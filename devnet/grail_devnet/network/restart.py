@@ -21,6 +21,7 @@ import anyio
 
 from grail.errors import GrailError, InvalidInput, NodeError, Unavailable
 from grail.node.node import Node
+from grail.node.own_node import is_on_own_node
 from grail.payments.records import Sent
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import STATUS, Frame, Status
@@ -35,7 +36,7 @@ from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
 from grail_devnet.bootstrap.zones import nodes_of, operator_of
 from grail_devnet.image.measure import APPLICATION
-from grail_devnet.network import clusters
+from grail_devnet.network import clusters, users_node
 from grail_devnet.network.host_settings import tell_hosts
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
@@ -183,8 +184,16 @@ async def _listening(backend: ProcessBackend, name: str, url: str) -> None:
 async def _start_old_node(
     file: NetworkFile, backend: ProcessBackend, binary: Path | None, progress: Progress
 ) -> None:
-    """Start the Bitcoin node of a network that ended, with the same URL and chain as before."""
+    """Start the Bitcoin node of a network that ended, with the same URL and chain as before.
+
+    The user's node is only examined.
+    """
     progress(bitcoind_process.NAME)
+    if is_on_own_node(file.folder):
+        async with Node(file.node_url, file.node_cookie) as node:
+            await users_node.check_again(file, node)
+            await _send_waiting(file, node)
+        return
     if binary is None:
         binary = await anyio.to_thread.run_sync(backend.node_binary, progress)
     port, folder = int(file.node_url.rpartition(":")[2]), StateFolder(file.folder)
@@ -243,7 +252,8 @@ async def resume(
             hint="an earlier version made it; open its chain and wallets with: "
             f"grail devnet salvage --name {old.name}",
         )
-    urls = [old.node_url, *(operator.url for operator in old.operators)]
+    urls = [operator.url for operator in old.operators]
+    urls += [] if is_on_own_node(old.folder) else [old.node_url]
     taken = [url for url in urls if bitcoind_process.is_taken(int(url.rpartition(":")[2]))]
     with bitcoind_process.free_ports(1 + len(taken)) as (key_port, *ports):
         moved = dict(zip(taken, (f"http://127.0.0.1:{port}" for port in ports), strict=True))
@@ -287,7 +297,8 @@ async def salvage(
     When this returns, wallets can be opened. Raises `Unavailable`.
     """
     with bitcoind_process.free_ports(1) as (port,):
-        file = replace(old, node_url=f"http://127.0.0.1:{port}", manager=manager)
+        url = old.node_url if is_on_own_node(old.folder) else f"http://127.0.0.1:{port}"
+        file = replace(old, node_url=url, manager=manager)
         await _start_old_node(file, backend, binary, progress)
     file.save()
     return file

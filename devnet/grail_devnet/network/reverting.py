@@ -15,7 +15,7 @@ from grail.storage import network_file
 from grail.storage.network_file import NetworkFile
 from grail_devnet.backend import backends
 from grail_devnet.backend.processes import ProcessBackend
-from grail_devnet.network import saved_states
+from grail_devnet.network import saved_states, users_node
 from grail_devnet.network.daemon import start_daemon
 from grail_devnet.network.state import StateFolder, stop_manager
 
@@ -31,7 +31,8 @@ def save(network: Path, name: str, own: ProcessBackend | None) -> Path:
 
 
 def check(folder: StateFolder) -> None:
-    """Raise `NotOnThisNetwork` unless this process or a daemon runs the devnet."""
+    """Raise `NotOnThisNetwork` unless this process or a daemon runs the devnet and its node."""
+    users_node.refuse(folder.path, "returning to a state")
     manager = folder.manager()
     if manager is not None and not manager.daemon and not folder.is_ours:
         raise NotOnThisNetwork(

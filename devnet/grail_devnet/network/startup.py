@@ -29,14 +29,16 @@ from grail_devnet.backend import bitcoind_process
 from grail_devnet.backend.fork_server import Hosted
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bootstrap import genesis
-from grail_devnet.bootstrap.faucet import COINS, MATURITY, Faucet
+from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.bootstrap.genesis import operator_name
 from grail_devnet.bootstrap.zones import ZONES, check, nodes_of, zones_of
+from grail_devnet.network import users_node
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.host_settings import tell_hosts, write_settings
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.state import StateFolder
+from grail_devnet.network.users_node import UsersNode
 
 READY_SECONDS = 240.0
 """Timeout in seconds until all operators answer. On two processors, 8 to 30 s are usual."""
@@ -51,6 +53,7 @@ class Plan:
     - `deploy`: whether to deploy zkBTC. Without the deploy, the network has only a roster.
     - `rogue`: name of an operator that runs a faulty build. The network accepts this build too.
     - `replicas`, `zones`: each operator has `replicas` enclaves, in different data centres.
+    - `node`: the user's Bitcoin node. Without it, the network starts its own.
 
     Raises `InvalidInput`.
     """
@@ -63,6 +66,7 @@ class Plan:
     rogue: str | None = None
     replicas: int = 1
     zones: int = ZONES
+    node: UsersNode | None = None
 
     def __post_init__(self) -> None:
         """Check the number of zones, the port, and the name of the rogue. Raises `InvalidInput`."""
@@ -120,13 +124,13 @@ class Started:
         if self.plan.node_port is not None:
             node_port = self.plan.node_port
             bitcoind_process.check_port(node_port)
-        url = f"http://127.0.0.1:{node_port}"
-        async with Node(url, bitcoind_process.cookie(self.folder.node)) as node:
+        place = f"http://127.0.0.1:{node_port}", bitcoind_process.cookie(self.folder.node)
+        if self.plan.node is not None:
+            place = self.plan.node.keep(self.folder.path)
+        async with Node(*place) as node:
             self.progress("bitcoind")
-            binary = self.plan.bitcoind
-            if binary is None:
-                binary = await anyio.to_thread.run_sync(self.backend.node_binary, self.progress)
-            app, faucet, launcher = await self._node_app_and_image(node, binary, node_port)
+            binary = await self._start_node(node, node_port)
+            app, faucet, launcher = await self._node_app_and_image(node, binary)
             configuration = await genesis.configure(
                 faucet, app, self.plan.operators, self.plan.quorum, launcher.attesting()
             )
@@ -152,14 +156,24 @@ class Started:
             file.save()
         return file
 
-    async def _node_app_and_image(
-        self, node: Node, binary: Path, port: int
-    ) -> tuple[CompiledApp, Faucet, Launcher]:
-        """Start bitcoind, compile zkBTC and make the enclaves' image at the same time."""
+    async def _start_node(self, node: Node, port: int) -> Path | None:
+        """Start bitcoind, and return its path. The user's node is only examined."""
+        if self.plan.node is not None:
+            await users_node.check(node)
+            return None
+        binary = self.plan.bitcoind
+        if binary is None:
+            binary = await anyio.to_thread.run_sync(self.backend.node_binary, self.progress)
         self.backend.start(
             bitcoind_process.NAME,
             {"bitcoind": bitcoind_process.command(binary, self.folder.node, port)},
         )
+        return binary
+
+    async def _node_app_and_image(
+        self, node: Node, binary: Path | None
+    ) -> tuple[CompiledApp, Faucet, Launcher]:
+        """Mine coins, compile zkBTC and make the enclaves' image at the same time."""
         self.backend.prepare_hosts()
         preparing = asyncio.create_task(
             anyio.to_thread.run_sync(Launcher.prepare, self.folder, self.plan.rogue)
@@ -183,14 +197,12 @@ class Started:
             self.progress(f"enclaves are not isolated from this machine: {lack}")
         return app, faucet, launcher
 
-    async def _coins(self, node: Node, binary: Path) -> Faucet:
-        await bitcoind_process.wait_until_up(node, self.backend)
+    async def _coins(self, node: Node, binary: Path | None) -> Faucet:
+        if binary is not None:
+            await bitcoind_process.wait_until_up(node, self.backend)
+            await bitcoind_process.check_fit(node, binary)
         self.progress("coins")
-        faucet = Faucet.create(node, self.folder.path)
-        await faucet.mine(MATURITY + COINS)
-        coin = (await faucet.coins())[0]
-        await bitcoind_process.check_fit(node, binary, faucet.account, coin)
-        return faucet
+        return await users_node.new_faucet(node, self.folder.path, self.progress)
 
     async def _operators(self, node: Node, ports: list[int], launcher: Launcher) -> list[Status]:
         """Start all operators, and return their status when all of them answer."""

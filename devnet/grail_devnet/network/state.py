@@ -11,6 +11,7 @@
     sandbox.json         the parts of the enclaves' sandbox that this machine lacks
     containers.json      the containers' image, if operators are containers
     block-time           the seconds between two blocks, if the devnet mines by itself
+    own-node             marks a devnet on the user's node; node.login may have its password
     image/               the files that enclaves run, read-only
     image-2/ ..          other builds that the operators accepted, and their PCRs in image-2.json
     rogue/               the files of a deliberately faulty build (`grail devnet up --rogue`)

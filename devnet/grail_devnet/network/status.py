@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
 import anyio
 
 from grail.display import Cell, Table
 from grail.errors import GrailError
 from grail.node.node import Node
+from grail.node.own_node import is_on_own_node
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
 from grail.quorum.transport import Host, HttpTransport
@@ -23,6 +24,9 @@ from grail_devnet.network.state import StateFolder
 
 ASK_SECONDS = 10.0
 """Timeout in seconds for each operator's answer."""
+
+YOURS = "your own"
+"""The state of a Bitcoin node that is no process of the devnet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,10 +48,10 @@ class ProcessStatus:
     @property
     def is_dead(self) -> bool:
         """Whether the process has ended, or never started."""
-        return self.state not in ("running", "paused")
+        return self.state not in ("running", "paused", YOURS)
 
     def __str__(self) -> str:
-        return f"{self.state} {_megabytes(self.memory)}"
+        return self.state if self.state == YOURS else f"{self.state} {_megabytes(self.memory)}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -264,6 +268,8 @@ async def gather(
 
 
 async def _node(file: NetworkFile, node: Node, process: ProcessStatus) -> NodeStatus:
+    if is_on_own_node(file.folder):
+        process = replace(process, state=YOURS)
     try:
         height = await node.getblockcount()
     except GrailError as exc:

@@ -22,6 +22,9 @@ from grail.types import OutPoint, Txid, TxOut
 CHAINS = {chain.name: chain for chain in (REGTEST, SIGNET)}
 """The chains on which a network can run, by the names that nodes give them."""
 
+MARKER = "own-node"
+"""An empty file in a network's folder. It says that the node is the user's, and no devnet's."""
+
 OLDEST = 30
 """Oldest suitable version of Bitcoin Core. Older ones relay no OP_RETURN above 83 bytes."""
 
@@ -210,6 +213,11 @@ async def _is_refused(node: Node, *outputs: TxOut) -> bool:
     probe = Tx(2, (TxIn(OutPoint(Txid(bytes(range(32))), 0)),), outputs)
     (answer,) = await node.testmempoolaccept([probe.serialize()])
     return answer.reason != "missing-inputs"
+
+
+def is_on_own_node(folder: Path) -> bool:
+    """Whether the network of this folder uses a node that must not be stopped or rewound."""
+    return (folder / MARKER).exists()
 
 
 def keep_login(url: str, cookie: Path | str | None, file: Path) -> tuple[str, Path]:

@@ -315,7 +315,7 @@ def wrapper(path: Path, text: str) -> Path:
 def test_an_unfit_node_is_refused_in_one_line(tmp_path, binary) -> None:
     # A real bitcoind that caps an OP_RETURN at 83 bytes, as Debian's bitcoin-knots does.
     capped = wrapper(tmp_path / "capped", f'exec "{binary}" "$@" -datacarriersize=83')
-    with pytest.raises(NodeUnfit, match="relays no OP_RETURN of 1,000 bytes") as caught:
+    with pytest.raises(NodeUnfit, match="relays no OP_RETURN of 65,536 bytes") as caught:
         Devnet("default", bitcoind=capped, **FEW)
     assert "\n" not in str(caught.value)
     assert "BITCOIND" in caught.value.hint

@@ -1,0 +1,30 @@
+"""Ends a `Devnet` object. These functions also run when the object is garbage collected."""
+
+from __future__ import annotations
+
+from grail.calls.sync_calls import Portal
+from grail.node.node import Node
+from grail_devnet.backend.processes import ProcessBackend
+from grail_devnet.network.state import Claim
+
+
+def end(claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
+    """End a network of this process."""
+    try:
+        _disconnect(portal, nodes)  # first, so that an interrupted start starts nothing more
+        backend.stop()
+    finally:
+        backend.close()
+        claim.release()
+
+
+def detach(backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
+    """Disconnect from a network that another process runs."""
+    _disconnect(portal, nodes)
+    backend.close()
+
+
+def _disconnect(portal: Portal, nodes: list[Node]) -> None:
+    while nodes:
+        portal.call(nodes.pop().aclose)
+    portal.close()
