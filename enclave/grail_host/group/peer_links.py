@@ -224,9 +224,9 @@ class Carrier:
         def dials(host: Host) -> bool:
             if is_one_machine:
                 return host.url < self._own
-            if host.key is None or self._key is None:
-                return host.url != self._own
-            return host.key < self._key
+            if host.url == self._own:
+                return False
+            return host.key is None or self._key is None or host.key < self._key
 
         return [
             place

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import hmac
 import re
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
@@ -38,6 +39,9 @@ RECOGNISE = "grail.recognise"
 MAX_STRANGERS = 512
 """Maximum number of requests without a token that a public host handles at one time. The limit on
 connections is not enough, since a request's work goes on after its connection is closed."""
+
+MAX_OWN = 128
+"""Maximum number of these requests from one IP address."""
 
 _HOST = re.compile(r"(?:\[(?P<ipv6>[^\]]+)\]|(?P<name>[^:]+))(?::[0-9]{1,5})?")
 
@@ -97,7 +101,8 @@ class Guard:
         self._app = app
         self._public = public
         self._open_paths = frozenset(open_paths)
-        self._strangers = 0
+        self._strangers = Counter[str]()
+        """The number of requests without a token that are being handled, by IP address."""
         self._hosts = {name for each in NAMES for name in (each, f"{each}:{port}")}
         self._origins = {f"http://{each}:{port}" for each in NAMES}
         self._tokens = {
@@ -127,14 +132,27 @@ class Guard:
         elif self._public is None:
             await self._app({**scope, KNOWN: known}, receive, sealed)
         else:
-            if known and (recognise := scope.get("state", {}).get(RECOGNISE)):
-                recognise(known)
-            address = _address(scope, self._public.proxies)
-            self._strangers += not known
-            try:
-                await self._app({**scope, KNOWN: known, ADDRESS: address}, receive, sealed)
-            finally:
-                self._strangers -= not known
+            scope = {**scope, KNOWN: known, ADDRESS: _address(scope, self._public.proxies)}
+            await (self._serve_known if known else self._serve_stranger)(scope, receive, sealed)
+
+    async def _serve_known(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if recognise := scope.get("state", {}).get(RECOGNISE):
+            recognise(scope[KNOWN])
+        await self._app(scope, receive, send)
+
+    async def _serve_stranger(self, scope: Scope, receive: Receive, send: Send) -> None:
+        address, waiting = scope[ADDRESS], self._strangers
+        if waiting[address] >= MAX_OWN or waiting.total() >= MAX_STRANGERS:
+            busy = problem(429, "HostBusy", "too many requests without a token are waiting")
+            await busy(scope, receive, send)
+            return
+        waiting[address] += 1
+        try:
+            await self._app(scope, receive, send)
+        finally:
+            waiting[address] -= 1
+            if not waiting[address]:
+                del waiting[address]
 
     def _refusal(self, scope: Scope, *, known: str) -> tuple[int, str, str] | None:
         values: dict[bytes, list[bytes]] = {}
@@ -157,8 +175,6 @@ class Guard:
                 return 401, "TokenMissing", "the bearer token is missing or wrong"
         elif scope["path"] not in self._open_paths:
             return 401, "TokenMissing", "this path is not public, and the caller is no known peer"
-        elif self._strangers >= MAX_STRANGERS:
-            return 503, "HostBusy", "the host has too many requests from callers without a token"
         return None
 
     def _known(self, authorization: list[bytes]) -> str:

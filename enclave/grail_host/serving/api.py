@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 import msgspec
@@ -20,6 +20,7 @@ from grail.errors import DecodeError, GrailError, Refused, TooLarge, Unavailable
 from grail.protocol.requests import apps, frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame
 from grail_host.serving.access_checks import ADDRESS, KNOWN, Callers
+from grail_host.serving.enclave_turns import EnclaveTurns
 from grail_host.serving.error_responses import answer_to, problem
 from grail_host.serving.keystore_quota import KeystoreQuota
 from grail_host.serving.pool_queues import TurnAnswer, TurnAsked, TurnDone
@@ -43,8 +44,9 @@ PUBLIC_FRAMES = frozenset(
     {
         frames.STATUS,
         frames.ROSTER_VIEW,
-        "attest",
+        frames.ATTEST,
         *REQUESTS,
+        frames.BODY,  # a wallet finishes the rival that blocks its own transaction
         frames.ANCESTORS,
         frames.KEYSTORE_PUT,
         frames.KEYSTORE_GET,
@@ -54,7 +56,7 @@ PUBLIC_FRAMES = frozenset(
 )
 """The frames that wallets send. A public host relays all other frames only for its peers."""
 
-RATIONED = frozenset({"attest", frames.KEYSTORE_ASK})
+RATIONED = frozenset({frames.ATTEST, frames.KEYSTORE_ASK})
 """Public frames that use something scarce: the attestation device, or room for one-time keys."""
 
 RATION = 60
@@ -149,6 +151,7 @@ class Api:
     keystore: KeystoreQuota = field(default_factory=KeystoreQuota)
     strangers: Quota = field(default_factory=lambda: Quota(NO_TOKEN_LIMIT, MAX_FRAME))
     rations: Quota = field(default_factory=lambda: Quota(RATION, 1))
+    enclave_turns: EnclaveTurns = field(default_factory=EnclaveTurns)
 
     def endpoints(self) -> tuple[Endpoint, ...]:
         """All endpoints except the one for the OpenAPI description."""
@@ -226,7 +229,7 @@ class Api:
         """The host's status, even if the enclave does not answer."""
         self._count(request, 0)
         try:
-            found = await self.service.enclave.status()
+            found = await self._service_for(request).enclave.status()
         except GrailError as exc:
             told = HostStatus(f"down: {DOWN if _is_stranger(request) else exc}")
         else:
@@ -251,16 +254,23 @@ class Api:
             frame = Frame.parse(await self._body(request, most=most))
             if frame.kind != kind:
                 raise DecodeError(f"frame: got kind {frame.kind!r}, expected {kind!r} on this path")
+            service = self._service_for(request)
             if kind in RATIONED and _is_stranger(request):
                 self.rations.take(f"{_requester(request)} {kind}", 0)
             if kind == frames.KEYSTORE_PUT and _is_stranger(request):
-                await self.keystore.take_public(_requester(request), frame, self.service.enclave)
+                await self.keystore.take_public(_requester(request), frame, service.enclave)
             elif kind == frames.KEYSTORE_PUT:
                 # By token alone: a program on this machine can choose among many addresses.
-                await self.keystore.take(request.scope[KNOWN], frame, self.service.enclave)
-            return self._charged(request, await self.service.relay(frame))
+                await self.keystore.take(request.scope[KNOWN], frame, service.enclave)
+            return self._charged(request, await service.relay(frame))
 
         return relay
+
+    def _service_for(self, request: Request) -> HostService:
+        if not _is_stranger(request):
+            return self.service
+        enclave = self.enclave_turns.client(self.service.enclave, _requester(request))
+        return replace(self.service, enclave=enclave)
 
     async def _small(self, request: Request, kind: type[S]) -> S:
         try:

@@ -1,4 +1,4 @@
-"""Decides which connections a public host closes to make room for new ones (threat D4).
+"""Decides which connections a public host closes to make room for new ones (threat D25).
 
 A host learns who calls only from a request's token, after the TLS handshake. So it refuses no new
 connection, which might be a peer's. It closes another one instead, and never a peer's for a

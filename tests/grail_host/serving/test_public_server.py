@@ -32,7 +32,7 @@ async def ask(host: Host, frame: Frame = STATUS):
         return await transport.ask(0, frame)
 
 
-def test_D2_wallets_need_no_token_and_peers_are_known_by_their_card_keys(world, tmp_path):
+def test_D23_wallets_need_no_token_and_peers_are_known_by_their_card_keys(world, tmp_path):
     async def main():
         async with public_host(world, tmp_path) as host:
             (await ask(host.seen_by())).unwrap()
@@ -78,7 +78,7 @@ def test_further_routes_and_loops_run_with_the_host(world, tmp_path):
     asyncio.run(main())
 
 
-def test_D3_only_the_pinned_certificate_is_accepted(world, tmp_path):
+def test_D24_only_the_pinned_certificate_is_accepted(world, tmp_path):
     async def main():
         async with public_host(world, tmp_path) as host:
             wrong = replace(host.seen_by(BOB), certificate=new_identity(NAME).certificate)
@@ -104,7 +104,7 @@ def test_D3_only_the_pinned_certificate_is_accepted(world, tmp_path):
         {"url": "https://ann.invalid", "certificate": b"x", "is_unchecked": True},
     ],
 )
-def test_D3_a_token_or_a_pin_is_never_used_without_the_check(given):
+def test_D24_a_token_or_a_pin_is_never_used_without_the_check(given):
     with pytest.raises(InvalidInput):
         Host(**given)
 
@@ -194,7 +194,7 @@ SLOW = SimpleNamespace(
 
 
 @pytest.mark.parametrize("kind", vars(SLOW))
-def test_D4_slow_strangers_do_not_shut_out_a_peer(world, tmp_path, kind):
+def test_D25_slow_strangers_do_not_shut_out_a_peer(world, tmp_path, kind):
     sent = getattr(SLOW, kind)
     tls = None if sent is None else pinned(IDENTITY.certificate)
 
