@@ -571,7 +571,6 @@ ARGUMENTS: dict[str, tuple[str, str]] = {
     ),
     "grail.wallet.names:Labels": ("grail.compat.wallets:labels", "Labels(store, zkbtc)"),
     "grail_devnet.bitcoind_binary:find": ("grail.compat.devnet:find", "made(release_url=)"),
-    "grail_devnet.bitcoind_process:PROBE_BYTES": "grail.node.own_node:SPELL_BYTES",
     "grail_devnet.bitcoind_process:check_fit": ("grail.compat.devnet:check_fit", "it with a Coin"),
     "grail_devnet.bitcoind_process:wait_until_up": (
         "grail.compat.devnet:wait_until_up",
