@@ -192,4 +192,8 @@ def host_refusal(url: str, status: int, raw: bytes) -> GrailError:
         return Unavailable(f"host {url}: HTTP {status}")
     if status == HTTPStatus.CONFLICT:
         return Refused(error, message, got=one_line(str(said.get("got", ""))[:200]))
-    return Unavailable(f"host {url}: HTTP {status}: {error}: {message}")
+    hint = one_line(str(said.get("hint", ""))[:200])
+    is_quota = status == HTTPStatus.TOO_MANY_REQUESTS  # other hints are for the host's operator
+    return Unavailable(
+        f"host {url}: HTTP {status}: {error}: {message}", hint=hint if is_quota else ""
+    )

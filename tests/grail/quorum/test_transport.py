@@ -156,3 +156,10 @@ def test_a_report_takes_the_rule_of_most_refusals_when_they_made_it_impossible()
     for operator in range(16):
         few.add("voted", operator, REFUSED if operator < 4 else SILENT, "ViewStale: no", 0.1)
     assert few.failure("voted", 0, 12).rule == "QuorumNotReached"
+
+
+def test_a_caller_past_his_quota_is_told_how_long_to_wait():
+    said = {"error": "QuotaExceeded", "message": "too many", "hint": "wait 3 s"}
+    with pytest.raises(Unavailable) as caught:
+        ask(lambda _: httpx.Response(429, json=said), frames.vote_frame(b"r"))
+    assert caught.value.hint == "wait 3 s"
