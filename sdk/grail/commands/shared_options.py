@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 Network = Annotated[
     str | None,
-    typer.Option("--network", metavar="NAME", help="The network, if several are running."),
+    typer.Option("--network", metavar="NAME", help="The network, if there are several."),
 ]
 WalletName = Annotated[
     str, typer.Option("--wallet", "-w", metavar="NAME", help="The name of the wallet.")
@@ -52,13 +52,15 @@ def opened(network: str | None) -> Iterator[Connection]:
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
-    from grail import connect  # imported only now, so that `--help` starts quickly
+    from grail.connection.joining import named  # imported only now, so that `--help` is quick
+    from grail.connection.network_kinds import fit_hint
 
-    with connect(network) as connection:
+    with named(network) as connection:
         try:
             yield connection
         except GrailError as exc:
             exc.args = (connection.labels.named(str(exc)),)
+            exc.hint = fit_hint(exc.hint, connection.session.file)
             raise
 
 

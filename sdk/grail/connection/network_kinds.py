@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -12,6 +13,7 @@ from grail.calls.sync_calls import StaysHere
 from grail.errors import NotOnThisNetwork
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
+from grail.protocol.attestation.root import Root
 from grail.storage.network_file import ELSEWHERE, NetworkFile
 from grail.types import Txid
 
@@ -19,6 +21,7 @@ LOCAL: Final = "a local network"
 DEVNET: Final = "a devnet"
 SHARED: Final = "a shared network"
 REMOTE: Final = "a remote network"
+JOINED: Final = "a joined network"
 
 OPENED_BY = {
     LOCAL: "grail.local(), or pytest --grail-network=local",
@@ -26,6 +29,7 @@ OPENED_BY = {
 }
 
 _CALLS = {
+    (LOCAL, DEVNET, SHARED, REMOTE): "faucet mine travel",
     (LOCAL, DEVNET, REMOTE): "reorg",
     (LOCAL, DEVNET): "snapshot revert undo save network",
     (LOCAL,): "without corrupt trace",
@@ -39,6 +43,15 @@ CALLS: dict[str, tuple[str, ...]] = {
 }
 """The kinds of network that have a call of `net`. All networks have all other calls."""
 
+_ON_A_DEVNET = re.compile(r"; on a devnet[:,] .*?(?=\. [A-Z]|$)| \(on a devnet: .*?\)")
+
+INSTEAD = {
+    "faucet": "pay the wallet's address from another wallet",
+    "mine": "wait for the chain's miners: net.wait(receipt)",
+    "travel": "wait for the chain's miners",
+}
+"""What to do on a joined network, instead of a call that it lacks."""
+
 
 @dataclass(frozen=True)
 class SavedState(StaysHere):
@@ -49,17 +62,32 @@ class SavedState(StaysHere):
 
 def kind_of(file: NetworkFile) -> str:
     """The kind of a network that runs outside this process."""
+    if file.charter is not None:
+        return JOINED
     if file.manager != ELSEWHERE:
         return DEVNET
     return SHARED if file.node_url.endswith("/node") else REMOTE
 
 
+def fit_hint(hint: str, file: NetworkFile) -> str:
+    """Return a hint, on a joined network without its part that begins with "on a devnet"."""
+    return hint if file.charter is None else _ON_A_DEVNET.sub("", hint)
+
+
+def warned(session: Session) -> list[tuple[str, str]]:
+    """The row that a joined network shows about itself if its hardware is emulated."""
+    if session.finder is None or Root(session.finder.charter.attesting.root).is_aws:
+        return []
+    return [("hardware", "emulated, no isolation: for tests only")]
+
+
 def lacks(kind: str, call: str) -> NotOnThisNetwork:
     """The error for a call that this kind of network does not have."""
     others = [each for each in CALLS[call] if each in OPENED_BY]
+    hint = "; ".join(f"for {each}: {OPENED_BY[each]}" for each in others)
     return NotOnThisNetwork(
         f"net.{call} works on {' or '.join(others)}, and this is {kind}",
-        hint="; ".join(f"for {each}: {OPENED_BY[each]}" for each in others),
+        hint=INSTEAD.get(call, "try it on grail.local()") if kind == JOINED else hint,
     )
 
 
@@ -70,6 +98,10 @@ class NetworkControl(StaysHere):
 
     def _lacks(self, call: str) -> NotOnThisNetwork:
         return lacks(kind_of(self.session.file), call)
+
+    def _require(self, call: str) -> None:
+        if kind_of(self.session.file) not in CALLS[call]:
+            raise self._lacks(call)
 
     @property
     def network(self) -> Any:

@@ -63,6 +63,9 @@ class SendContext(Protocol):
     def scope(self) -> Scope:
         """Return the `Scope` of the present roster."""
 
+    async def find_operators(self) -> bool:
+        """On a joined network, find the operators again. Returns whether a host has changed."""
+
     def ranked(self, keys: Sequence[XOnlyKey]) -> HostTransport:
         """Return the transport to these operators."""
 

@@ -62,8 +62,8 @@ async def request(session: SendContext, proven: Assembled, *accounts: Account) -
 async def sign(session: SendContext, request: bytes, what: str = "") -> Collected:
     """Let the operators sign a request. `what` describes it in the log of requests.
 
-    Retries with a `renewed` request while operators have not seen the newest block, and during
-    a failover to another zone. Raises `Refused` or `QuorumNotReached`.
+    Retries with a `renewed` request while operators have not seen the newest block, during a
+    failover to another zone, and once if hosts have moved. Raises `Refused` or `QuorumNotReached`.
 
     Enclaves of earlier versions also demand the ancestors of change outputs (see `KnownChain`).
     But one such ancestor that nobody can check may spoil a request to today's enclaves. So each
@@ -71,7 +71,7 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
     first switch is always tried, even if a hanging operator has used up the time for retries,
     or another operator has refused for another reason.
     """
-    started, switches = anyio.current_time(), 0
+    started, switches, has_looked = anyio.current_time(), 0, False
     while True:
         if is_first_format(session.ledger.record):
             raise QuorumNotReached(
@@ -103,6 +103,9 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
             switches += rule == "HistoryMissing"
             first_switch = rule == "HistoryMissing" and switches == 1
             if not first_switch and anyio.current_time() >= started + _patience(session, rule):
+                if not has_looked and await session.find_operators():
+                    has_looked = True
+                    continue
                 error = in_names(session, exc, scope)
                 session.request_log.keep(log_entry(why=str(error)))
                 raise error from exc

@@ -1,0 +1,91 @@
+"""`grail join` joins the network of others, and `grail page` shows any network in a browser."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import threading
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from grail.commands.shared_options import Network, example, opened, show
+from grail.commands.terminal import READING, Json, emit, note
+
+verbs = typer.Typer()
+
+
+@verbs.command(epilog=example("join grail-invite:... --node http://localhost:38332 --cookie FILE"))
+def join(
+    invite: Annotated[
+        list[str],
+        typer.Argument(metavar="INVITE", help="The operators' invite, or the URL of a class."),
+    ],
+    *,
+    node: Annotated[
+        str | None, typer.Option(metavar="URL", help="The RPC address of your own Bitcoin node.")
+    ] = None,
+    cookie: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE", help="The node's cookie, or a file with USER:PASSWORD."),
+    ] = None,
+    name: Annotated[
+        str | None,
+        typer.Option(
+            "--name", metavar="NAME", help="The network's name here; in a class, your own name."
+        ),
+    ] = None,
+    as_json: Json = False,
+) -> None:
+    """Join a network of independent operators, or a class.
+
+    The operators are checked against your own node's chain, and by their attestations. Anybody can
+    make an invite, so take it only from somebody whom you trust. Joining again keeps your wallets.
+    """
+    from grail.connection import joining
+
+    line = " ".join(invite)  # a mail program may have broken the line
+    if joining.is_class(line, node, cookie):
+        with joining.join(line, name=name) as net:
+            called, text = joining.CLASS, str(net)
+        emit({"network": called}, as_json=as_json, text=text)
+    else:
+        found = joining.by_invite(line, node, cookie, name)
+        called = found.file.name
+        show(found, as_json=as_json)
+    if not as_json:
+        note(f"next: grail address --wallet alice --network {called}")
+
+
+@verbs.command(epilog=example("page", READING))
+def page(
+    *,
+    port: Annotated[
+        int,
+        typer.Option(
+            "--port", min=0, max=65_535, metavar="PORT", help="The page's port; 0 takes a free one."
+        ),
+    ] = 0,
+    browser: Annotated[bool, typer.Option(help="Open it in the browser.")] = True,
+    allow_origin: Annotated[
+        list[str] | None,
+        typer.Option(metavar="ORIGIN", help="Let this website use the JSON API. Repeatable."),
+    ] = None,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Show a network and your wallets on a page in the browser, until Ctrl-C.
+
+    Only this machine can reach the page. Use the whole printed address: it contains a secret token.
+    """
+    from grail.page.views import ACTIONS, VIEWS
+    from grail.web.server import Page
+
+    with opened(network) as net:
+        shown = Page(lambda: net, VIEWS, ACTIONS, port=port, allow_origins=allow_origin or ())
+        with contextlib.closing(shown), contextlib.suppress(KeyboardInterrupt):
+            how = "opened in your browser" if browser and shown.browse() else "open it in a browser"
+            emit({"url": shown.url}, as_json=as_json, text=f"{shown.url}\n{how}\nCtrl-C ends it")
+            sys.stdout.flush()
+            threading.Event().wait()

@@ -1,0 +1,337 @@
+"""Joins a network of independent operators by its invite. docs/networks.md lists the checks.
+
+An invite is the hash of a charter, and some URLs. The user's own node says who the operators are,
+so the hosts at these URLs are trusted for nothing. Nothing is saved until all checks have passed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+import anyio
+
+from grail.apps.shipped import shipped
+from grail.bitcoin.addresses import Roster
+from grail.display import Cell, Renderable
+from grail.display.progress import showing
+from grail.errors import DecodeError, GrailError, InvalidInput, TooNew, Unavailable
+from grail.node.node import Node
+from grail.node.own_node import NodeChain, examine, keep_login
+from grail.payments.joined import hosts_of, relisted
+from grail.payments.session import Session
+from grail.protocol.attestation.root import Root
+from grail.protocol.founding.charter import APPS, Charter, Invite
+from grail.protocol.founding.text import MAX_BYTES, FoundingInvalid
+from grail.protocol.roster.state import RosterState
+from grail.quorum import files
+from grail.quorum.members import FALSE_INVITE, Member, survey
+from grail.quorum.transport import Host, HttpTransport
+from grail.storage import network_file
+from grail.storage.network_file import ELSEWHERE, NetworkFile
+from grail.storage.private_files import private_folder, read_private, write_private
+from grail.storage.store import MemoryStore, Store
+
+CHARTER: Final = "charter.cbor"
+CONFIGURATION: Final = "configuration.json"
+LOGIN: Final = "node.login"
+
+RESERVED: Final = ("default", "class")
+"""Names that stand for a devnet, and for the class that was joined last."""
+
+EMULATED: Final = (
+    "The hardware is emulated: anybody can make its attestation documents, so they prove nothing, "
+    "and each operator can read his enclave's keys. Use this network for tests only."
+)
+TRUST: Final = (
+    "Anybody can make a charter, and run all of its operators. Use this network only if the invite "
+    "came from somebody whom you trust."
+)
+
+
+@dataclass(frozen=True, repr=False)
+class Joined(Renderable):
+    """A network that passed the checks: its saved file, its charter and its operators."""
+
+    file: NetworkFile
+    charter: Charter
+    state: RosterState
+    members: tuple[Member, ...]
+
+    @property
+    def emulated(self) -> bool:
+        """Whether the documents come from another root than AWS's, whatever the charter claims."""
+        return not Root(self.charter.attesting.root).is_aws
+
+    @property
+    def warnings(self) -> list[str]:
+        """What the checks cannot show, in words."""
+        setups = (bundle.setup for bundle in self.charter.parsed_bundles)
+        alone = [app for app, setup in zip(APPS, setups, strict=True) if setup.single_party]
+        keys = f"One party made the keys of {', '.join(alone)}, and can forge proofs."
+        return [*([EMULATED] if self.emulated else []), *([keys] if alone else []), TRUST]
+
+    def _title(self) -> str:
+        about = f"{self.file.chain}, any {self.state.quorum} of {len(self.members)} must sign"
+        charter = f"charter {self.charter.fingerprint}"
+        return "\n".join([f"joined network {self.file.name}: {about}", charter, *self.warnings])
+
+    def _head(self) -> Sequence[str]:
+        return "operator", "host", "build", "check"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [
+            (each["name"], each["url"] or "", (each["build"] or "")[:12], each["told"])
+            for each in self._operators()
+        ]
+
+    def _operators(self) -> list[dict[str, Any]]:
+        return [
+            {
+                "name": each.name,
+                "key": str(each.key),
+                "url": each.card and each.card.url,
+                "build": each.build and each.build[0].hex(),
+                "verdict": each.verdict,
+                "told": each.told,
+            }
+            for each in sorted(self.members, key=lambda member: member.name)
+        ]
+
+    def as_dict(self) -> dict[str, Any]:
+        """The same as plain values for JSON. A `build` is PCR0."""
+        return {
+            "network": self.file.name,
+            "chain": self.file.chain,
+            "charter": self.charter.digest.hex(),
+            "epoch": self.state.epoch,
+            "quorum": self.state.quorum,
+            "emulated": self.emulated,
+            "operators": self._operators(),
+            "warnings": self.warnings,
+        }
+
+
+def read_invite(invite: Invite | str) -> Invite:
+    """Read an invite's text. Raises `FoundingInvalid` InviteInvalid, or `TooNew`."""
+    try:
+        return invite if isinstance(invite, Invite) else Invite.from_text(invite)
+    except TooNew:
+        raise
+    except InvalidInput as exc:
+        hint = exc.hint or "an operator gets the invite from: grail operator status"
+        raise FoundingInvalid("InviteInvalid", str(exc), hint=hint) from exc
+
+
+def _unpinned(urls: Sequence[str]) -> list[Host]:
+    """Return hosts whose certificates are not known. They get no secret, and are not believed."""
+    return [Host(url, is_unchecked=True) for url in urls]
+
+
+async def _download(invite: Invite) -> bytes:
+    """Ask all hosts of an invite at once, since most of them may be gone."""
+    found, faults, lacking = list[bytes](), list[str](), list[str]()
+
+    async def ask(host: Host) -> None:
+        async with HttpTransport([host]) as one:
+            try:
+                found.append(await files.fetch(invite.charter, one, most=MAX_BYTES))
+                tasks.cancel_scope.cancel()
+            except Unavailable as exc:
+                faults.append(str(exc).partition("): ")[2])
+                with contextlib.suppress(GrailError, TimeoutError):
+                    if not await files.has(invite.charter, one, 0):
+                        lacking.append(host.url)
+
+    async with anyio.create_task_group() as tasks:
+        for host in _unpinned(invite.urls):
+            tasks.start_soon(ask, host)
+    if found:
+        return found[0]
+    if lacking:
+        raise FoundingInvalid(
+            "CharterUnknown",
+            f"the invite names a charter that {', '.join(sorted(lacking))} does not have",
+            expected=invite.charter.hex(),
+            hint="ask an operator for the present invite: grail operator status",
+        )
+    raise Unavailable(
+        f"no host of the invite delivers the charter: {'; '.join(sorted(faults))}",
+        hint="check your connection, or ask an operator for a newer invite",
+    )
+
+
+async def fetch_charter(invite: Invite | str) -> Charter:
+    """Fetch an invite's charter by its hash, from any of its hosts.
+
+    Raises `FoundingInvalid` InviteInvalid, CharterUnknown or CharterInvalid, and `Unavailable` if
+    no host answers.
+    """
+    invite = read_invite(invite)
+    raw = await _download(invite)
+    try:
+        return Charter.parse(raw)
+    except TooNew:
+        raise
+    except InvalidInput as exc:
+        said = f"the invite names a file that is no charter: {exc}"
+        raise FoundingInvalid("CharterInvalid", said, hint=FALSE_INVITE) from exc
+
+
+def _file(charter: Charter, folder: Path, node_url: str, cookie: Path) -> NetworkFile:
+    """Return a network's file, without operators."""
+    folder = folder.absolute()
+    return NetworkFile(
+        name=folder.name,
+        folder=folder,
+        chain=charter.policy.network.chain.name,
+        node_url=node_url,
+        node_cookie=cookie,
+        configuration=folder / CONFIGURATION,
+        operators=(),
+        manager=ELSEWHERE,
+        token="",
+        charter=folder / CHARTER,
+    )
+
+
+async def bare_session(charter: Charter, node_url: str, cookie: Path, store: Store) -> Session:
+    """Return a session that has read the chain and knows no operators, even before the deploy."""
+    apps = shipped().with_bundles(charter.bundles)
+    file = _file(charter, Path("unsaved"), node_url, cookie)
+    session = Session(file, charter.policy, Node(node_url, cookie), apps, store=store)
+    try:
+        await session.ledger.follow()
+    except BaseException:
+        await session.close()
+        raise
+    return session
+
+
+async def open_session(file: NetworkFile, store: Store | None = None) -> Session:
+    """Open a joined network. `store` has the wallets; by default they are in the file's folder."""
+    return await Session.open(file, shipped(), store=store)
+
+
+def roster_in_charge(session: Session) -> Roster:
+    """Return the newest final roster on the session's chain.
+
+    Raises `FoundingInvalid` DeployMissing, DeployNotFinal or CharterDiffers.
+    """
+    ledger, network = session.ledger, session.network
+    if (epoch := ledger.record.deciding(ledger.height + 1)) is not None:
+        return epoch.roster
+    deploy = ledger.spender(network.grail_outpoint)
+    if deploy is None:
+        raise FoundingInvalid(
+            "DeployMissing",
+            f"node {session.node.url} has no deploy of this network, at block {ledger.height:,}",
+            got="no transaction",
+            expected=f"a transaction that spends {network.grail_outpoint}",
+            hint="connect your node to the operators' chain (-addnode), or wait for the deploy",
+        )
+    height = ledger.confirmed_at(deploy)
+    if height is not None and not ledger.record.epochs:
+        raise FoundingInvalid(
+            "CharterDiffers",
+            f"transaction {deploy} spent the charter's coin, but deploys no zkBTC with its keys",
+            hint=FALSE_INVITE,
+        )
+    depth = 0 if height is None else ledger.height - height + 1
+    raise FoundingInvalid(
+        "DeployNotFinal",
+        f"the network's deploy has {depth} of {network.k} confirmations",
+        got=str(depth),
+        expected=str(network.k),
+        hint=f"join again after {network.k - depth} more blocks",
+    )
+
+
+def _folder_for(charter: Charter, name: str | None) -> Path:
+    """Return the folder of a network: the one that it has, or a new one. Raises `InvalidInput`."""
+    root, text = network_file.joined_folder(), charter.policy.to_json().encode()
+    folders = (each for each in sorted(root.iterdir()) if each.is_dir())
+    if had := next((f for f in folders if read_private(f / CONFIGURATION) == text), None):
+        if name not in (None, had.name):
+            raise InvalidInput(
+                f"you have joined this network as {had.name}, and your wallets are there",
+                hint=f"leave out the name; or rename the folder {had}",
+            )
+        return had
+    name = name or f"net-{charter.digest[:4].hex()}"
+    if name in RESERVED or (network_file.networks_folder() / name).exists():
+        raise InvalidInput(f"the name {name} is for a devnet or a class", hint="give another name")
+    return root / name
+
+
+def _check_free(folder: Path, charter: Charter) -> None:
+    """Raise `InvalidInput` if a folder has the files of another network."""
+    if read_private(folder / CONFIGURATION) not in (None, charter.policy.to_json().encode()):
+        raise InvalidInput(
+            f"{folder} has another network, and perhaps its wallets", hint="give another name"
+        )
+
+
+def _listed_before(folder: Path) -> tuple[network_file.Operator, ...]:
+    """Return the operators from an earlier join. Raises `TooNew`."""
+    try:
+        return network_file.load(folder).operators
+    except TooNew:
+        raise
+    except (Unavailable, DecodeError):  # joining again mends a damaged file
+        return ()
+
+
+async def enter(
+    invite: Invite | Charter | str,
+    node_url: str,
+    cookie: Path | str | None,
+    *,
+    name: str | None = None,
+    folder: Path | None = None,
+    urls: Sequence[str] = (),
+    shown: bool = False,
+) -> Joined:
+    """Check a network against the user's node and the operators' attestations, and save its file.
+
+    - `name`: the network's name on this machine
+    - `folder`: where to save it, instead of among the joined networks. Wallets there are kept
+    - `urls`: further hosts to ask for notices
+    - `shown`: whether to show a progress bar
+
+    Raises `FoundingInvalid` with the name of the failed check, `QuorumNotReached` if too many
+    operators are silent, `NodeUnfit`, `Unavailable` and `InvalidInput`.
+    """
+    if name is not None and not network_file.NAME.fullmatch(name):
+        hint = "use 1 to 32 characters: a-z, 0-9, dash and underscore"
+        raise InvalidInput(f"network's name: got {name[:40]!r}", hint=hint)
+    given = invite if isinstance(invite, Charter) else read_invite(invite)
+    with tempfile.TemporaryDirectory() as scratch, showing("join", 3, shown=shown) as step:
+        login = keep_login(node_url, cookie, Path(scratch) / LOGIN)
+        step("charter")
+        charter = given if isinstance(given, Charter) else await fetch_charter(given)
+        folder = _folder_for(charter, name) if folder is None else folder
+        _check_free(folder, charter)
+        before = _listed_before(folder)
+        step("chain")
+        async with contextlib.aclosing(Node(*login)) as node:
+            chain = NodeChain(charter.policy.network.chain, charter.challenge)
+            await examine(node, chain, operator=False)
+        session = await bare_session(charter, *login, MemoryStore())
+        await session.close()
+        roster = roster_in_charge(session)
+        step("operators")
+        invited = _unpinned([*urls, *(given.urls if isinstance(given, Invite) else ())])
+        found = await survey(charter, roster, [*invited, *hosts_of(before)], HttpTransport)
+    state = found.accepted()
+    # The network's file comes last: a folder without it is no network.
+    file = _file(charter, private_folder(folder), *keep_login(node_url, cookie, folder / LOGIN))
+    write_private(file.configuration, charter.policy.to_json().encode(), lasting=True)
+    write_private(folder / CHARTER, charter.serialize(), lasting=True)
+    file = relisted(replace(file, operators=before), found)
+    file.save()
+    return Joined(file, charter, state, found.members)

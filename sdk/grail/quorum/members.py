@@ -1,0 +1,308 @@
+"""Finds the hosts of a roster's members, and checks their enclaves. No host is trusted.
+
+The chain names the members' keys, and the digest of the roster's text, which lists the accepted
+builds. A notice that a member's enclave signed names the charter and the card of that seat, whoever
+passed the notice on. The card's host must then show a new attestation document for the seat's key.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Final
+
+import anyio
+from anyio.abc import TaskGroup
+
+from grail.bitcoin.addresses import Roster
+from grail.errors import AttestationInvalid, GrailError, QuorumNotReached, RuleBroken, one_line
+from grail.protocol.attestation import challenge, pcr
+from grail.protocol.attestation.attested import MEASURED
+from grail.protocol.attestation.root import Root
+from grail.protocol.attestation.user_data import Claim
+from grail.protocol.attestation.verifier import NONCE_BYTES, Measurement, Policy
+from grail.protocol.founding.card import Card
+from grail.protocol.founding.charter import Charter
+from grail.protocol.founding.notice import Notice
+from grail.protocol.founding.text import FoundingInvalid
+from grail.protocol.requests.attesting import Image
+from grail.protocol.requests.frames import ATTEST, ROSTER_VIEW, Frame
+from grail.protocol.roster.shown import RosterShown
+from grail.protocol.roster.state import RosterState
+from grail.quorum import notices
+from grail.quorum.transport import Connect, Host, HostTransport
+from grail.types import XOnlyKey
+
+ATTESTED: Final = "attested"
+SILENT: Final = "silent"
+
+PATIENCE = 15.0
+"""Maximum number of seconds for a survey."""
+
+GRACE = 2.0
+"""Seconds that the other members get, once a quorum is attested."""
+
+MAX_CARDS: Final = 8
+"""Maximum number of one member's cards whose hosts a survey asks."""
+
+FALSE_INVITE: Final = "do not use this invite: ask an operator whom you trust for the invite"
+
+
+@dataclass(frozen=True)
+class Member:
+    """What a survey found out about one seat.
+
+    - `card`: the newest card for which the seat's enclave has vouched, if there is one
+    - `verdict`: `ATTESTED`, `SILENT`, or the name of the check that failed
+    - `detail`: the reason in words, unless the member is attested
+    - `build`: the build that the member has attested
+    """
+
+    key: XOnlyKey
+    name: str
+    card: Card | None
+    verdict: str
+    detail: str = ""
+    build: Image | None = None
+
+    @property
+    def told(self) -> str:
+        """The verdict and its reason."""
+        return f"{self.verdict}: {self.detail}" if self.detail else self.verdict
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The members of a roster, sorted by key. `state` is None if no host showed the roster's text.
+
+    `has_notices` says whether any host answered with a notice, valid or not.
+    """
+
+    roster: Roster
+    state: RosterState | None
+    members: tuple[Member, ...]
+    has_notices: bool
+
+    @property
+    def attested(self) -> int:
+        """The number of members that passed all checks."""
+        return sum(each.verdict == ATTESTED for each in self.members)
+
+    def accepted(self) -> RosterState:
+        """Return the roster's text, if a quorum is attested.
+
+        Raises `FoundingInvalid` with the name of the check that most members failed, or
+        `QuorumNotReached` if the others are only silent.
+        """
+        if self.state is not None and self.attested >= self.roster.quorum:
+            return self.state
+        count = f"{self.attested} of {len(self.members)} operators are attested"
+        count += f", and {self.roster.quorum} are needed"
+        faulty = [each for each in self.members if each.verdict not in (ATTESTED, SILENT)]
+        if faulty:
+            rule = Counter(each.verdict for each in faulty).most_common(1)[0][0]
+            named = [each for each in faulty if each.verdict == rule]
+            raise FoundingInvalid(
+                rule,
+                f"{', '.join(each.name for each in named)}: {named[0].detail}; {count}",
+                got=f"{self.attested} attested",
+                expected=f"at least {self.roster.quorum}",
+                hint=FALSE_INVITE
+                if rule == "CharterDiffers"
+                else "do not use this network until its operators have mended this",
+            )
+        if self.has_notices and not any(each.card for each in self.members):
+            raise FoundingInvalid(
+                "CharterDiffers",
+                "the hosts' notices are not those of the operators that the chain names",
+                hint=f"get a newer invite if the operators have changed. Otherwise {FALSE_INVITE}",
+            )
+        replies = {each.name: each.told for each in self.members}
+        silent = [each for each in self.members if each.verdict == SILENT]
+        raise QuorumNotReached(
+            "QuorumNotReached",
+            f"{count}; silent: {', '.join(each.name for each in silent)} ({silent[0].detail})",
+            replies=replies,
+            hint="try again when more operators are up, or ask one of them for a newer invite",
+        )
+
+
+def host_of(card: Card) -> Host:
+    """Return the host of a card, which must show the card's certificate."""
+    return Host(card.url, certificate=card.certificate)
+
+
+def attested_build(
+    document: bytes, nonce: bytes, key: XOnlyKey, charter: Charter, state: RosterState
+) -> Image:
+    """Return the build in a member's answer to `attest`. Raises `RuleBroken`."""
+    builds = tuple(Measurement(dict(zip(MEASURED, each, strict=True))) for each in state.images)
+    claim = Claim(charter.policy.network.id, charter.policy.digest, key)
+    try:
+        found = challenge.verified(
+            document, nonce, Policy(Root(charter.attesting.root), builds), claim
+        )
+    except AttestationInvalid as exc:
+        if exc.rule != "PcrUnaccepted":
+            raise
+        said = f"the roster does not accept the enclave's build ({exc.detail}: got {exc.got[:12]})"
+        raise FoundingInvalid("BuildWrong", said, got=exc.got, expected=exc.expected) from exc
+    if found.pcrs.get(pcr.CONFIGURATION) != pcr.measured(charter.policy.to_json().encode()):
+        raise FoundingInvalid(
+            "ConfigurationWrong", "the enclave has measured another configuration"
+        )
+    return tuple(found.pcrs[index] for index in MEASURED)
+
+
+class _Findings:
+    """What the hosts have shown so far. It does no I/O."""
+
+    def __init__(self, charter: Charter, roster: Roster) -> None:
+        self._charter, self._roster = charter, roster
+        self.state: RosterState | None = None
+        self.newest: dict[XOnlyKey, Notice] = {}
+        self._has_notices = False
+        self._seen: set[Notice] = set()
+        self._false_notices: dict[XOnlyKey, tuple[str, str]] = {}
+        self._documents: dict[tuple[XOnlyKey, Card], tuple[bytes, bytes]] = {}
+        self._answers: dict[tuple[XOnlyKey, Card], Image | GrailError] = {}
+
+    def take_notice(self, notice: Notice, url: str) -> None:
+        """Keep a notice that the host at `url` gave, if it is a member's newest valid one."""
+        self._has_notices = True
+        key = notice.enclave
+        if key not in self._roster.keys or notice in self._seen:
+            return
+        self._seen.add(notice)
+        try:
+            notice.check(notice.charter, self._charter.policy.network.id)
+        except GrailError:
+            said = f"{url} gave a card for this seat that the seat's enclave has not signed"
+            self._false_notices.setdefault(key, ("CardSwapped", said))
+            return
+        if notice.charter != self._charter.digest:
+            self._false_notices[key] = "CharterDiffers", "the enclave vouches for another charter"
+        elif key not in self.newest or self.newest[key].serial < notice.serial:
+            self.newest[key] = notice
+
+    def take_text(self, state: RosterState | None) -> None:
+        """Keep a roster's text, if it is the one that the chain names."""
+        if state is not None and state.roster == self._roster:
+            self.state = state
+            self._verify()
+
+    def take_document(self, key: XOnlyKey, card: Card, document: bytes, nonce: bytes) -> None:
+        """Keep the answer of a card's host. It is verified as soon as the builds are known."""
+        self._documents[key, card] = document, nonce
+        self._verify()
+
+    def take_silence(self, key: XOnlyKey, card: Card, why: GrailError) -> None:
+        """Note why a card's host showed no document."""
+        self._answers[key, card] = why
+
+    def _verify(self) -> None:
+        while self.state is not None and self._documents:
+            (key, card), shown = self._documents.popitem()
+            try:
+                self._answers[key, card] = attested_build(*shown, key, self._charter, self.state)
+            except RuleBroken as exc:
+                self._answers[key, card] = exc
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether there is an answer from the host of each member's newest card."""
+        cards = [(key, notice.card) for key, notice in self.newest.items()]
+        return len(cards) == len(self._roster.keys) and all(c in self._answers for c in cards)
+
+    def survey(self) -> Survey:
+        """Return the verdicts as of now."""
+        members = tuple(map(self._member, self._roster.keys))
+        return Survey(self._roster, self.state, members, self._has_notices)
+
+    def _member(self, key: XOnlyKey) -> Member:
+        owners = {} if self.state is None else {s.key: s.owner for s in self.state.seats}
+        if key not in self.newest:
+            why = self._false_notices.get(key, (SILENT, "no host gave a notice of this seat"))
+            return Member(key, owners.get(key, str(key)[:12]), None, *why)
+        card = self.newest[key].card
+        name, answer = owners.get(key, card.name), self._answers.get((key, card))
+        if name != card.name:
+            return Member(key, name, None, "CardSwapped", f"the seat has the card of {card.name}")
+        if isinstance(answer, tuple):
+            return Member(key, name, card, ATTESTED, build=answer)
+        if isinstance(answer, RuleBroken):
+            return Member(key, name, card, answer.rule, one_line(answer.detail[:200]))
+        if (key, card) in self._documents:
+            return Member(key, name, card, SILENT, "no host showed the text of the chain's roster")
+        return Member(key, name, card, SILENT, one_line(str(answer or "no answer in time")[:200]))
+
+
+class _Asking:
+    """Asks hosts for notices, and follows each member's newest card to its host."""
+
+    def __init__(self, found: _Findings, connect: Connect, tasks: TaskGroup) -> None:
+        self._found, self._connect, self._tasks = found, connect, tasks
+        self._visited: dict[XOnlyKey, set[Card]] = {}
+        self.transports: list[HostTransport] = []
+
+    def _reach(self, host: Host) -> HostTransport:
+        self.transports.append(self._connect([host]))
+        return self.transports[-1]
+
+    async def gather(self, host: Host) -> None:
+        """Take a host's notices."""
+        with contextlib.suppress(GrailError):
+            await self._notices(self._reach(host), host.url)
+
+    async def _notices(self, transport: HostTransport, url: str) -> None:
+        for notice in await notices.ask(transport, 0):
+            self._found.take_notice(notice, url)
+        for key, notice in self._found.newest.items():
+            visited = self._visited.setdefault(key, set())
+            if notice.card not in visited and len(visited) < MAX_CARDS:
+                visited.add(notice.card)
+                self._tasks.start_soon(self._visit, key, notice.card)
+
+    async def _visit(self, key: XOnlyKey, card: Card) -> None:
+        nonce = secrets.token_bytes(NONCE_BYTES)
+        try:
+            transport = self._reach(host_of(card))
+            await self._notices(transport, card.url)
+            if self._found.state is None:
+                with contextlib.suppress(GrailError):  # another member may show the text
+                    view = await transport.ask(0, Frame(ROSTER_VIEW))
+                    self._found.take_text(RosterShown.from_fields(view.unwrap()).state)
+            document = (await transport.ask(0, Frame(ATTEST, nonce))).blob()
+        except GrailError as exc:
+            self._found.take_silence(key, card, exc)
+        else:
+            self._found.take_document(key, card, document, nonce)
+        scope, so_far = self._tasks.cancel_scope, self._found.survey()
+        if so_far.attested >= so_far.roster.quorum:
+            rest = 0 if self._found.is_complete else GRACE
+            scope.deadline = min(scope.deadline, anyio.current_time() + rest)
+
+
+async def survey(
+    charter: Charter, roster: Roster, hosts: Iterable[Host], connect: Connect
+) -> Survey:
+    """Check each member of a roster that the user's own node has shown. Never raises.
+
+    Notices come from `hosts`, from the charter's founders, and from the members that are found.
+    """
+    found = _Findings(charter, roster)
+    tasks = anyio.create_task_group()
+    asking = _Asking(found, connect, tasks)
+    try:
+        async with tasks:
+            tasks.cancel_scope.deadline = anyio.current_time() + PATIENCE
+            for host in dict.fromkeys([*hosts, *map(host_of, charter.cards)]):
+                tasks.start_soon(asking.gather, host)
+    finally:
+        with anyio.CancelScope(shield=True):
+            for transport in asking.transports:
+                await transport.aclose()
+    return found.survey()
