@@ -39,7 +39,6 @@ ELSEWHERE = {
     "docs/from-solidity.md": "examples/apps/test_pages.py",
     "docs/keystore.md": "test_readme.py",
     "docs/maps.md": "grail/client/maps/test_pages.py",
-    "docs/nitro.md": "grail/protocol/attestation/test_builds.py",
     "docs/privacy.md": "grail/client/maps/test_pages.py",
     "docs/quickstart.md": "test_readme.py",
     "docs/safe-apps.md": "test_readme.py",

@@ -7,14 +7,39 @@ Parameters:
     Type: AWS::EC2::VPC::Id
   Subnets:
     Type: List<AWS::EC2::Subnet::Id>
-    Description: Three, each in another zone
+    Description: Three public subnets, each in another zone
   Builds:
     Type: CommaDelimitedList
-    Description: PCR0 of each build that may open what this operator stores (grail attest measure)
-  Files:
+    AllowedPattern: "[0-9a-fA-F]{96}"
+    Description: PCR0 of each build that may open what this operator stores (grail attest measure). It cannot be changed later
+  Email:
     Type: String
-    AllowedPattern: "[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]"
-    Description: The bucket with the operator's files, among them the program `start`
+    AllowedPattern: '[^@\s]+@[^@\s]+'
+    Description: Gets the alarms, once you have confirmed the first message
+  NodeUrl:
+    Type: String
+    Default: ""
+    AllowedPattern: "(https?://[A-Za-z0-9.-]+(:[0-9]+)?/?)?"
+    Description: The RPC server of a node that you run, without its password. If empty, each machine runs its own, on signet
+  NodeRelease:
+    Type: String
+    Default: "30.2"
+    AllowedPattern: '([3-9][0-9])(\.[0-9]+)+'
+    Description: The release of Bitcoin Core, 30 or newer
+  NodeSha256:
+    Type: String
+    Default: 6aa7bb4feb699c4c6262dd23e4004191f6df7f373b5d5978b5bcdd4bb72f75d8
+    AllowedPattern: "[0-9a-f]{64}"
+    Description: The hash of that release's archive for x86_64-linux-gnu, from its signed SHA256SUMS
+  Disk:
+    Type: Number
+    Default: 100
+    MinValue: 16
+    Description: Gigabytes of each machine's disk, which holds its node's chain
+  Snapshot:
+    Type: String
+    Default: ""
+    Description: The final snapshot of a deleted stack's database, to go on as that operator. Never an older one
   MachineType:
     Type: String
     Default: m6i.xlarge
@@ -26,10 +51,27 @@ Parameters:
     Type: AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>
     Default: /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64
 
+Conditions:
+  IsNew: !Equals [!Ref Snapshot, ""]
+
 Resources:
+  # The operator's files. His folder, with the card's key and the TLS key, is under home/.
+  Files:
+    Type: AWS::S3::Bucket
+    DeletionPolicy: Retain
+    UpdateReplacePolicy: Retain
+    Properties:
+      BucketEncryption:
+        ServerSideEncryptionConfiguration:
+          - ServerSideEncryptionByDefault: {SSEAlgorithm: AES256}
+      PublicAccessBlockConfiguration:
+        {BlockPublicAcls: true, BlockPublicPolicy: true, IgnorePublicAcls: true, RestrictPublicBuckets: true}
+      VersioningConfiguration: {Status: Enabled}
+
   Role:
     Type: AWS::IAM::Role
     Properties:
+      Path: /grail-operator/  # the key's policy names this path
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
         Statement:
@@ -39,24 +81,28 @@ Resources:
       ManagedPolicyArns:
         - !Sub arn:${AWS::Partition}:iam::aws:policy/AmazonSSMManagedInstanceCore
       Policies:
-        - PolicyName: files-and-password
+        - PolicyName: files-password-metric
           PolicyDocument:
             Version: "2012-10-17"
             Statement:
               - Effect: Allow
                 Action: [s3:GetObject, s3:ListBucket]
-                Resource:
-                  - !Sub arn:${AWS::Partition}:s3:::${Files}
-                  - !Sub arn:${AWS::Partition}:s3:::${Files}/*
+                Resource: [!GetAtt Files.Arn, !Sub "${Files.Arn}/*"]
               - Effect: Allow
                 Action: secretsmanager:GetSecretValue
                 Resource: !GetAtt Store.MasterUserSecret.SecretArn
+              - Effect: Allow
+                Action: cloudwatch:PutMetricData
+                Resource: "*"
+                Condition:
+                  StringEquals: {"cloudwatch:namespace": Grail}
   Profile:
     Type: AWS::IAM::InstanceProfile
     Properties:
       Roles: [!Ref Role]
 
   # Nobody can change its policy, the account's owner neither: the enclave seals under no other key.
+  # AWS stores a role in Principal by its id, which dies with the stack. A condition on the ARN also fits a later stack's role.
   Key:
     Type: AWS::KMS::Key
     DeletionPolicy: Retain
@@ -69,14 +115,23 @@ Resources:
         Statement:
           - Sid: Accepted builds use the key
             Effect: Allow
-            Principal: {AWS: !GetAtt Role.Arn}
+            Principal: {AWS: "*"}
             Action: [kms:GenerateDataKey, kms:Decrypt]
             Resource: "*"
             Condition:
+              ArnLike: {"aws:PrincipalArn": !Sub "arn:${AWS::Partition}:iam::${AWS::AccountId}:role/grail-operator/*"}
               StringEqualsIgnoreCase: {"kms:RecipientAttestation:PCR0": !Ref Builds}
           - Sid: Enclaves see that nobody else can
             Effect: Allow
-            Principal: {AWS: [!GetAtt Role.Arn, !Sub "arn:${AWS::Partition}:iam::${AWS::AccountId}:root"]}
+            Principal: {AWS: "*"}
+            Action: [kms:DescribeKey, kms:GetKeyPolicy, kms:ListGrants]
+            Resource: "*"
+            Condition:
+              ArnLike: {"aws:PrincipalArn": !Sub "arn:${AWS::Partition}:iam::${AWS::AccountId}:role/grail-operator/*"}
+          # The machines' role is not among them: the account gives it no right in KMS.
+          - Sid: Administrators of the account see and delete the key
+            Effect: Allow
+            Principal: {AWS: !Sub "arn:${AWS::Partition}:iam::${AWS::AccountId}:root"}
             Action:
               - kms:DescribeKey
               - kms:GetKeyPolicy
@@ -84,6 +139,9 @@ Resources:
               - kms:ListGrants
               - kms:ListKeyPolicies
               - kms:ListResourceTags
+              - kms:ScheduleKeyDeletion
+              - kms:CancelKeyDeletion
+              - kms:EnableKey  # a cancelled deletion leaves the key disabled
             Resource: "*"
 
   # The sealed records. A write counts once a second zone has it.
@@ -94,15 +152,17 @@ Resources:
     Properties:
       Engine: postgres
       EngineVersion: "17"
-      DBName: grail
+      DBSnapshotIdentifier: !If [IsNew, !Ref AWS::NoValue, !Ref Snapshot]
+      DBName: !If [IsNew, grail, !Ref AWS::NoValue]
       DBInstanceClass: !Ref DatabaseType
       AllocatedStorage: "20"
       MultiAZ: true
-      StorageEncrypted: true
+      StorageEncrypted: !If [IsNew, true, !Ref AWS::NoValue]
+      PubliclyAccessible: false
       DeletionProtection: true
       BackupRetentionPeriod: 0  # an older copy would set the operator back (docs/clusters.md)
-      MasterUsername: grail
-      ManageMasterUserPassword: true
+      MasterUsername: !If [IsNew, grail, !Ref AWS::NoValue]
+      ManageMasterUserPassword: true  # rotated every seven days; grail-check.timer follows
       DBSubnetGroupName: !Ref StoreSubnets
       VPCSecurityGroups: [!GetAtt StoreAccess.GroupId]
   StoreSubnets:
@@ -132,19 +192,54 @@ Resources:
         ImageId: !Ref Image
         InstanceType: !Ref MachineType
         IamInstanceProfile: {Arn: !GetAtt Profile.Arn}
-        SecurityGroupIds: [!GetAtt Access.GroupId]
+        NetworkInterfaces:
+          - {DeviceIndex: 0, AssociatePublicIpAddress: true, Groups: [!GetAtt Access.GroupId]}
+        BlockDeviceMappings:
+          - DeviceName: /dev/xvda
+            Ebs: {VolumeSize: !Ref Disk, VolumeType: gp3, Encrypted: true}
         EnclaveOptions: {Enabled: true}
         MetadataOptions: {HttpTokens: required}
+        # It runs once, at the first boot. The unit that it leaves runs at every boot, and until the files are there.
         UserData:
           Fn::Base64: !Sub |
             #!/bin/bash
             set -euo pipefail
-            dnf install -y aws-nitro-enclaves-cli python3.11
-            printf 'memory_mib: 512\ncpu_count: 2\n' > /etc/nitro_enclaves/allocator.yaml
-            systemctl enable --now nitro-enclaves-allocator
-            aws s3 sync s3://${Files} /opt/grail
-            export GRAIL_KEY=${Key.Arn} GRAIL_STORE=${Store.Endpoint.Address} GRAIL_PASSWORD=${Store.MasterUserSecret.SecretArn}
-            exec bash /opt/grail/start
+            until dnf install -y aws-nitro-enclaves-cli python3.11; do sleep 10; done
+            printf -- '---\nmemory_mib: 512\ncpu_count: 2\n' > /etc/nitro_enclaves/allocator.yaml
+            systemctl enable --now nitro-enclaves-allocator.service
+            mkdir -p /etc/grail /opt/grail/files
+            cat > /etc/grail/stack <<'END'
+            AWS_DEFAULT_REGION=${AWS::Region}
+            GRAIL_STACK=${AWS::StackName}
+            GRAIL_FILES=${Files}
+            GRAIL_KEY=${Key.Arn}
+            GRAIL_STORE=${Store.Endpoint.Address}
+            GRAIL_PASSWORD=${Store.MasterUserSecret.SecretArn}
+            GRAIL_NODE_URL=${NodeUrl}
+            GRAIL_NODE_RELEASE=${NodeRelease}
+            GRAIL_NODE_SHA256=${NodeSha256}
+            END
+            cat > /etc/systemd/system/grail-start.service <<'END'
+            [Unit]
+            Description=Sets up a machine of a Grail operator, and starts its units
+            Wants=network-online.target
+            After=network-online.target
+            StartLimitIntervalSec=0
+
+            [Service]
+            Type=oneshot
+            RemainAfterExit=yes
+            EnvironmentFile=/etc/grail/stack
+            ExecStart=aws s3 sync --delete --exact-timestamps --only-show-errors --exclude home/* s3://${Files} /opt/grail/files
+            ExecStart=bash /opt/grail/files/start
+            Restart=on-failure
+            RestartSec=30
+
+            [Install]
+            WantedBy=multi-user.target
+            END
+            systemctl daemon-reload
+            systemctl enable --now --no-block grail-start.service
   Machines:
     Type: AWS::AutoScaling::AutoScalingGroup
     Properties:
@@ -155,8 +250,10 @@ Resources:
         LaunchTemplateId: !Ref Machine
         Version: !GetAtt Machine.LatestVersionNumber
       TargetGroupARNs: [!Ref Working]
+      HealthCheckType: EC2  # with ELB the group would end the machines on standby, which accept no connections
+      HealthCheckGracePeriod: 300
 
-  # Connections go to the machine that takes some: the others stand by (docs/clusters.md).
+  # The host itself speaks TLS at port 443, and only while its machine works (docs/clusters.md).
   Balancer:
     Type: AWS::ElasticLoadBalancingV2::LoadBalancer
     Properties:
@@ -180,13 +277,59 @@ Resources:
       Protocol: TCP
       HealthCheckProtocol: TCP
       HealthCheckIntervalSeconds: 5
+      HealthCheckTimeoutSeconds: 3
       HealthyThresholdCount: 2
       UnhealthyThresholdCount: 2
+      TargetGroupAttributes:
+        - {Key: preserve_client_ip.enabled, Value: "true"}  # the host's quotas are by address
+
+  Alarms:
+    Type: AWS::SNS::Topic
+    Properties:
+      Subscription:
+        - {Protocol: email, Endpoint: !Ref Email}
+  # Each machine that could work reports 1 each minute: three of them 15 in five minutes, and two 10.
+  MachineNotReady:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmDescription: A machine could not take over. On each, `journalctl -u grail-check -u grail-start` says why
+      Namespace: Grail
+      MetricName: Ready
+      Dimensions:
+        - {Name: Stack, Value: !Ref AWS::StackName}
+      Statistic: Sum
+      Period: 300
+      EvaluationPeriods: 2
+      ComparisonOperator: LessThanThreshold
+      Threshold: 13
+      TreatMissingData: breaching
+      AlarmActions: [!Ref Alarms]
+      OKActions: [!Ref Alarms]
+  NoMachineWorks:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmDescription: No host accepts connections. On each machine, `journalctl -u grail-host` says why
+      Namespace: AWS/NetworkELB
+      MetricName: HealthyHostCount
+      Dimensions:
+        - {Name: LoadBalancer, Value: !GetAtt Balancer.LoadBalancerFullName}
+        - {Name: TargetGroup, Value: !GetAtt Working.TargetGroupFullName}
+      Statistic: Maximum
+      Period: 60
+      EvaluationPeriods: 3
+      ComparisonOperator: LessThanThreshold
+      Threshold: 1
+      TreatMissingData: breaching
+      AlarmActions: [!Ref Alarms]
+      OKActions: [!Ref Alarms]
 
 Outputs:
   Address:
     Description: Where wallets and other operators reach this one
     Value: !GetAtt Balancer.DNSName
+  Files:
+    Description: The bucket for the operator's files
+    Value: !Ref Files
   Key:
-    Description: For the host's settings
+    Description: The key in KMS that seals the enclave's records
     Value: !GetAtt Key.Arn

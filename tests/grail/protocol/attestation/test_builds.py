@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import json
-import re
 from pathlib import Path
 
 import pytest
-from link_world import AUTHORITY
 
 from grail.errors import InvalidInput
 from grail.protocol.attestation.builds import read_build
-from grail.protocol.attestation.chain import Root
 from grail_devnet.image.eif_writer import image_file
 from grail_devnet.image.nitro import measurements
 
@@ -56,18 +53,3 @@ def test_a_file_that_says_no_build_is_refused_by_its_name(
 def test_a_file_that_is_not_there(tmp_path: Path) -> None:
     with pytest.raises(InvalidInput, match="No such file"):
         read_build(tmp_path / "none")
-
-
-def test_the_page_names_a_build_for_a_configuration(tmp_path: Path, monkeypatch) -> None:
-    page = (Path(__file__).resolve().parents[4] / "docs" / "nitro.md").read_text()
-    (code,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
-    monkeypatch.chdir(tmp_path)
-    image = Path("dist/grail-enclave.eif")
-    image.parent.mkdir()
-    image.write_bytes(EIF)
-    Path("root.pem").write_bytes(AUTHORITY.root_pem)
-    names = {}
-    exec(code, names)
-    found = names["attesting"]
-    assert found.images == (tuple(read_build(image).pcrs.values()),)
-    assert found.root == Root.from_pem(AUTHORITY.root_pem).sha256

@@ -1,0 +1,225 @@
+"""The steps that the units of a machine on AWS run (enclave/aws/start, docs/nitro.md).
+
+    configure            writes the host's settings, and the secrets that they name
+    after-node COMMAND   waits until the Bitcoin node has caught up, and then becomes COMMAND
+    check                renews the secrets, and tells CloudWatch whether the machine could work
+
+The variables GRAIL_* come from the template. AWS is called through its own tools.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.storage.private_files import private_folder, write_private
+
+FILES: Final = Path("/opt/grail/files")
+AUTHORITIES: Final = Path("/opt/grail/rds.pem")
+STATE: Final = Path("/var/lib/grail")
+SETTINGS: Final = STATE / "nitro.json"
+CREDENTIALS: Final = STATE / "secrets" / "credentials"
+PASSFILE: Final = STATE / "secrets" / "pgpass"
+"""The database's password. libpq reads this file for each new connection, so a host needs no
+restart after RDS has rotated the password."""
+
+TOOL_SECONDS: Final = 20
+NODE_PAUSE_SECONDS: Final = 5
+STEADY_SECONDS: Final = 90
+"""A unit counts as running after this time. An enclave without a host ends after 60 seconds."""
+
+log = logging.getLogger("grail_host")
+
+
+def host_settings(stack: Mapping[str, str], zone: str, keys: Sequence[str]) -> dict[str, Any]:
+    """The file for `grail operator run --nitro`. `keys` are ARNs, the newest first."""
+    newest, *earlier = (
+        {
+            "arn": arn,
+            "credentials": str(CREDENTIALS),
+            "server": f"kms.{arn.split(':')[3]}.amazonaws.com:443",
+        }
+        for arn in keys
+    )
+    own = {"url": "http://127.0.0.1:8332", "cookie": str(STATE / "node" / "cookie")}
+    other = {"url": stack["GRAIL_NODE_URL"], "cookie": str(STATE / "home" / "node.cookie")}
+    return {
+        "socket": "vsock:16:5000",
+        "calls": "vsock:16:5001",
+        "port": 443,
+        "store": f"postgresql://grail@{stack['GRAIL_STORE']}/grail"
+        f"?sslmode=verify-full&sslrootcert={AUTHORITIES}&passfile={PASSFILE}",
+        "key": newest,
+        "earlier_keys": earlier,
+        "zone": zone,
+        "node": other if other["url"] else own,
+    }
+
+
+def listed_keys(text: str) -> list[str]:
+    """The ARNs in the file `kms-keys`. Raises `InvalidInput`."""
+    from grail_enclave.kms.key_service import ARN  # slow to import, and rarely needed
+
+    keys = text.split()
+    for key in keys or [""]:
+        if not ARN.fullmatch(key):
+            raise InvalidInput(
+                f"kms-keys: got {key[:100]!r}, expected arn:aws:kms:REGION:ACCOUNT:key/ID",
+                hint="write one ARN on each line, the newest first",
+            )
+    return keys
+
+
+def passfile_line(secret: str) -> str:
+    """A line of libpq's password file, from the secret that RDS keeps. Raises `Unavailable`."""
+    try:
+        password = str(json.loads(secret)["password"])
+    except (ValueError, KeyError, TypeError):
+        raise Unavailable("the database's secret is not JSON with a password") from None
+    escaped = password.replace("\\", "\\\\").replace(":", "\\:")
+    return f"*:*:grail:grail:{escaped}\n"
+
+
+def configure() -> None:
+    """Write the host's settings, the credentials and the password."""
+    zone = _tool("ec2-metadata", "--quiet", "--availability-zone").strip()
+    if not zone or " " in zone:  # the tool prints "not available", and succeeds
+        raise Unavailable(f"ec2-metadata: got {zone!r}, expected the name of a zone")
+    keys, listed = [os.environ["GRAIL_KEY"]], FILES / "kms-keys"
+    if listed.exists():
+        keys = listed_keys(listed.read_text("utf-8-sig", errors="replace"))
+    private_folder(CREDENTIALS.parent)
+    _renew_credentials()
+    _renew_password()
+    write_private(SETTINGS, json.dumps(host_settings(os.environ, zone, keys), indent=1).encode())
+
+
+def after_node(command: Sequence[str]) -> None:
+    """Run a command in place of this process, once the node has caught up.
+
+    A new machine's node answers long before it has the chain. Its host must not take over then.
+    """
+    said = None
+    while fault := _fault(_check_node):
+        if fault != said:
+            log.info("the host waits: %s", said := fault)
+        time.sleep(NODE_PAUSE_SECONDS)
+    os.execv(command[0], list(command))  # noqa: S606 -- the unit names the program
+
+
+def check() -> None:
+    """Renew the secrets, and report the metric `Ready`. Raises `Unavailable` with each fault.
+
+    It runs each minute. AWS offers new credentials five minutes before the old ones expire.
+    """
+    steps: list[Callable[[], None]] = [_renew_credentials, _renew_password]
+    steps += [_check_store, _check_node]
+    steps += [partial(_check_unit, name) for name in ("grail-host", "grail-enclave")]
+    faults = [fault for step in steps if (fault := _fault(step))]
+    metric = "--namespace", "Grail", "--metric-name", "Ready", "--value", "0" if faults else "1"
+    stack = "--dimensions", f"Stack={os.environ['GRAIL_STACK']}"
+    if fault := _fault(partial(_tool, "aws", "cloudwatch", "put-metric-data", *metric, *stack)):
+        faults.append(fault)
+    if faults:
+        raise Unavailable("this machine is not ready:\n" + "\n".join(faults))
+
+
+def _renew_credentials() -> None:
+    found = _tool("aws", "configure", "export-credentials", "--format", "process")
+    write_private(CREDENTIALS, found.encode())
+
+
+def _renew_password() -> None:
+    asked = "--secret-id", os.environ["GRAIL_PASSWORD"], "--query", "SecretString"
+    secret = _tool("aws", "secretsmanager", "get-secret-value", *asked, "--output", "text")
+    write_private(PASSFILE, passfile_line(secret).encode())
+
+
+def _check_store() -> None:
+    """A host's old connection shows nothing about new ones, so this makes a new one."""
+    from grail_host.storage.record_store import open_store
+
+    with closing(open_store(json.loads(SETTINGS.read_bytes())["store"])) as store:
+        store.lease()
+
+
+def _check_node() -> None:
+    from grail.node.node import Node, NodeSync
+
+    given = json.loads(SETTINGS.read_bytes())["node"]
+    with NodeSync(Node(given["url"], given["cookie"], timeout=TOOL_SECONDS)) as node:
+        chain = node.getblockchaininfo()
+        index = node.call("getindexinfo").get("txindex")
+    # A regtest node says that it downloads whenever its last block is a day old.
+    if chain.initial_download and chain.chain != "regtest":
+        raise Unavailable(f"the node has {chain.blocks} of {chain.headers} blocks")
+    if index is None:
+        raise Unavailable("the node has no index of transactions: start it with -txindex")
+    if not index["synced"]:
+        raise Unavailable(f"the node's index has {index['best_block_height']} blocks")
+
+
+def _check_unit(name: str) -> None:
+    shown = _tool("systemctl", "show", "--property=ActiveState,ActiveEnterTimestampMonotonic", name)
+    unit = dict(line.split("=", 1) for line in shown.splitlines())
+    if unit["ActiveState"] != "active":
+        raise Unavailable(f"{name} is {unit['ActiveState']}")
+    age = time.monotonic() - int(unit["ActiveEnterTimestampMonotonic"]) / 1e6
+    if age < STEADY_SECONDS:
+        raise Unavailable(f"{name} started {age:.0f} s ago")
+
+
+def _fault(step: Callable[[], object]) -> str:
+    """Run a step. Returns the text of its error, or an empty text."""
+    try:
+        step()
+    except GrailError as exc:
+        return str(exc)
+    return ""
+
+
+def _tool(*command: str) -> str:
+    """A program's output. Raises `Unavailable`, without that output, which may be a secret."""
+    name = " ".join(command[:3])
+    try:
+        done = subprocess.run(
+            command, capture_output=True, text=True, timeout=TOOL_SECONDS, check=False
+        )
+    except (OSError, subprocess.TimeoutExpired) as exc:
+        raise Unavailable(f"{name}: {exc}") from None
+    if done.returncode:
+        raise Unavailable(f"{name}: {done.stderr.strip()[:500]}")
+    return done.stdout
+
+
+def main(arguments: Sequence[str]) -> str | None:
+    """Run a step. Returns the message of a failure, for `sys.exit`."""
+    logging.basicConfig(format="%(message)s")  # the journal adds the time
+    log.setLevel(logging.INFO)
+    try:
+        match arguments:
+            case ["configure"]:
+                configure()
+            case ["after-node", _, *_]:
+                after_node(arguments[1:])
+            case ["check"]:
+                check()
+            case _:
+                return __doc__
+    except GrailError as exc:
+        return f"{exc} ({exc.hint})" if exc.hint else str(exc)
+    return None
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
