@@ -37,7 +37,7 @@ TREES = {
         ],
         "How it works": [
             *("protocol", "security", "attestation", "time", "links", "roster"),
-            *("storage", "clusters", "nitro", "refusals", "threats", "performance"),
+            *("storage", "clusters", "nitro", "monitoring", "refusals", "threats", "performance"),
         ],
         "The project": [
             "../ARCHITECTURE",

@@ -8,17 +8,24 @@ which code runs here.
 With `--host`, the enclave encrypts its key and all other records that must survive a restart, and
 the operator's host stores them. The host also tells the enclave when to start work. Without
 `--host`, the key is lost when the process ends.
+
+If standard output is a file, as on a devnet, each line begins with its time. A pipe gets the bare
+lines: its reader is a program, or a container engine that records times itself.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
+import stat
 import sys
 from collections.abc import Callable
+from contextlib import nullcontext
 from functools import cache
 from pathlib import Path
 
 from grail.errors import GrailError
+from grail.runtime.timed_lines import timed_output
 from grail_enclave.system.hardening import end_with_parent, harden
 from grail_enclave.system.no_child_programs import forbid_programs
 from grail_enclave.system.standby import wait_for_turn
@@ -48,6 +55,11 @@ def main(arguments: list[str] | None = None) -> int:
         help="exit when the parent exits or standard input closes",
     )
     options = parser.parse_args(arguments)
+    with timed_output() if stat.S_ISREG(os.fstat(1).st_mode) else nullcontext():
+        return _run(options)
+
+
+def _run(options: argparse.Namespace) -> int:
     turn = None
     try:
         harden()

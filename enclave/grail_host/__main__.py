@@ -9,6 +9,7 @@ from pathlib import Path
 from starlette.applications import Starlette
 
 from grail.errors import GrailError
+from grail.runtime.timed_lines import timed
 from grail_host.process import HostProcess, installed_version, log_to_stderr
 from grail_host.runtime.settings import Settings, read_settings
 
@@ -33,7 +34,7 @@ def main(arguments: list[str] | None = None) -> int:
         host = HostProcess(read_settings(given.config), given.config)
     except GrailError as exc:
         said = f"grail_host: {exc}" + (f"\nhint: {exc.hint}" if exc.hint else "")
-        print(said, file=sys.stderr)  # noqa: T201 -- a plain message, not a log line
+        print(timed(said), file=sys.stderr)  # noqa: T201 -- a plain message, not a log line
         return 2
     return host.serve()
 

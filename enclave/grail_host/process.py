@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import sys
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from dataclasses import replace
 from functools import cache, partial
@@ -12,11 +13,13 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
 from starlette.applications import Starlette
+from starlette.routing import Route
 
 from grail.errors import InvalidInput
 from grail.node.node import Node
 from grail.protocol.requests.configuration import Configuration
 from grail.quorum.transport import Host
+from grail.runtime.timed_lines import timed
 from grail.types import XOnlyKey
 from grail_enclave.system.sockets import address
 from grail_host.host import OperatorHost
@@ -97,6 +100,13 @@ class HostProcess:
         if public is not None:
             strangers = Quota(public.requests, public.megabytes * 1_000_000)
             self.api = replace(self.api, strangers=strangers)
+        self._is_working = False
+        self._metrics = None
+        if settings.metrics is not None:
+            # imported here, because it takes 1.3 MB in each of a devnet's sixteen hosts
+            from grail_host.serving.metrics import Metrics
+
+            self._metrics = Metrics(self.host.service, self.node, lambda: self._is_working)
 
     def serve(self, endpoints: Sequence[Endpoint] = (), loops: Sequence[Loop] = ()) -> int:
         """Run the host until a signal stops it. Returns 0, or 3 if it could not start."""
@@ -125,7 +135,7 @@ class HostProcess:
             public = Public(settings.public.name, proxies=Proxies.of(settings.public.proxies))
             if self._cards is not None:
                 public = replace(public, peer=self._cards.caller)
-        return application(
+        app = application(
             (*self.api.endpoints(), *endpoints),
             port=settings.port,
             token=settings.token,
@@ -134,11 +144,17 @@ class HostProcess:
             lifespan=lambda _app: self._running(loops),
             public=public,
         )
+        if self._metrics is not None:
+            paths = [route.path for route in app.routes if isinstance(route, Route)]
+            app.add_middleware(self._metrics.counting, paths)  # outside the access checks
+        return app
 
     @contextlib.asynccontextmanager
     async def _running(self, loops: Sequence[Loop]) -> AsyncIterator[None]:
         settings = self._settings
         async with contextlib.AsyncExitStack() as stack:
+            if self._metrics is not None and settings.metrics is not None:
+                await stack.enter_async_context(self._metrics.listening(settings.metrics))
             if settings.key is not None:
                 lease = None
                 if settings.zone:
@@ -154,18 +170,26 @@ class HostProcess:
                     await stand_by(lease, settings.port, settings.address)
             self.peers.renew()
             await stack.enter_async_context(self.host.running([partial(_logged, x) for x in loops]))
+            self._is_working = True
             yield
         await self.enclave.aclose()
         await self.node.aclose()
 
 
+class _Timed(logging.Formatter):
+    """Begins each line with the time, also the lines of a traceback."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return timed(super().format(record).rstrip("\n"))
+
+
 def log_to_stderr() -> None:
-    """Write the host's log to the standard error stream, with times."""
-    logging.basicConfig(
-        level=logging.INFO,
-        format="%(asctime)s %(levelname)s %(name)s: %(message)s",
-        datefmt="%Y-%m-%dT%H:%M:%S%z",
-    )
+    """Write the host's log to the standard error stream, with warnings and uncaught errors."""
+    handler = logging.StreamHandler()
+    handler.setFormatter(_Timed("%(levelname)s %(name)s: %(message)s"))
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    logging.captureWarnings(True)
+    sys.excepthook = lambda *error: log.critical("the host failed", exc_info=error)
 
 
 async def _logged(loop: Loop) -> None:

@@ -417,7 +417,7 @@ def test_a_start_that_cannot_be_says_why_in_one_line(tmp_path, capsys, written):
         (tmp_path / "configuration.json").write_bytes(written)
     assert host_main(["--config", str(settings(tmp_path))]) == 2
     said = capsys.readouterr().err
-    assert said.startswith("grail_host: configuration")
+    assert said.partition(" ")[2].startswith("grail_host: configuration")  # after the time
     assert said.count("\n") == 1
 
 

@@ -21,6 +21,7 @@ from grail_devnet.devnet import Devnet
 from grail_devnet.export.files import write
 from grail_devnet.export.plan import Place
 from grail_devnet.network.state import StateFolder, end_network
+from grail_host.runtime.settings import read_settings
 
 pytestmark = pytest.mark.nightly
 
@@ -139,6 +140,24 @@ def test_the_api_server_accepts_an_export(kubectl, stopped, tmp_path, place, pul
     assert len(pods) == 4 + 3
     assert {each["imagePullPolicy"] for pod in pods for each in pod["containers"]} == {pull}
     assert {pod["securityContext"]["fsGroupChangePolicy"] for pod in pods} == {"OnRootMismatch"}
+
+    # Prometheus's selector finds the hosts, at the port and with the token of their settings.
+    (job,) = yaml.safe_load(file.with_name("prometheus.yml").read_text())["scrape_configs"]
+    selector = job["kubernetes_sd_configs"][0]["selectors"][0]["label"]
+    selected = kubectl("get", "statefulsets", "-n", name, "--selector", selector, "--output=json")
+    hosts = [
+        each["spec"]["template"]["spec"]["containers"][0]
+        for each in json.loads(selected.stdout)["items"]
+    ]
+    assert len(hosts) == 4
+    for host in hosts:
+        metrics = read_settings(file.parent / "seed" / host["name"] / "host.json").metrics
+        ports = {each["name"]: each["containerPort"] for each in host["ports"]}
+        assert (metrics.address, metrics.port) == (
+            "0.0.0.0",
+            ports[job["relabel_configs"][0]["regex"]],
+        )
+        assert metrics.token == job["authorization"]["credentials"]
 
 
 def test_the_api_server_would_notice_a_pod_with_privileges(kubectl, stopped, tmp_path) -> None:

@@ -124,7 +124,7 @@ def _removed(container: Any, folder: Path) -> None:
     logs = folder / "logs"
     if name.endswith("/enclave") and logs.is_dir():
         with (logs / f"{name.replace('/', '.')}.log").open("ab") as log:
-            log.write(_gone(container.logs) or b"")
+            log.write(_gone(lambda: container.logs(timestamps=True)) or b"")
     _gone(lambda: container.remove(force=True))
 
 
@@ -390,7 +390,8 @@ class ContainerBackend(ProcessBackend):
         if not process.name.endswith("/enclave"):
             return before
         named = f"{self.prefix}-{process.name.replace('/', '-')}"
-        since = _gone(lambda: self.client.containers.get(named).logs(tail=lines)) or b""
+        find = self.client.containers.get
+        since = _gone(lambda: find(named).logs(tail=lines, timestamps=True)) or b""
         both = before.splitlines() + since.decode("utf-8", "replace").splitlines()
         return "\n".join(inert(line) for line in both[-lines:])
 

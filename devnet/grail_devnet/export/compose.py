@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from grail_devnet.backend import relay
 from grail_devnet.export.plan import LAB_PORT, PROFILE, SHARED, USER, Container, Operator, Plan
+from grail_host.runtime.settings import METRICS_PORT
 
 MEMORY: Final = "1g"
 CHECKED: Final = {"interval": "5s", "timeout": "20s", "retries": 60}
@@ -25,6 +26,12 @@ def compose(plan: Plan, registry: str = "") -> dict[str, Any]:
         "services": services,
         "volumes": {each: {} for each in sorted(volumes)},
     }
+
+
+def scrape_targets(plan: Plan) -> dict[str, Any]:
+    """Return how a Prometheus in the Compose project's network finds the hosts."""
+    targets = [f"{each.host.name}:{METRICS_PORT}" for each in plan.operators]
+    return {"static_configs": [{"targets": targets}]}
 
 
 def _operator(plan: Plan, operator: Operator, registry: str) -> dict[str, dict[str, Any]]:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import importlib
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from grail.errors import Unavailable
-from grail_devnet.export.compose import compose, image_name
-from grail_devnet.export.kubernetes import manifests
+from grail.storage.private_files import write_private
+from grail_devnet.export import compose, kubernetes
 from grail_devnet.export.plan import Place, exported
 from grail_devnet.network.state import StateFolder
+
+PROMETHEUS: Final = "prometheus.yml"
+"""Prometheus's configuration for the exported network. It contains the token of the metrics."""
 
 
 def write(
@@ -29,7 +32,8 @@ def write(
         ) from exc
     plan = exported(folder, out)
     names = [
-        image_name(plan, each, where.registry) for each in (plan.node, plan.operators[0].enclave)
+        compose.image_name(plan, each, where.registry)
+        for each in (plan.node, plan.operators[0].enclave)
     ]
     steps = [
         f"docker build -t {name} --target {target} ."
@@ -38,10 +42,10 @@ def write(
     if where.registry:
         steps += [f"docker push {name}" for name in names]
     if kind == "compose":
-        file, documents = out / "compose.yaml", [compose(plan, where.registry)]
+        file, documents = out / "compose.yaml", [compose.compose(plan, where.registry)]
         steps += ["docker compose up --detach --wait", "docker compose logs lab"]
     else:
-        file, documents = out / "kubernetes.yaml", manifests(plan, where)
+        file, documents = out / "kubernetes.yaml", kubernetes.manifests(plan, where)
         if not where.registry:
             steps.append(f"# load {' and '.join(names)} into every node, or export with --registry")
         steps += [
@@ -50,4 +54,10 @@ def write(
             "kubectl port-forward lab-0 8888",
         ]
     file.write_text(yaml.safe_dump_all(documents, sort_keys=False, width=100))
+    job = {
+        "job_name": f"grail-{plan.name}",
+        "authorization": {"credentials": plan.metrics_token},
+        **(compose if kind == "compose" else kubernetes).scrape_targets(plan),
+    }
+    write_private(out / PROMETHEUS, yaml.safe_dump({"scrape_configs": [job]}).encode())
     return file, steps

@@ -23,6 +23,7 @@ from grail_devnet.export.plan import (
     Place,
     Plan,
 )
+from grail_host.runtime.settings import METRICS_PORT
 
 ZONE: Final = "topology.kubernetes.io/zone"
 NETWORK: Final = "grail/network"
@@ -31,6 +32,9 @@ OPERATOR, NODE, KEYS, LAB = "operator", "node", "keys", "lab"
 
 CALLERS: Final = {NODE: (OPERATOR, LAB), KEYS: (OPERATOR,), OPERATOR: (OPERATOR, LAB), LAB: ()}
 """For each role of a pod: the roles of the pods that may connect to it."""
+
+METRICS: Final = "metrics"
+"""The name of the port at which a host serves its metrics."""
 
 STORED: Final = "2Gi"
 MEMORY: Final = {OPERATOR: "1Gi", NODE: "1Gi", KEYS: "512Mi", LAB: "4Gi"}
@@ -52,10 +56,24 @@ def manifests(plan: Plan, where: Place) -> list[dict[str, Any]]:
     ]
 
 
+def scrape_targets(plan: Plan) -> dict[str, Any]:
+    """Return how a Prometheus in the cluster finds the hosts, in any namespace."""
+    hosts = {"role": "pod", "label": f"{NETWORK}={plan.name},{ROLE}={OPERATOR}"}
+    pod = "__meta_kubernetes_pod"
+    return {
+        "kubernetes_sd_configs": [{"role": "pod", "selectors": [hosts]}],
+        "relabel_configs": [
+            {"source_labels": [f"{pod}_container_port_name"], "regex": METRICS, "action": "keep"},
+            {"source_labels": [f"{pod}_container_name"], "target_label": "instance"},
+        ],
+    }
+
+
 def _operator(plan: Plan, operator: Operator, where: Place, zone: str) -> Iterable[dict[str, Any]]:
     containers = [operator.host, operator.module, operator.enclave]
     service, pod = _serving(plan, operator.host, OPERATOR, containers, where.registry)
     spec = pod["spec"]["template"]["spec"]
+    spec["containers"][0]["ports"] = [{"name": METRICS, "containerPort": METRICS_PORT}]
     if zone:
         here = {"key": ZONE, "operator": "In", "values": [zone]}
         terms = {"nodeSelectorTerms": [{"matchExpressions": [here]}]}
@@ -166,7 +184,10 @@ def _written(text: str) -> str:
 
 
 def _policies(plan: Plan) -> Iterable[dict[str, Any]]:
-    """Return network policies. Pods can call only DNS and the pods that `CALLERS` allows."""
+    """Return network policies. Pods can call only DNS and the pods that `CALLERS` allows.
+
+    The port of the metrics is open to all namespaces, for Prometheus. Its token guards it.
+    """
     every = {NETWORK: plan.name}
     for role, callers in CALLERS.items():
         mine = {**every, ROLE: role}
@@ -176,6 +197,12 @@ def _policies(plan: Plan) -> Iterable[dict[str, Any]]:
         egress: list[dict[str, Any]] = [{"ports": names}]
         if called:
             egress.append({"to": _pods(every, called), "ports": relayed})
+        ingress: list[dict[str, Any]] = []
+        if callers:
+            ingress.append({"from": _pods(every, callers), "ports": relayed})
+        if role == OPERATOR:
+            scraped = [{"port": METRICS_PORT, "protocol": "TCP"}]
+            ingress.append({"from": [{"namespaceSelector": {}}], "ports": scraped})
         yield _object(
             "networking.k8s.io/v1",
             "NetworkPolicy",
@@ -184,7 +211,7 @@ def _policies(plan: Plan) -> Iterable[dict[str, Any]]:
             {
                 "podSelector": {"matchLabels": mine},
                 "policyTypes": ["Ingress", "Egress"],
-                "ingress": [{"from": _pods(every, callers), "ports": relayed}] if callers else [],
+                "ingress": ingress,
                 "egress": egress,
             },
         )

@@ -18,7 +18,7 @@ import os
 import secrets
 import shutil
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -123,7 +123,7 @@ class Plan:
     """All containers of a network.
 
     The operators share `node`, the Bitcoin node, and `keys`, the emulated AWS KMS. `lab` runs
-    JupyterLab for users.
+    JupyterLab for users. With `metrics_token`, Prometheus reads the hosts' metrics.
     """
 
     name: str
@@ -131,6 +131,7 @@ class Plan:
     keys: Container
     operators: tuple[Operator, ...]
     lab: Container
+    metrics_token: str = field(default="", repr=False)
 
 
 def exported(folder: StateFolder, out: Path) -> Plan:
@@ -175,9 +176,9 @@ def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
     shutil.copytree(folder.kms, seed / KEYS)
     _client_files(folder, private_folder(seed / LAB), password)
     ports = {operator.name: _port(operator.url) for operator in file.operators}
-    operators = []
+    operators, metrics_token = [], secrets.token_hex(16)
     for name in names:
-        _host_files(folder, name, private_folder(seed / name), password)
+        _host_files(folder, name, private_folder(seed / name), password, metrics_token)
         image = launcher.image_of(name)
         root = Path(builds[image.folder])
         environment = tuple(launch.environment(root).items())
@@ -230,6 +231,7 @@ def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
             ),
             environment=(("XDG_STATE_HOME", VOLUME),),
         ),
+        metrics_token,
     )
 
 
@@ -282,8 +284,11 @@ def _node_command(folder: StateFolder, file: NetworkFile, password: str) -> tupl
     return (*at_home, f"-rpcauth={NODE_USER}:{salt}${digest}")
 
 
-def _host_files(folder: StateFolder, name: str, seed: Path, password: str) -> None:
-    """Write the files of an operator's host: settings, sealed records, journal, credentials."""
+def _host_files(folder: StateFolder, name: str, seed: Path, password: str, token: str) -> None:
+    """Write the files of an operator's host: settings, sealed records, journal, credentials.
+
+    `password` is that of the Bitcoin node, and `token` that of the metrics.
+    """
     body: dict[str, Any] = json.loads(folder.host(name).read_bytes())
     for source, target in (
         (folder.configuration, "configuration.json"),
@@ -310,6 +315,7 @@ def _host_files(folder: StateFolder, name: str, seed: Path, password: str) -> No
         "apps": f"{OWN}/apps",
         "store": f"{OWN}/store.sqlite",
         "cut": "",
+        "metrics": {"address": "0.0.0.0", "token": token},  # noqa: S104 -- in a container
         "key": body["key"] | {"credentials": f"{OWN}/credentials", "root": f"{OWN}/root.pem"},
     }
     write_private(seed / "host.json", json.dumps(body, indent=1).encode())

@@ -8,6 +8,8 @@ from collections import deque
 from collections.abc import Iterator
 from contextvars import ContextVar
 
+from grail.runtime.timed_lines import timed
+
 KEPT = 1_000
 """Maximum number of lines in each operator's log. The oldest lines are dropped first."""
 
@@ -26,7 +28,7 @@ class _Apart(logging.Filter):
         text = f"{record.levelname} {record.name}: {record.getMessage()}"
         if record.exc_info:
             text += "\n" + logging.Formatter().formatException(record.exc_info)
-        lines.append(text)
+        lines.append(timed(text))
         return False
 
 

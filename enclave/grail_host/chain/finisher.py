@@ -62,6 +62,11 @@ class Finisher:
         self._pending: dict[Family, asyncio.Task[None]] = {}
         self._frames: dict[Family, Frame] = {}
 
+    @property
+    def unfinished(self) -> int:
+        """The number of transactions that the host still waits for."""
+        return len(self._pending)
+
     async def aclose(self) -> None:
         """Stop waiting. The pending transactions stay in the journal."""
         tasks = list(self._pending.values())

@@ -6,6 +6,7 @@ They do not affect what the enclave decides.
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -14,10 +15,12 @@ import msgspec
 from grail.errors import InvalidInput
 
 LOOPBACK = "127.0.0.1"
-"""The only address at which a host listens, unless it has the setting `public` (threat D4)."""
+"""The only address at which a host listens, unless `public` or `metrics` names one (threat D4)."""
 
 MIN_TOKEN = 32
 """Minimum number of characters of an access token: 128 bits in hex."""
+
+METRICS_PORT = 9_464
 
 KEYSTORE_MEGABYTES = 2
 """Default quota of an access token in the keystore, which has room for 67 MB."""
@@ -112,6 +115,31 @@ class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise InvalidInput("public: quotas must be above zero")
 
 
+class MetricsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where Prometheus reads the host's metrics, and its bearer token (docs/monitoring.md)."""
+
+    token: str
+    address: str = LOOPBACK
+    port: int = METRICS_PORT
+
+    def __repr__(self) -> str:
+        return f"MetricsSettings(address={self.address!r}, port={self.port}, token=<secret>)"
+
+    def check(self, api_port: int, api_tokens: Sequence[str]) -> None:
+        """Raise `InvalidInput` unless only Prometheus could read the metrics there."""
+        try:
+            ipaddress.ip_address(self.address)
+        except ValueError as exc:
+            raise InvalidInput(f"metrics.address: {exc}") from exc
+        if not 0 < self.port < 1 << 16 or self.port == api_port:
+            raise InvalidInput(f"metrics.port: got {self.port}, expected a port beside the API's")
+        if len(self.token) < MIN_TOKEN or self.token in api_tokens:
+            raise InvalidInput(
+                f"metrics.token: expected at least {MIN_TOKEN} characters, and no token of the API",
+                hint="make one with `openssl rand -hex 16`",
+            )
+
+
 class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The settings file of a host, in JSON. Other names than these are refused.
 
@@ -119,6 +147,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     calls           address at which the enclave calls its host, to reach `store` and key service
     port            port of the API: on 127.0.0.1, or on the address in `public`
     public          lets strangers call the host (`PublicSettings`)
+    metrics         lets Prometheus read the host's metrics (`MetricsSettings`)
     token, tokens   access tokens, each with its own quota. Give the other operators' hosts a
                     token that no wallet uses. A public host needs none: `token` may be ""
     configuration   path of the enclave's configuration
@@ -164,6 +193,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     takeover_after: float = 5.0
     keystore_megabytes: int = KEYSTORE_MEGABYTES
     public: PublicSettings | None = None
+    metrics: MetricsSettings | None = None
 
     @property
     def address(self) -> str:
@@ -209,6 +239,8 @@ def check_settings(settings: Settings) -> None:
         raise InvalidInput(f"a token has fewer than {MIN_TOKEN} characters")
     if not 0 < settings.port < 1 << 16:
         raise InvalidInput(f"port {settings.port} is out of range")
+    if settings.metrics is not None:
+        settings.metrics.check(settings.port, tokens)
     times = settings.finish_after, settings.takeover_after
     quotas = settings.requests, settings.megabytes, settings.keystore_megabytes
     if min(quotas) < 1 or min(times) <= 0:

@@ -36,6 +36,7 @@ def server_config(app: ASGIApp, address: str, port: int) -> uvicorn.Config:
         loop="asyncio",
         http=Deadline,
         ws="none",
+        log_config=None,  # uvicorn's own format has no times
         log_level="warning",
         access_log=False,
         server_header=False,

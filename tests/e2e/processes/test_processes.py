@@ -232,7 +232,7 @@ def test_a_host_has_its_own_log_and_its_own_end(backend, tmp_path) -> None:
     backend.start("b", {"host": Hosted(("--config", str(never_read(tmp_path))))})
     wait_until("its end", lambda: backend.exit_code("a/host") is not None)
     assert backend.exit_code("a/host") == 2
-    assert backend.logs("a").startswith("grail_host: ")
+    assert backend.logs("a").partition(" ")[2].startswith("grail_host: ")  # after the time
     assert (backend.exit_code("b/host"), backend.logs("b")) == (None, "")
     assert backend.named("b")[0].alive
     with pytest.raises(InvalidInput, match="is running already"):

@@ -18,6 +18,7 @@ from grail_devnet.export.plan import Container, Operator, Place, Plan, _relayed,
 from grail_devnet.network.state import StateFolder
 
 VERSION = "1.31"
+SCRAPED = [{"port": 9464, "protocol": "TCP"}]
 
 
 def part(name: str, port: int | None = None, image: str = "network") -> Container:
@@ -127,12 +128,20 @@ def test_each_role_has_a_policy_that_names_its_callers() -> None:
         role: [
             peer["podSelector"]["matchLabels"]["grail/role"]
             for rule in spec["ingress"]
+            if rule["ports"] != SCRAPED
             for peer in rule["from"]
         ]
         for role, spec in policies.items()
     }
     assert callers["keys"] == ["operator"]
     assert callers["lab"] == []
+    scraped = [
+        (role, rule["from"])
+        for role, spec in policies.items()
+        for rule in spec["ingress"]
+        if rule["ports"] == SCRAPED
+    ]
+    assert scraped == [("operator", [{"namespaceSelector": {}}])]
 
 
 def test_in_compose_an_enclave_has_no_network_and_its_filter() -> None:

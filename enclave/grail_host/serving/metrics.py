@@ -1,0 +1,243 @@
+"""A host's metrics for Prometheus. docs/monitoring.md lists them.
+
+They have their own port and token. So the API's callers cannot read them, and a host on standby,
+whose API is closed, still reports. No label has a caller's text, and none tells callers apart.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hmac
+import socket
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from typing import Final, TypeVar
+
+import msgspec
+import uvicorn
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector
+from prometheus_client.exposition import generate_latest
+from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from grail.errors import GrailError, Unavailable
+from grail.node.node import Node
+from grail.protocol.requests.frames import KEY_GROUP, ROSTER_VIEW, EpochSeat, Frame, Reply
+from grail.protocol.requests.key_frames import KeyTerms, read_words
+from grail.protocol.roster.liveness import FRESH_SECONDS
+from grail.protocol.roster.shown import RosterShown
+from grail_host.runtime.settings import MetricsSettings
+from grail_host.serving.error_responses import Problem
+from grail_host.serving.server import server_config
+from grail_host.serving.service import HostService
+
+PATH: Final = "/metrics"
+FORMAT: Final = "text/plain; version=0.0.4; charset=utf-8"
+
+ANSWER_SECONDS: Final = 3.0
+"""Timeout for each question to the enclave or the node. Prometheus waits 10 s for a scrape."""
+
+BUCKETS: Final = (0.005, 0.025, 0.1, 0.5, 2.5, 10.0)
+
+MAX_RULES: Final = 128
+"""Maximum number of values of the label `rule`. Further rules are counted as `OTHER`."""
+
+OTHER: Final = "other"
+
+MAX_CONNECTIONS: Final = 16
+
+REFUSED: Final = b"\x82\x67refused"
+"""The first bytes of an enclave's refusal, in CBOR. Other replies need not be parsed."""
+
+T = TypeVar("T")
+
+
+class Metrics:
+    """Counts a host's requests, and asks its enclave and its node at each scrape."""
+
+    def __init__(self, service: HostService, node: Node, is_working: Callable[[], bool]) -> None:
+        """`is_working` returns False while the host is on standby."""
+        self._service = service
+        self._node = node
+        self._is_working = is_working
+        self._rules: set[str] = set()
+        self._counted = CollectorRegistry()
+        ProcessCollector(registry=self._counted)
+        self._requests = Counter(
+            "grail_requests_total",
+            "Requests to the API, by kind and HTTP status.",
+            ("kind", "status"),
+            registry=self._counted,
+        )
+        self._refusals = Counter(
+            "grail_refusals_total",
+            "Requests that the host or the enclave refused, by kind and rule.",
+            ("kind", "by", "rule"),
+            registry=self._counted,
+        )
+        self._over_quota = Counter(
+            "grail_quota_refusals_total",
+            "Requests that were refused because of a quota or a full queue.",
+            registry=self._counted,
+        )
+        self._durations = Histogram(
+            "grail_request_duration_seconds",
+            "Time from a request's head to the end of its response.",
+            ("kind",),
+            buckets=BUCKETS,
+            registry=self._counted,
+        )
+
+    def counting(self, app: ASGIApp, paths: Iterable[str]) -> ASGIApp:
+        """ASGI middleware that counts requests. Paths that are not in `paths` count as one kind."""
+        kinds = {path: path.removeprefix("/v1/") for path in paths}
+
+        async def counted(scope: Scope, receive: Receive, send: Send) -> None:
+            if scope["type"] != "http":
+                await app(scope, receive, send)
+                return
+            kind, begun = kinds.get(scope["path"], OTHER), time.monotonic()
+            status, body = 500, b""  # what the caller gets if the application raises
+
+            async def noted(message: Message) -> None:
+                nonlocal status, body
+                status, body = message.get("status", status), body or message.get("body", b"")
+                await send(message)
+
+            try:
+                await app(scope, receive, noted)
+            finally:
+                self._durations.labels(kind).observe(time.monotonic() - begun)
+                self._count(kind, status, body)
+
+        return counted
+
+    def _count(self, kind: str, status: int, body: bytes) -> None:
+        self._requests.labels(kind, status).inc()
+        if status == 429:
+            self._over_quota.inc()
+        if 400 <= status < 500 or body.startswith(REFUSED):
+            rule = _rule(status, body)
+            if len(self._rules) < MAX_RULES:
+                self._rules.add(rule)
+            by = "enclave" if status == 200 else "host"
+            self._refusals.labels(kind, by, rule if rule in self._rules else OTHER).inc()
+
+    async def text(self) -> bytes:
+        """All metrics, in Prometheus's text format. A value that is not known now is left out."""
+        now = CollectorRegistry()
+
+        def gauge(name: str, meaning: str, value: int) -> None:
+            Gauge(f"grail_{name}", meaning, registry=now).set(value)
+
+        enclave = self._service.enclave
+        status, height = await asyncio.gather(
+            _answer(enclave.status()), _answer(self._node.getblockcount())
+        )
+        gauge("host_working", "1 on the working machine, 0 on standby.", self._is_working())
+        gauge("enclave_up", "1 if the enclave answers.", status is not None)
+        gauge("node_up", "1 if the Bitcoin node answers.", height is not None)
+        gauge(
+            "transactions_unfinished",
+            "Transactions that the enclave locked, and that the host still waits for.",
+            self._service.finisher.unfinished,
+        )
+        if height is not None:
+            gauge("node_height", "Height of the node's best block.", height)
+        if status is not None:
+            alarm = status.alarm is not None
+            gauge("enclave_height", "Height of the enclave's best block.", status.best.height)
+            gauge("alarm", "1 if a quorum has signed an incorrect transaction.", alarm)
+        if status is not None and status.seats:
+            seat = status.seats[-1]
+            held, shown = await asyncio.gather(_answer(self._held(seat)), _answer(self._shown()))
+            gauge("epoch", "Number of the newest roster.", seat.epoch)
+            gauge("members", "Members of the newest roster.", len(seat.keys))
+            gauge("quorum", "Members that have to sign.", seat.quorum)
+            gauge("seat_held", "1 if the enclave is a member.", seat.index is not None)
+            gauge("voting", "1 if the enclave has begun to vote in this epoch.", seat.begun)
+            if held is not None:
+                gauge("share_held", "1 if the enclave has a share of the group key.", held)
+            if shown is not None:
+                members = [each for each in shown.sights if each.key in seat.keys]
+                ages = [each.alive for each in members if each.key not in shown.guilty]
+                alive = sum(age is not None and age <= 1_000 * FRESH_SECONDS for age in ages)
+                silent = sum(each.silent for each in members)
+                gauge("links", "Open links to other enclaves.", shown.links)
+                gauge("members_alive", "Members that were alive in the last minute.", alive)
+                gauge("members_silent", "Members that should be replaced for silence.", silent)
+                gauge("members_guilty", "Members with a proven equivocation.", len(shown.guilty))
+        return generate_latest(now) + generate_latest(self._counted)
+
+    async def _held(self, seat: EpochSeat) -> bool:
+        frame = Frame(KEY_GROUP, KeyTerms(seat.keys, seat.quorum).fields())
+        return bool(read_words((await self._service.enclave.ask(frame)).unwrap()))
+
+    async def _shown(self) -> RosterShown:
+        reply = await self._service.enclave.ask(Frame(ROSTER_VIEW))
+        return RosterShown.from_fields(reply.unwrap())
+
+    def application(self, token: str) -> ASGIApp:
+        """The ASGI application that gives the metrics to callers with this token."""
+        expected = f"Bearer {token}".encode()
+
+        async def respond(request: Request) -> Response:
+            given = request.headers.get("authorization", "").encode()
+            if not hmac.compare_digest(given, expected):
+                asked = {"WWW-Authenticate": "Bearer"}
+                return PlainTextResponse("expected the token of the setting `metrics`", 401, asked)
+            if (request.method, request.scope["path"]) != ("GET", PATH):
+                return PlainTextResponse(f"expected GET {PATH}", 404)
+            return Response(await self.text(), media_type=FORMAT)
+
+        async def app(scope: Scope, receive: Receive, send: Send) -> None:
+            await (await respond(Request(scope)))(scope, receive, send)
+
+        return app
+
+    @contextlib.asynccontextmanager
+    async def listening(self, settings: MetricsSettings) -> AsyncIterator[None]:
+        """Serve the metrics inside the `with` block. Raises `Unavailable` if the port is taken."""
+        family = socket.AF_INET6 if ":" in settings.address else socket.AF_INET
+        try:
+            listener = socket.create_server((settings.address, settings.port), family=family)
+        except OSError as exc:
+            why = exc.strerror
+            raise Unavailable(
+                f"metrics: cannot listen at {settings.address} port {settings.port}: {why}",
+                hint="choose another address or port in the setting `metrics`",
+            ) from exc
+        config = server_config(self.application(settings.token), settings.address, settings.port)
+        config.lifespan, config.limit_concurrency = "off", MAX_CONNECTIONS
+        config.load()
+        # `Server.serve` would take the signals away from the API's server.
+        server = uvicorn.Server(config)
+        server.lifespan = config.lifespan_class(config)
+        with listener:
+            await server.startup([listener])
+            try:
+                yield
+            finally:
+                await server.shutdown()
+
+
+def _rule(status: int, body: bytes) -> str:
+    """The name of the rule in a refusal of the enclave (CBOR) or of the host (JSON)."""
+    try:
+        if status != 200:
+            return msgspec.json.decode(body, type=Problem).error
+        refusal = Reply.parse(body).refusal
+    except (GrailError, msgspec.DecodeError):
+        return OTHER
+    return OTHER if refusal is None else refusal.rule
+
+
+async def _answer(question: Awaitable[T]) -> T | None:
+    """The answer, or None if it is an error or comes late."""
+    try:
+        async with asyncio.timeout(ANSWER_SECONDS):
+            return await question
+    except (GrailError, TimeoutError):
+        return None
