@@ -114,6 +114,18 @@ class WouldBurn(InvalidInput):
     """The transaction would destroy charms (tokens or app states), without being asked to."""
 
 
+class KeysRefused(InvalidInput):
+    """The network does not accept an app's Groth16 keys, so the wallet pays nothing into the app.
+
+    `rule` is "SingleParty" for keys that one party made, and "PublicSeed" for the keys of the
+    public seed in a bundle that claims a ceremony.
+    """
+
+    def __init__(self, rule: str, message: str, *, hint: str = "") -> None:
+        super().__init__(f"{rule}: {message}", hint=hint)
+        self.rule = rule
+
+
 class Incorrect(GrailError):
     """Evidence, such as a proof or a signature, is invalid."""
 

@@ -22,7 +22,7 @@ from grail.node.node_errors import least_fee
 from grail.payments import ancestor_fees, coin_selection
 from grail.payments.flow import flow_of
 from grail.payments.hints import KEPT_HINT, OUTDATED_HINT, REPEAT_HINT, ROOM_HINT, if_stopped
-from grail.payments.keys import files
+from grail.payments.keys import acceptance, files
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import SendContext, Step, no_progress
@@ -65,8 +65,9 @@ async def reserve(
 ) -> AsyncIterator[None]:
     """Check a transaction's limits, and lock the user's coins in it; all inputs if it has none.
 
-    Raises `InvalidInput`, `ChainFull`, and `CoinsTaken` if another call was faster.
+    Raises `InvalidInput`, `KeysRefused`, `ChainFull`, and `CoinsTaken` if another call was faster.
     """
+    acceptance.check_transaction(session, built)
     fee_limit.check(built.fee, built.vsize)
     _check_size(len(built.spends), built.vsize, MAX_TRANSACTION, "bytes")
     spends = [spend for spend in built.spends if spend.guarded is None] or built.spends

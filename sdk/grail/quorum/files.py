@@ -118,7 +118,7 @@ def told(hosts: HostTransport, faults: dict[int, str]) -> str:
 
 async def has(digest: bytes, hosts: HostTransport, host: int) -> bool:
     """Whether a host says that it has a file. Raises `GrailError` and `TimeoutError`."""
-    with anyio.fail_after(SECONDS[0]):
+    with anyio.fail_after(SECONDS[-1]):
         body = await hosts.post(host, files.ASK, files.ask(digest, MAX_FILE))
     return files.read_answer(body, MAX_FILE) is not None
 

@@ -1,0 +1,116 @@
+"""Uploads an app's proving keys to the operators' hosts, from which other wallets fetch them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+
+import anyio
+
+from grail.contract.keys.key_file import zkey_hashes
+from grail.display import Cell, Table
+from grail.display.progress import transferring
+from grail.errors import GrailError, Refused
+from grail.payments.session import Session
+from grail.protocol.charms.bundle import Bundle
+from grail.protocol.requests import apps
+from grail.quorum import files
+from grail.quorum.transport import HostTransport
+from grail.types import Txid
+
+PAUSES = (0.5, 2.0, 5.0)
+"""Seconds between the attempts to give a host the app. Its node may not have the deploy yet."""
+
+HAS_THEM = "has the keys"
+
+
+@dataclass(frozen=True, repr=False)
+class SentKeys(Table):
+    """What each operator's host did with an app's keys. `hosts` has "has the keys" or the fault."""
+
+    app: str
+    hosts: Mapping[str, str]
+
+    @property
+    def kept(self) -> int:
+        """The number of hosts that have all keys."""
+        return sum(said == HAS_THEM for said in self.hosts.values())
+
+    def as_dict(self) -> dict[str, object]:
+        """Plain values, ready for JSON."""
+        return {"app": self.app, "kept": self.kept, "hosts": dict(self.hosts)}
+
+    def _title(self) -> str:
+        return f"{self.kept} of {len(self.hosts)} hosts have the proving keys of {self.app}"
+
+    def _head(self) -> Sequence[str]:
+        return ("operator", "result")
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return list(self.hosts.items())
+
+
+async def send(
+    session: Session,
+    name: str,
+    bundle: Bundle,
+    txid: Txid,
+    zkeys: Mapping[str, bytes],
+    *,
+    shown: bool,
+) -> SentKeys:
+    """Upload the keys that each host lacks. `txid` names the app. A host's fault raises nothing."""
+    keys = session.context().roster.keys
+    hosts, results = session.ranked(keys), dict[int, str]()
+    by_hash = {digest: zkeys[action] for action, digest in zkey_hashes(bundle).items()}
+    app = apps.keep(txid, bundle.serialize(), session.known_apps.description(bundle.vk) or b"")
+    done, total = 0, len(keys) * sum(map(len, by_hash.values()))
+
+    def sent(size: int) -> None:
+        nonlocal done
+        done += size
+        progress(done, total)
+
+    async def give(host: int) -> None:
+        try:
+            await _give_app(hosts, host, app)
+            await _give_keys(hosts, host, bundle.vk, by_hash, sent)
+            results[host] = HAS_THEM
+        except GrailError as exc:
+            results[host] = str(exc)
+        except TimeoutError:
+            results[host] = "no answer in time"
+
+    with transferring(f"sending the keys of {name}", shown=shown) as progress:
+        async with anyio.create_task_group() as group:
+            for host in range(len(keys)):
+                group.start_soon(give, host)
+    return SentKeys(name, {session.file.name_of(key): results[at] for at, key in enumerate(keys)})
+
+
+async def _give_app(hosts: HostTransport, host: int, app: bytes) -> None:
+    """Give a host the bundle, without which it takes no key, and the description."""
+    for pause in (*PAUSES, None):
+        try:
+            with anyio.fail_after(files.SECONDS[-1]):
+                await hosts.post(host, apps.KEEP, app)
+        except Refused as exc:
+            if pause is None or exc.rule not in ("AppUnknown", "QueueFull"):
+                raise
+            await anyio.sleep(pause)
+        else:
+            return
+
+
+async def _give_keys(
+    hosts: HostTransport,
+    host: int,
+    vk: bytes,
+    by_hash: Mapping[bytes, bytes],
+    sent: Callable[[int], None],
+) -> None:
+    for digest, raw in by_hash.items():
+        if await files.has(digest, hosts, host):
+            sent(len(raw))
+        else:
+            await files.send(vk, raw, hosts, host, sent)

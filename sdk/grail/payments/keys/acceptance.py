@@ -1,0 +1,112 @@
+"""Stops a payment into an app whose keys the network does not accept (threat Z8).
+
+A deploy, an escrow and a plain payment need no operator, so nobody else would stop them. The
+operators would then refuse every transaction of the app, and the coins would stay locked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from grail.contract.compiler import CompiledApp, KnownFiles
+from grail.contract.keys.key_file import seed_setup
+from grail.draft.assembled import Assembled
+from grail.errors import KeysRefused
+from grail.payments.send_context import SendContext
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.bundle import Bundle
+from grail.protocol.charms.spell_rules import DEVELOPMENT_CHAINS
+from grail.protocol.requests.configuration import Configuration
+from grail.runtime.lru import Bounded
+
+SINGLE_PARTY, PUBLIC_SEED = "SingleParty", "PublicSeed"
+"""The values of `KeysRefused.rule`."""
+
+_CEREMONY = (
+    "deploy the app with keys from a ceremony of at least two parties: `grail keys new`, "
+    '`grail keys contribute`, then deploy(App, keys="keys/") or `grail app deploy --keys keys/`. '
+    "zkBTC, tokens and pools get such keys when a network is founded"
+)
+
+_seed_vks: Bounded[bytes, bytes] = Bounded(1_024)
+"""The public seed's verifying key for each circuit, by the circuit's digest."""
+
+
+def accepts_single_party(configuration: Configuration) -> bool:
+    """Whether both the chain's rules and the operators accept keys that one party made."""
+    return configuration.single_party and configuration.network.chain.name in DEVELOPMENT_CHAINS
+
+
+def hides_public_seed(app: CompiledApp) -> bool:
+    """Whether a bundle claims several parties, although a key of it is the public seed's."""
+    if app.bundle.setup.single_party:
+        return False
+    for circuit in app.circuits.values():
+        if (vk := _seed_vks.get(circuit.digest)) is None:
+            vk = KnownFiles(circuit.r1cs, circuit.program).vk(circuit.r1cs)
+            _seed_vks.put(circuit.digest, vk)
+        if vk == circuit.vk:
+            return True
+    return _rule(app.bundle) == PUBLIC_SEED
+
+
+def check_app(session: SendContext, app: CompiledApp, tokens: Iterable[Contract] = ()) -> None:
+    """Raise `KeysRefused` unless the network accepts the keys of an app and of its `tokens`."""
+    if accepts_single_party(session.configuration):
+        return
+    if rule := PUBLIC_SEED if hides_public_seed(app) else _rule(app.bundle):
+        raise _refusal(rule, app.name)
+    _check_contracts(session, tokens)
+
+
+def check_transaction(session: SendContext, built: Assembled) -> None:
+    """Raise `KeysRefused` if a transaction uses or pays an app whose keys the network refuses.
+
+    Operators also refuse to sign for a good app that holds a token with such keys. Tokens may still
+    go from wallet to wallet, and an owner may take back an escrow.
+    """
+    if accepts_single_party(session.configuration):
+        return
+    for act in built.acts:
+        check_app(session, act.app)
+    if built.acts and built.spell is not None:
+        _check_contracts(session, built.spell.contracts)
+    ledger, scripts = session.ledger, {output.script for output in built.tx.outputs}
+    refused = {vk for vk, bundle in ledger.bundles.items() if _rule(bundle)}
+    paid = (
+        contract
+        for contract in ledger.contracts()
+        if contract.vk in refused
+        and not scripts.isdisjoint(ledger.record.guarded(contract, session.network))
+    )
+    _check_contracts(session, paid)
+
+
+def _check_contracts(session: SendContext, contracts: Iterable[Contract]) -> None:
+    for contract in contracts:
+        bundle = session.ledger.bundles.get(contract.vk)
+        if bundle is not None and (rule := _rule(bundle)):
+            raise _refusal(rule, session.labels.show(contract.token))
+
+
+def _rule(bundle: Bundle) -> str:
+    """What the bundle alone shows against its keys, or ""."""
+    if bundle.setup.single_party:
+        return SINGLE_PARTY
+    return PUBLIC_SEED if bundle.setup.ptau == seed_setup().ptau else ""
+
+
+def _refusal(rule: str, name: str) -> KeysRefused:
+    if rule == PUBLIC_SEED:
+        return KeysRefused(
+            rule,
+            f"{name} claims keys from a ceremony, but has the public seed's, so anybody can forge "
+            "its proofs and take its coins: nothing was paid",
+            hint="do not use this app, and take back the escrows that you have placed for it",
+        )
+    return KeysRefused(
+        rule,
+        f"the keys of {name} come from one party or from the public seed. This network's operators "
+        "do not sign for such keys, so coins in the app would be locked: nothing was paid",
+        hint=_CEREMONY,
+    )
