@@ -22,6 +22,9 @@ MIN_TOKEN = 32
 
 METRICS_PORT = 9_464
 
+APP_KEYS_MEGABYTES = 4_000
+"""Default room for the proving keys of strangers' apps."""
+
 KEYSTORE_MEGABYTES = 2
 """Default quota of an access token in the keystore, which has room for 67 MB."""
 
@@ -164,6 +167,10 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     bundles         paths of apps' bundles. An operator who joins needs the bundle of zkBTC
     cut             file with the URLs of hosts that cannot be reached, for tests
     apps            folder of the apps that the host serves to wallets
+    app_keys_megabytes
+                    room for the proving keys of these apps. One app may fill a quarter
+    files           folder of further files that the host serves, each named by its SHA-256 in hex:
+                    the charter, and the proving keys of zkBTC, the token and the pool
     store           the enclave's encrypted records: an SQLite file, or a `postgresql://` address
     key             KMS key that encrypts these records. A change applies when the enclave restarts
     earlier_keys    other keys with which records may still be encrypted
@@ -193,6 +200,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     takeover_after: float = 5.0
     keystore_megabytes: int = KEYSTORE_MEGABYTES
     public: PublicSettings | None = None
+    files: str = ""
+    app_keys_megabytes: int = APP_KEYS_MEGABYTES
     metrics: MetricsSettings | None = None
 
     @property
@@ -243,7 +252,7 @@ def check_settings(settings: Settings) -> None:
         settings.metrics.check(settings.port, tokens)
     times = settings.finish_after, settings.takeover_after
     quotas = settings.requests, settings.megabytes, settings.keystore_megabytes
-    if min(quotas) < 1 or min(times) <= 0:
+    if min(*quotas, settings.app_keys_megabytes) < 1 or min(times) <= 0:
         raise InvalidInput("quotas and times must be above zero")
     if len({bool(settings.calls), bool(settings.store), settings.key is not None}) != 1:
         raise InvalidInput("set all of calls, store and key, or none of them")

@@ -22,10 +22,8 @@ from grail.protocol.requests.files import MAX_FILE, PIECE, Piece, Upload
 from grail.storage.hashed_files import HashedFiles
 from grail.storage.private_files import private_folder
 from grail.zk.snarkjs import Zkey
+from grail_host.runtime.settings import APP_KEYS_MEGABYTES
 from grail_host.storage.app_store import AppStore
-
-ROOM = 4_000_000_000
-"""Default number of bytes for the proving keys of strangers' apps."""
 
 APP_SHARE = 4
 """One app's keys may fill the room divided by this number, so that it cannot evict all others."""
@@ -40,10 +38,12 @@ MAX_UNFINISHED = 2 * MAX_FILE
 class FileStore:
     """The operator's files in the folder `own`, and apps' proving keys beside the `apps`."""
 
-    def __init__(self, apps: AppStore, own: Path | None = None, room: int = ROOM) -> None:
+    def __init__(
+        self, apps: AppStore, own: Path | None = None, megabytes: int = APP_KEYS_MEGABYTES
+    ) -> None:
         self.own = HashedFiles(own)
         self.keys = HashedFiles(apps.folder and private_folder(apps.folder / "keys"))
-        self.room = room
+        self.room = megabytes * 1_000_000
         self._apps = apps
         self._uploads: OrderedDict[tuple[bytes, bytes, int], IO[bytes]] = OrderedDict()
         self._checks, self._checking = anyio.CapacityLimiter(1), 0
