@@ -48,6 +48,12 @@ pyo3::create_exception!(
     PyValueError,
     "A member's part in a ceremony does not hold; the arguments are the seats and a text."
 );
+pyo3::create_exception!(
+    _native,
+    CeremonyFault,
+    PyValueError,
+    "A key does not verify; the arguments are the check, a contribution's index or None, and a text."
+);
 
 /// Why bytes cannot be decoded; the names are those of `grail.errors`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,6 +89,8 @@ pub enum Fault {
     Link(String),
     /// In a ceremony, the parts of the members with these seats are invalid.
     Part(Vec<u16>, String),
+    /// A key of a setup fails the check of this name, perhaps in the contribution of this index.
+    Ceremony(&'static str, Option<usize>, String),
 }
 
 /// What the functions of this crate return.
@@ -119,6 +127,7 @@ impl From<Fault> for PyErr {
             Fault::Signature => SignatureFault::new_err("the signature does not verify"),
             Fault::Link(text) => LinkFault::new_err(text),
             Fault::Part(seats, text) => PartFault::new_err((seats, text)),
+            Fault::Ceremony(check, index, text) => CeremonyFault::new_err((check, index, text)),
         }
     }
 }
@@ -145,6 +154,7 @@ pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("ScriptFault", module.py().get_type::<ScriptFault>())?;
     module.add("SignatureFault", module.py().get_type::<SignatureFault>())?;
     module.add("LinkFault", module.py().get_type::<LinkFault>())?;
+    module.add("CeremonyFault", module.py().get_type::<CeremonyFault>())?;
     module.add("PartFault", module.py().get_type::<PartFault>())?;
     Ok(())
 }

@@ -7,6 +7,7 @@
 use crate::bitcoin::{address, psbt, transaction};
 use crate::edge::{Fault, Outcome};
 use crate::noise;
+use crate::zk::phase2::file::Key;
 use crate::zk::reader::Reader;
 use crate::zk::{babyjub, field, gnark, points, program, proving_key, ptau, r1cs, wtns, zkey};
 
@@ -24,6 +25,7 @@ pub const DECODERS: &[(&str, Decoder)] = &[
     ("r1cs", |raw| taken(&read_r1cs(raw))),
     ("wtns", |raw| taken(&read_wtns(raw))),
     ("zkey", |raw| taken(&zkey::Zkey::parse(raw))),
+    ("contributions", |raw| taken(&read_contributions(raw))),
     ("ptau", |raw| taken(&ptau::Ptau::parse(raw))),
     ("program", |raw| taken(&read_program(raw))),
     ("proving_key", |raw| taken(&read_proving_key(raw))),
@@ -55,6 +57,15 @@ fn read_r1cs(raw: &[u8]) -> Outcome<()> {
     let system = r1cs::R1cs::parse(raw)?;
     let wires = vec![ark_bn254::Fr::from(1u64); system.wires];
     let _ = system.products(&wires, 0)?.first_failing();
+    Ok(())
+}
+
+fn read_contributions(raw: &[u8]) -> Outcome<()> {
+    let again = Key::parse(raw)?.serialize();
+    assert!(
+        Key::parse(&again)?.serialize() == again,
+        "zkey: other bytes"
+    );
     Ok(())
 }
 

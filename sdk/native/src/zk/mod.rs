@@ -22,6 +22,7 @@ mod montgomery;
 mod msm;
 mod multiples;
 mod pairing;
+pub(crate) mod phase2;
 pub(crate) mod points;
 mod poseidon;
 mod prepared_key;
@@ -52,6 +53,7 @@ mod simulator;
 mod source;
 mod sparse;
 mod verifier;
+mod weights;
 pub(crate) mod wtns;
 pub(crate) mod zkey;
 
@@ -604,6 +606,7 @@ pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(proof_from_points, module)?)?;
     module.add_function(wrap_pyfunction!(prove_wtns, module)?)?;
     module.add_function(wrap_pyfunction!(ptau_info, module)?)?;
+    phase2::register(module)?;
     module.add_class::<Circuit>()?;
     module.add_class::<Zkey>()?;
     module.add_class::<Simulator>()?;

@@ -3,7 +3,8 @@
 
 use ark_bn254::{Fq, Fq2, G1Affine, G2Affine};
 use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
-use ark_ff::{BigInteger256, PrimeField, Zero};
+use ark_ec::AffineRepr;
+use ark_ff::{BigInteger, BigInteger256, Field, PrimeField, Zero};
 use rayon::prelude::*;
 
 use super::field;
@@ -84,6 +85,32 @@ pub fn list<P: Send>(
         .with_min_len(POINTS_PER_TASK)
         .map(|one| read(&mut Reader::new(name, one)))
         .collect()
+}
+
+/// The element that 32 stored bytes stand for, also if their number is the modulus or more.
+pub fn reduced(raw: &[u8]) -> Fq {
+    let mut raw = Reader::new("number", raw);
+    let mut number = BigInteger256::new([(); 4].map(|()| raw.u64().unwrap_or_default()));
+    while number >= Fq::MODULUS {
+        number.sub_with_borrow(&Fq::MODULUS);
+    }
+    Fq::new_unchecked(number)
+}
+
+/// The bytes of points of G1 or G2.
+pub fn written<P: SWCurveConfig<BaseField: Field<BasePrimeField = Fq>>>(
+    points: &[Affine<P>],
+) -> Vec<u8> {
+    let mut raw = Vec::with_capacity(points.len() * 2 * size_of::<P::BaseField>());
+    for (x, y) in points.iter().map(|point| point.xy().unwrap_or_default()) {
+        let parts = x.to_base_prime_field_elements();
+        for part in parts.chain(y.to_base_prime_field_elements()) {
+            for word in part.0 .0 {
+                raw.extend(word.to_le_bytes());
+            }
+        }
+    }
+    raw
 }
 
 /// Reads a modulus, written as its size and its bytes. Refuses any but the modulus of `F`.

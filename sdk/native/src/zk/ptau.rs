@@ -5,17 +5,18 @@
 //! the points for phase 2 are the same powers in the Lagrange basis. Contributions are counted, not
 //! verified.
 
-use ark_bn254::{Bn254, Fq, Fr, G1Affine, G1Projective, G2Affine, G2Projective};
-use ark_ec::pairing::Pairing;
-use ark_ec::{AffineRepr, CurveGroup, VariableBaseMSM};
-use ark_ff::{UniformRand, Zero};
+use ark_bn254::{Fq, Fr, G1Affine, G2Affine};
+use ark_ec::short_weierstrass::Affine;
+use ark_ec::AffineRepr;
+use ark_ff::{AdditiveGroup, Field};
 use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
-use rand::rngs::OsRng;
-use rayon::prelude::*;
 
-use super::montgomery::{g1, g2, g2_in_subgroup, list, modulus, G1_SIZE, G2_SIZE};
+use super::field;
+use super::montgomery::{g1, g2, g2_in_subgroup, list, modulus, reduced, G1_SIZE, G2_SIZE};
 use super::r1cs::MAX_CONSTRAINTS;
 use super::reader::{required, Reader};
+use super::scalars::Endomorphism;
+use super::weights::{all_in_g2, same_pairing, weighted, weights};
 use crate::edge::{Fault, Kind, Outcome};
 
 const NAME: &str = "powers of tau";
@@ -47,6 +48,49 @@ pub struct Ptau {
     beta_g1: Vec<G1Affine>,
     beta_g2: G2Affine,
     lagrange: Option<Lagrange>,
+    /// The bytes after the last power that was read, as a point. It may be on no curve.
+    after_powers: G1Affine,
+}
+
+/// The points for a domain of n rows.
+pub struct Basis<'a> {
+    /// The Lagrange basis at tau, in G1.
+    pub tau_g1: &'a [G1Affine],
+    /// The same in G2.
+    pub tau_g2: &'a [G2Affine],
+    /// The same in G1, times alpha.
+    pub alpha_g1: &'a [G1Affine],
+    /// The same in G1, times beta.
+    pub beta_g1: &'a [G1Affine],
+    /// The Lagrange basis of 2 n rows.
+    pub twice: &'a [G1Affine],
+    /// The first 2 n - 1 powers of tau.
+    pub powers: &'a [G1Affine],
+    /// What follows these powers in the file. snarkjs hashes it as a point, even where the section
+    /// has ended.
+    pub next_power: G1Affine,
+    /// Alpha in G1.
+    pub alpha: G1Affine,
+    /// Beta in G1.
+    pub beta: G1Affine,
+    /// Beta in G2.
+    pub beta_in_g2: G2Affine,
+}
+
+/// The bytes of the first `wanted` points of a section, which must have exactly `count`.
+fn first<'a>(
+    mut section: Reader<'a>,
+    [wanted, count]: [usize; 2],
+    size: usize,
+) -> Outcome<&'a [u8]> {
+    let raw = section.take_many(wanted, size)?;
+    section.take_many(count - wanted, size)?;
+    section.end().map(|()| raw)
+}
+
+/// The points of the Lagrange basis of this size.
+fn block<T>(blocks: &[T], size: usize) -> Option<&[T]> {
+    blocks.get(size - 1..2 * size - 1)
 }
 
 fn fault(text: impl AsRef<str>) -> Fault {
@@ -56,6 +100,11 @@ fn fault(text: impl AsRef<str>) -> Fault {
 impl Ptau {
     /// Reads a whole file; every section has exactly the size that the header asks for.
     pub fn parse(raw: &[u8]) -> Outcome<Self> {
+        Self::parse_up_to(raw, usize::MAX)
+    }
+
+    /// As `parse`, but reads only the points for circuits of up to 2^most rows.
+    pub fn parse_up_to(raw: &[u8], most: usize) -> Outcome<Self> {
         let mut sections = Reader::new(NAME, raw).sections(b"ptau", 1, 15)?;
         let mut header = required(NAME, &mut sections, 1)?;
         modulus::<Fq>(&mut header, "curve")?;
@@ -68,11 +117,20 @@ impl Ptau {
             let text = format!("power {power} of a ceremony of power {ceremony_power}");
             return Err(header.fault(text));
         }
-        let size = 1 << power;
-        let mut g1s = |kind, count| list(required(NAME, &mut sections, kind)?, count, G1_SIZE, g1);
-        let (tau_g1, alpha_g1) = (g1s(2, 2 * size - 1)?, g1s(4, size)?);
-        let beta_g1 = g1s(5, size)?;
-        let tau_g2 = list(required(NAME, &mut sections, 3)?, size, G2_SIZE, g2)?;
+        let sizes = [1usize << power.min(most.max(1)), 1 << power];
+        let [twice, four_times] = [2, 4].map(|times| sizes.map(|size| times * size - 1));
+        let g1s = |raw: &[u8]| list(Reader::new(NAME, raw), raw.len() / G1_SIZE, G1_SIZE, g1);
+        let g2s = |raw: &[u8]| list(Reader::new(NAME, raw), raw.len() / G2_SIZE, G2_SIZE, g2);
+        let mut part =
+            |kind, counts, size| first(required(NAME, &mut sections, kind)?, counts, size);
+        let powers = part(2, twice, G1_SIZE)?;
+        let (tau_g1, alpha_g1) = (g1s(powers)?, g1s(part(4, sizes, G1_SIZE)?)?);
+        let (beta_g1, tau_g2) = (
+            g1s(part(5, sizes, G1_SIZE)?)?,
+            g2s(part(3, sizes, G2_SIZE)?)?,
+        );
+        let end = powers.as_ptr_range().end.addr() - raw.as_ptr().addr();
+        let [x, y] = [end, end + field::SIZE].map(|at| reduced(raw.get(at..).unwrap_or_default()));
         let mut beta = required(NAME, &mut sections, 6)?;
         let beta_g2 = g2_in_subgroup(&mut beta)?;
         beta.end()?;
@@ -84,23 +142,14 @@ impl Ptau {
         }
         let there = |kind: &usize| sections.get(*kind).is_some_and(Option::is_some);
         let lagrange = if LAGRANGE.iter().any(there) {
-            let mut g1s =
-                |kind, count| list(required(NAME, &mut sections, kind)?, count, G1_SIZE, g1);
-            // G1 has twice as many powers of tau, so these sections have blocks of one more size in
-            // G1.
-            let (tau_g1, alpha_g1) = (g1s(12, 4 * size - 1)?, g1s(14, 2 * size - 1)?);
-            let beta_g1 = g1s(15, 2 * size - 1)?;
-            let tau_g2 = list(
-                required(NAME, &mut sections, 13)?,
-                2 * size - 1,
-                G2_SIZE,
-                g2,
-            )?;
+            let mut part =
+                |kind, counts, size| first(required(NAME, &mut sections, kind)?, counts, size);
+            // G1 has twice as many powers of tau, so their section has a block of one more size.
             Some(Lagrange {
-                tau_g1,
-                tau_g2,
-                alpha_g1,
-                beta_g1,
+                tau_g1: g1s(part(12, four_times, G1_SIZE)?)?,
+                tau_g2: g2s(part(13, twice, G2_SIZE)?)?,
+                alpha_g1: g1s(part(14, twice, G1_SIZE)?)?,
+                beta_g1: g1s(part(15, twice, G1_SIZE)?)?,
             })
         } else {
             None
@@ -115,7 +164,28 @@ impl Ptau {
             beta_g1,
             beta_g2,
             lagrange,
+            after_powers: G1Affine::new_unchecked(x, y),
         })
+    }
+
+    /// The points for a domain of this size, which is a power of two.
+    pub fn basis(&self, size: usize) -> Outcome<Basis<'_>> {
+        let basis = || {
+            let found = self.lagrange.as_ref()?;
+            Some(Basis {
+                tau_g1: block(&found.tau_g1, size)?,
+                tau_g2: block(&found.tau_g2, size)?,
+                alpha_g1: block(&found.alpha_g1, size)?,
+                beta_g1: block(&found.beta_g1, size)?,
+                twice: block(&found.tau_g1, 2 * size)?,
+                powers: self.tau_g1.get(..2 * size - 1)?,
+                next_power: *self.tau_g1.get(2 * size - 1).unwrap_or(&self.after_powers),
+                alpha: *self.alpha_g1.first()?,
+                beta: *self.beta_g1.first()?,
+                beta_in_g2: self.beta_g2,
+            })
+        };
+        basis().ok_or_else(|| Fault::input(format!("{NAME}: not prepared for {size} rows")))
     }
 
     /// Whether the points that a setup needs are there.
@@ -124,7 +194,7 @@ impl Ptau {
     }
 
     /// Refuses points that are not made of one tau, alpha and beta. Checks equations over random
-    /// sums; a false file passes each of them with a chance of 2^-128.
+    /// sums; a false file passes each of them with a chance of 2^-126.
     pub fn check(&self) -> Outcome<()> {
         let (one, two) = (G1Affine::generator(), G2Affine::generator());
         if self.tau_g1.first() != Some(&one) || self.tau_g2.first() != Some(&two) {
@@ -140,8 +210,8 @@ impl Ptau {
         if firsts.iter().flatten().any(|point| point.is_zero()) {
             return Err(fault("a secret is zero"));
         }
-        let outside = |point: &G2Affine| !point.is_in_correct_subgroup_assuming_on_curve();
-        if self.tau_g2.par_iter().any(outside) {
+        let in_basis_g2 = self.lagrange.as_ref().map(|found| found.tau_g2.as_slice());
+        if !all_in_g2(&[&self.tau_g2, in_basis_g2.unwrap_or_default()].concat()) {
             return Err(fault("a point is not in its group"));
         }
         for (name, powers) in [
@@ -149,48 +219,60 @@ impl Ptau {
             ("alpha times tau", &self.alpha_g1),
             ("beta times tau", &self.beta_g1),
         ] {
-            let (low, high) = shifted::<G1Projective>(powers);
+            let (low, high) = shifted(powers);
             same_ratio(low, *tau_g2, high, two, &format!("the powers of {name}"))?;
         }
-        let (low, high) = shifted::<G2Projective>(&self.tau_g2);
+        let (low, high) = shifted(&self.tau_g2);
         same_ratio(*tau_g1, low, one, high, "the powers of tau in G2")?;
         if let Some(beta_g1) = self.beta_g1.first() {
             same_ratio(*beta_g1, two, one, self.beta_g2, "beta in both groups")?;
         }
-        self.lagrange.as_ref().map_or(Ok(()), |found| {
-            in_basis::<G1Projective>(&found.tau_g1, &self.tau_g1, "tau in G1")?;
-            in_basis::<G2Projective>(&found.tau_g2, &self.tau_g2, "tau in G2")?;
-            in_basis::<G1Projective>(&found.alpha_g1, &self.alpha_g1, "alpha times tau")?;
-            in_basis::<G1Projective>(&found.beta_g1, &self.beta_g1, "beta times tau")
-        })
+        let Some(found) = &self.lagrange else {
+            return Ok(());
+        };
+        let powers = [
+            &self.tau_g1[..],
+            &[self.last_power(&found.tau_g1, *tau_g2)?],
+        ]
+        .concat();
+        in_basis(&found.tau_g1, &powers, "tau in G1")?;
+        in_basis(&found.tau_g2, &self.tau_g2, "tau in G2")?;
+        in_basis(&found.alpha_g1, &self.alpha_g1, "alpha times tau")?;
+        in_basis(&found.beta_g1, &self.beta_g1, "beta times tau")
+    }
+
+    /// The last block in G1 depends on one power more than the file has. Returns that power.
+    ///
+    /// snarkjs takes the identity for it, and a file that was cut has the true one. Any other point
+    /// is refused, since phase 2 would divide it by delta (threat Z9).
+    fn last_power(&self, blocks: &[G1Affine], tau_g2: G2Affine) -> Outcome<G1Affine> {
+        let size = self.tau_g1.len() + 1;
+        let step = domain(size)?.group_gen_inv;
+        let values = std::iter::successors(Some(Fr::ONE), |value| Some(step * value));
+        let values: Vec<Fr> = values.take(size).collect();
+        let power = weighted(block(blocks, size).unwrap_or_default(), &values);
+        let before = self.tau_g1.last().copied().unwrap_or_default();
+        if power.is_zero() || same_pairing(before, tau_g2, power, G2Affine::generator()) {
+            return Ok(power);
+        }
+        Err(fault("the points for phase 2 are not those of tau in G1"))
     }
 }
 
-/// Scalars of 128 fresh bits.
-fn weights(count: usize) -> Vec<Fr> {
-    (0..count)
-        .map(|_| Fr::from(u128::rand(&mut OsRng)))
-        .collect()
+fn domain(size: usize) -> Outcome<Radix2EvaluationDomain<Fr>> {
+    Radix2EvaluationDomain::new(size).ok_or_else(|| fault(format!("a block of {size} points")))
 }
 
 /// A random sum of all points but the last, and the same sum one place on.
-fn shifted<G>(points: &[G::Affine]) -> (G::Affine, G::Affine)
-where
-    G: CurveGroup<ScalarField = Fr> + VariableBaseMSM<MulBase = <G as CurveGroup>::Affine>,
-{
-    let (_, high) = points.split_at(1.min(points.len()));
+fn shifted<P: Endomorphism>(points: &[Affine<P>]) -> (Affine<P>, Affine<P>) {
+    let high = points.get(1..).unwrap_or_default();
     let weights = weights(high.len());
-    // The last point of the longer list gets no weight.
-    let low = G::msm_unchecked(points.split_at(high.len()).0, &weights);
-    (
-        low.into_affine(),
-        G::msm_unchecked(high, &weights).into_affine(),
-    )
+    (weighted(points, &weights), weighted(high, &weights))
 }
 
 /// Refuses unless e(a, b) = e(c, d).
 fn same_ratio(a: G1Affine, b: G2Affine, c: G1Affine, d: G2Affine, what: &str) -> Outcome<()> {
-    if Bn254::multi_pairing([a, -c], [b, d]).is_zero() {
+    if same_pairing(a, b, c, d) {
         return Ok(());
     }
     Err(fault(format!("{what} are not of one secret")))
@@ -198,30 +280,26 @@ fn same_ratio(a: G1Affine, b: G2Affine, c: G1Affine, d: G2Affine, what: &str) ->
 
 /// Refuses unless each block of 1, 2, 4, ... points is that many powers in the Lagrange basis.
 ///
-/// sum c_i tau^i = sum r_j L_j(tau), where r are the values on the domain of the polynomial with
-/// the coefficients c. The last block in G1 depends on one power more than `powers` has, but no
-/// coefficient meets that power.
-fn in_basis<G>(blocks: &[G::MulBase], powers: &[G::MulBase], what: &str) -> Outcome<()>
-where
-    G: CurveGroup<ScalarField = Fr> + VariableBaseMSM,
-{
-    let mut rest = blocks;
+/// sum r_j L_j(tau) = sum c_i tau^i, where c are the coefficients of the polynomial with the values
+/// r on the domain. One equation is the sum of those of all blocks.
+fn in_basis<P: Endomorphism>(
+    blocks: &[Affine<P>],
+    powers: &[Affine<P>],
+    what: &str,
+) -> Outcome<()> {
+    let values = weights(blocks.len());
+    let mut coefficients = vec![Fr::ZERO; powers.len()];
     let mut size = 1;
-    while !rest.is_empty() {
-        let domain = Radix2EvaluationDomain::<Fr>::new(size);
-        let (Some(domain), Some((block, later))) = (domain, rest.split_at_checked(size)) else {
-            return Err(fault(format!("a block of {size} points of {what}")));
-        };
-        let known = powers.split_at(size.min(powers.len())).0;
-        let coefficients = weights(known.len());
-        let values = domain.fft(&coefficients);
-        if G::msm_unchecked(block, &values) != G::msm_unchecked(known, &coefficients) {
-            return Err(fault(format!(
-                "the points for phase 2 are not those of {what}"
-            )));
+    while let Some(own) = block(&values, size) {
+        for (sum, part) in coefficients.iter_mut().zip(domain(size)?.ifft(own)) {
+            *sum += part;
         }
-        rest = later;
         size *= 2;
     }
-    Ok(())
+    if weighted(blocks, &values) == weighted(powers, &coefficients) {
+        return Ok(());
+    }
+    Err(fault(format!(
+        "the points for phase 2 are not those of {what}"
+    )))
 }

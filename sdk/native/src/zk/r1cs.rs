@@ -82,6 +82,13 @@ impl Combinations {
 #[derive(Default)]
 pub struct Matrix(Vec<usize>);
 
+impl Matrix {
+    /// For each row, the place of its terms in `R1cs::combinations`.
+    pub fn numbers(&self) -> &[usize] {
+        &self.0
+    }
+}
+
 /// A constraint system: for each row, (A w) (B w) = C w.
 pub struct R1cs {
     /// Number of wires, including wire 0, the constant one.
@@ -204,6 +211,11 @@ impl R1cs {
     pub fn rows<'a>(&'a self, matrix: &'a Matrix) -> impl Iterator<Item = &'a [(u32, Fr)]> {
         let numbers = matrix.0.iter();
         numbers.map(|number| self.combinations.terms(*number))
+    }
+
+    /// The terms of all linear combinations. Several rows may share one.
+    pub fn combinations(&self) -> impl Iterator<Item = &[(u32, Fr)]> {
+        (0..self.combinations.ends.len()).map(|number| self.combinations.terms(number))
     }
 
     /// How many public inputs a proof has.

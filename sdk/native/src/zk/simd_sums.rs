@@ -403,7 +403,7 @@ impl<P: Endomorphism, I: Instructions, S: Points<P>> NullaryFnOnce for Addition<
 ///
 /// In a tree, no product waits for the one before it.
 #[inline(always)]
-fn inverted<I: Instructions, E: Elements<I>>(
+pub fn inverted<I: Instructions, E: Elements<I>>(
     k: &Kernel<I>,
     tree: &mut [E],
 ) -> Result<(), Vec<bool>> {
