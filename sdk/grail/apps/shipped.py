@@ -13,7 +13,7 @@ from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.contract import shipped_cache
-from grail.contract.compiler import compile_app
+from grail.contract.compiler import CompiledApp, compile_app
 from grail.payments.apps import Apps
 
 
@@ -25,3 +25,10 @@ def shipped(*, simulated: bool = False) -> Apps:
     """
     zkbtc, token = (replace(compile_app(app), simulated=simulated) for app in (ZkBtc, Token))
     return Apps(zkbtc, token, *shipped_cache.compiled(Pool), first_pool())
+
+
+def network_apps() -> tuple[CompiledApp, CompiledApp, CompiledApp]:
+    """zkBTC, the token and the pool with their circuits: what a network's ceremony is for."""
+    apps = shipped()
+    pool = shipped_cache.read(apps.pool_about, apps.pool.serialize()).compiled
+    return apps.zkbtc, apps.token, pool

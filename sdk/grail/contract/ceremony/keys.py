@@ -1,0 +1,174 @@
+"""The verified keys of a ceremony, and who contributed to them."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from grail.contract.ceremony.layout import read
+from grail.display import Cell, Id, Table
+from grail.errors import CeremonyInvalid, InvalidInput
+from grail.zk.phase2 import Contribution
+
+
+@dataclass(frozen=True)
+class Key:
+    """The `.zkey` file of one action. `sha256` is that of the bytes that were verified."""
+
+    app: str
+    action: str
+    path: Path
+    sha256: bytes
+    contributions: tuple[Contribution, ...]
+
+    def read(self) -> bytes:
+        """The verified bytes. Raises `CeremonyInvalid` (Changed) if the file has changed since."""
+        raw = read(self.path)
+        if hashlib.sha256(raw).digest() != self.sha256:
+            raise CeremonyInvalid(
+                "Changed",
+                "the file has changed since it was verified",
+                file=str(self.path),
+                hint="wait until nothing writes to the folder, then do the same again",
+            )
+        return raw
+
+
+@dataclass(frozen=True)
+class Contributor:
+    """One party's contributions to the keys of a folder.
+
+    - `name`: any text, which proves nothing. Compare `hash` with the one that the party published.
+    - `hash`: `joint_hash` of its contributions.
+    - `beacon`: whether one of its secrets is public.
+    - `mine`: whether this user made the contributions, on this machine.
+    - `keys`: how many keys have a contribution of this party.
+    """
+
+    name: str
+    hash: bytes
+    beacon: bool
+    mine: bool
+    keys: int
+
+
+def joint_hash(contributions: Iterable[Contribution]) -> bytes:
+    """SHA-256 of the sorted hashes of one party's contributions."""
+    return hashlib.sha256(b"".join(sorted(each.hash for each in contributions))).digest()
+
+
+def contributors_of(
+    keys: Sequence[Key], own: Sequence[Collection[Contribution]]
+) -> tuple[Contributor, ...]:
+    """Group the keys' contributions by party, in their order. `own` are those of this user.
+
+    Others are told by their names. Those of one name are counted from the last, so that a party
+    who was interrupted and began again has one row for all keys.
+    """
+    mine = {each: index for index, made in enumerate(own) for each in made}
+    groups: dict[int | tuple[str, int], list[tuple[int, Contribution]]] = {}
+    for key in keys:
+        later: Counter[str] = Counter()
+        for place, each in reversed(list(enumerate(key.contributions))):
+            later[each.name] += 1
+            label = mine.get(each, (each.name, later[each.name]))
+            groups.setdefault(label, []).append((place, each))
+    found = []
+    for group in sorted(groups.values(), key=lambda it: (max(p for p, _ in it), len(it))):
+        made = [each for _, each in group]
+        beacon = any(each.beacon is not None for each in made)
+        found.append(
+            Contributor(made[0].name, joint_hash(made), beacon, made[0] in mine, len(made))
+        )
+    return tuple(found)
+
+
+@dataclass(frozen=True, repr=False)
+class Keys(Table):
+    """The keys in a ceremony's folder. As a table, it shows the contributors.
+
+    - `ptau_hash`, `ptau_sha256`: BLAKE2b-512 and SHA-256 of the powers of tau.
+    - `hermez`: whether these are a published file of the Hermez ceremony.
+    """
+
+    folder: Path
+    ptau_hash: bytes
+    ptau_sha256: bytes
+    hermez: bool
+    keys: tuple[Key, ...]
+    contributors: tuple[Contributor, ...]
+
+    @property
+    def mine(self) -> bool:
+        """Whether every key has a contribution that this user made on this machine."""
+        return any(each.mine and each.keys == len(self.keys) for each in self.contributors)
+
+    def of(self, app: str) -> Mapping[str, Key]:
+        """The keys of the app of this name, by action. Raises `InvalidInput` if it has none."""
+        found = {key.action: key for key in self.keys if key.app == app}
+        if not found:
+            raise InvalidInput(f"{self.folder}: got the keys of {self._apps()}, not of {app}")
+        return found
+
+    def _apps(self) -> str:
+        return ", ".join(dict.fromkeys(key.app for key in self.keys))
+
+    def _title(self) -> str:
+        count = f"{len(self.keys)} key{'s' * (len(self.keys) != 1)}"
+        lines = [f"{self.folder}: {count} of {self._apps()}"]
+        if self.hermez:
+            lines.append("The powers of tau are those of the Hermez ceremony.")
+        else:
+            lines.append(f"The powers of tau are unknown (BLAKE2b {self.ptau_hash.hex()[:32]}).")
+            lines.append("If one party made them, it can forge proofs whoever contributes here.")
+        if not self.contributors:
+            lines.append("Nobody has contributed yet, so the keys cannot be used.")
+        elif self.mine:
+            lines.append("Your contribution is in.")
+        else:
+            lines.append("You have not contributed to these keys on this machine.")
+        return "\n".join(lines)
+
+    def _head(self) -> Sequence[str]:
+        return ("secret", "keys", "hash", "contributor")
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [
+            (
+                "public" if each.beacon else "yours" if each.mine else "private",
+                f"{each.keys} of {len(self.keys)}",
+                Id(each.hash.hex()),
+                each.name,
+            )
+            for each in self.contributors
+        ]
+
+    def as_dict(self) -> dict[str, Any]:
+        """The result as plain values for JSON."""
+        return {
+            "folder": str(self.folder),
+            "ptau": {"blake2b": self.ptau_hash.hex(), "hermez": self.hermez},
+            "mine": self.mine,
+            "contributors": [{**vars(each), "hash": each.hash.hex()} for each in self.contributors],
+            "keys": [
+                {
+                    "app": key.app,
+                    "action": key.action,
+                    "path": str(key.path),
+                    "sha256": key.sha256.hex(),
+                    "contributions": [
+                        {
+                            "name": each.name,
+                            "hash": each.hash.hex(),
+                            "beacon": None if each.beacon is None else each.beacon.hex(),
+                        }
+                        for each in key.contributions
+                    ],
+                }
+                for key in self.keys
+            ],
+        }

@@ -1,0 +1,187 @@
+"""The files of a ceremony's folder: `manifest.json`, `powers.ptau`, and a folder for each app.
+
+An app's folder has ACTION.r1cs and ACTION.zkey for each action. Others wrote the folder, so paths
+and circuits come from the apps that were compiled here, and never from the manifest.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import stat
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from grail.contract.compiler import CompiledApp
+from grail.display.user_input import saved_json
+from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, TooLarge, TooNew, one_line
+from grail.storage.private_files import unreadable, unwritable
+
+MANIFEST = "manifest.json"
+PTAU = "powers.ptau"
+FORMAT = "grail-keys/1"
+
+MAX_MANIFEST = 1 << 20
+"""Maximum number of bytes in a manifest."""
+
+MAX_FILE = 5 << 30
+"""Maximum number of bytes in any other file. Powers of tau for the largest circuit fit."""
+
+AGAIN = "ask the last contributor for the folder as he got it, and go on from that one"
+"""The hint for a folder that does not verify."""
+
+
+@dataclass(frozen=True)
+class Circuit:
+    """One action of an app, as it was compiled here."""
+
+    app: str
+    action: str
+    r1cs: bytes
+
+    def file(self, suffix: str) -> str:
+        """The path of one of its files within the folder."""
+        return f"{_plain(self.app)}/{_plain(self.action)}.{suffix}"
+
+
+def _plain(name: str) -> str:
+    """A name as a part of a path. Characters that no Python name has are written as numbers."""
+    return re.sub(r"\W", lambda found: f"-{ord(found[0]):x}-", name)
+
+
+def circuits_of(apps: Sequence[CompiledApp]) -> list[Circuit]:
+    """All actions of these apps. Raises `InvalidInput` if two would share a file."""
+    found = [Circuit(a.name, name, each.r1cs) for a in apps for name, each in a.circuits.items()]
+    if not found:
+        raise InvalidInput("got no app, expected at least one")
+    taken: set[str] = set()
+    for file in (circuit.file("zkey") for circuit in found):
+        if file.casefold() in taken:  # some file systems ignore case
+            raise InvalidInput(
+                f"got two actions for the file {file}", hint="rename one, or name each app once"
+            )
+        taken.add(file.casefold())
+    return found
+
+
+@dataclass(frozen=True)
+class Manifest:
+    """What a ceremony is about.
+
+    - `id`: random. It tells ceremonies for the same apps apart.
+    - `ptau`: BLAKE2b-512 of the powers of tau, in hex.
+    - `apps`: the names of each app's actions.
+    """
+
+    id: str
+    ptau: str
+    apps: Mapping[str, Sequence[str]]
+
+    def serialize(self) -> bytes:
+        """The bytes of `manifest.json`."""
+        return json.dumps({"format": FORMAT, **vars(self)}, indent=2).encode() + b"\n"
+
+    @classmethod
+    def parse(cls, raw: bytes) -> Manifest:
+        """Read `manifest.json`. Raises `DecodeError`."""
+        body = saved_json(raw)
+        if isinstance(body, dict):
+            TooNew.check(MANIFEST, body.get("format"), FORMAT)
+        match body:
+            case {"format": form, "id": str(id_), "ptau": str(ptau), "apps": dict(apps), **more}:
+                texts = all(
+                    isinstance(actions, list) and all(isinstance(each, str) for each in actions)
+                    for actions in apps.values()
+                )
+                hexes = re.fullmatch("[0-9a-f]{32} [0-9a-f]{128}", f"{id_} {ptau}")
+                if form == FORMAT and texts and hexes and not more:
+                    return cls(id_, ptau, apps)
+        raise DecodeError(f"expected the fields format ({FORMAT}), id, ptau and apps")
+
+
+def manifest_of(folder: Path, circuits: Sequence[Circuit]) -> Manifest:
+    """Read the manifest, and check that the folder has keys for exactly these circuits.
+
+    Raises `InvalidInput` or `CeremonyInvalid`.
+    """
+    if not os.path.lexists(folder / MANIFEST):
+        raise InvalidInput(
+            f"{folder}: not the folder of a ceremony, since it has no {MANIFEST}",
+            hint="give the folder that `grail keys new` made",
+        )
+    with naming(folder / MANIFEST):
+        manifest = Manifest.parse(read(folder / MANIFEST, MAX_MANIFEST))
+    names = sorted({circuit.app for circuit in circuits})
+    if sorted(manifest.apps) != names:
+        got = one_line(", ".join(sorted(manifest.apps)))[:200]
+        raise InvalidInput(
+            f"{folder}: got the keys of {got}, expected those of {', '.join(names)}",
+            hint="name the same apps as for `grail keys new`: --app FILE:CLASS, or none",
+        )
+    listed = sorted((app, action) for app, actions in manifest.apps.items() for action in actions)
+    if listed != sorted((circuit.app, circuit.action) for circuit in circuits):
+        raise other_circuit(folder / MANIFEST, "it lists other actions than the apps have here")
+    expected = {folder / circuit.file("zkey") for circuit in circuits}
+    for path in sorted({*folder.glob("*.zkey"), *folder.glob("*/*.zkey")} - expected):
+        if not path.name.startswith("."):  # macOS keeps attributes in ._NAME
+            raise CeremonyInvalid(
+                "ExtraFile",
+                "it is the key of no action",
+                file=str(path),
+                hint="if snarkjs wrote it, move it over the key that it was made from",
+            )
+    return manifest
+
+
+def other_circuit(path: Path, why: str) -> CeremonyInvalid:
+    """The error for a folder whose circuits are not those that were compiled here."""
+    hint = "all contributors need the same version of Grail Pro, and the same code of the app"
+    return CeremonyInvalid("Circuit", why, file=str(path), hint=hint)
+
+
+@contextmanager
+def naming(path: Path) -> Iterator[None]:
+    """Give the errors of a check the name of the file that is checked."""
+    try:
+        yield
+    except CeremonyInvalid as exc:
+        raise CeremonyInvalid(
+            exc.rule,
+            exc.reason,
+            file=str(path),
+            number=exc.number,
+            contributor=exc.contributor,
+            hint=exc.hint or AGAIN,
+        ) from None
+    except (TooNew, TooLarge):
+        raise
+    except DecodeError as exc:
+        raise CeremonyInvalid("Format", str(exc), file=str(path), hint=AGAIN) from exc
+
+
+def read(path: Path, most: int = MAX_FILE) -> bytes:
+    """Read an ordinary file of at most `most` bytes. Raises `InvalidInput`."""
+    try:
+        found = path.stat()
+        if not stat.S_ISREG(found.st_mode):  # a pipe would never end
+            raise InvalidInput(f"{path}: expected an ordinary file")
+        if found.st_size > most:
+            raise TooLarge(f"{path}: got {found.st_size:,} bytes, expected at most {most:,}")
+        return path.read_bytes()
+    except OSError as exc:
+        raise unreadable(path, exc) from exc
+
+
+def write(path: Path, raw: bytes) -> None:
+    """Write a new file through to the disk. Raises `Unavailable`."""
+    try:
+        path.parent.mkdir(exist_ok=True)
+        with path.open("xb") as file:
+            file.write(raw)
+            file.flush()
+            os.fsync(file.fileno())
+    except OSError as exc:
+        raise unwritable(path, exc) from exc
