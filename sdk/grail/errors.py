@@ -176,6 +176,32 @@ class PasskeyInvalid(RuleBroken):
     """A passkey's answer is invalid. docs/keystore.md lists the names of the checks."""
 
 
+class CeremonyInvalid(RuleBroken):
+    """A key of a ceremony, or its powers of tau, cannot be used. docs/keys.md lists the checks.
+
+    `file` is the file's path. If one contribution is false, `number` is its place in the key, from
+    1, and `contributor` the name that it shows. `reason` is the message without these.
+    """
+
+    def __init__(
+        self,
+        rule: str,
+        reason: str,
+        *,
+        file: str = "",
+        number: int | None = None,
+        contributor: str = "",
+        hint: str = "",
+    ) -> None:
+        by = f" by {contributor!r:.80}" if contributor else ""
+        parts = (escaped(file), f"contribution {number}{by}" if number else "", reason)
+        super().__init__(rule, ": ".join(filter(None, parts)), hint=hint)
+        self.reason = reason
+        self.file = file
+        self.number = number
+        self.contributor = contributor
+
+
 class SpellIncorrect(RuleBroken):
     """A spell, the part of a transaction that says where its charms go, breaks a protocol rule."""
 

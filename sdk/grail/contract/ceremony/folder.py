@@ -40,7 +40,10 @@ def new(
     and is not empty.
     """
     folder, circuits, keys = Path(folder), layout.circuits_of(apps), []
-    with _drafted(folder) as draft, showing("first keys", len(circuits) + 1, shown=progress) as step:
+    with (
+        _drafted(folder) as draft,
+        showing("first keys", len(circuits) + 1, shown=progress) as step,
+    ):
         step("powers of tau")
         raw = read(Path(ptau))
         powers = _powers(Path(ptau), raw, circuits)
@@ -159,7 +162,7 @@ def _key(folder: Path, of: Circuit, zkey: bytes, listed: tuple[phase2.Contributi
 
 
 def _interruptible(work: Callable[..., T], *arguments: object) -> T:
-    """Wait for work in another thread. Python would handle Ctrl-C only after a call of the crate."""
+    """Wait for work in another thread. Python handles no Ctrl-C during a call of the crate."""
     result: Future[T] = Future()
 
     def run() -> None:
