@@ -94,6 +94,4 @@ async def public_host(
             try:
                 yield PublicHost(world, process, server, port, peers)
             finally:
-                for connection in list(server.connections._owners):
-                    connection.drop()
                 await server.shutdown()

@@ -110,12 +110,21 @@ class _Connection(Deadline):
                 ssl_handshake_timeout=seconds,
                 ssl_shutdown_timeout=seconds,
             )
-        except OSError:  # a health check, a port scan, or a caller without TLS
-            self._all.remove(self)
+        except OSError as exc:  # a health check, a port scan, or a caller without TLS
+            # The traceback is in a reference cycle with asyncio's buffer of 256 kB. A flood of
+            # failed handshakes would take hundreds of megabytes between two garbage collections.
+            exc.__traceback__ = None
+        finally:
+            if self.transport is None:
+                self._all.remove(self)
 
     @property
     def worth(self) -> tuple[bool, float]:
-        return not self._is_idle and not self.cycle.more_body, self._heard
+        return self._is_served, self._heard
+
+    @property
+    def _is_served(self) -> bool:
+        return not self._is_idle and not self.cycle.more_body
 
     def drop(self) -> None:
         if self.transport is not None:
@@ -126,6 +135,17 @@ class _Connection(Deadline):
     def connection_lost(self, exc: Exception | None) -> None:
         self._all.remove(self)
         super().connection_lost(exc)
+        if exc is not None:
+            self.transport.close()  # frees the buffer of TLS, as uvicorn does after no error
+
+    def shutdown(self) -> None:
+        """Wait only for answers. An idle caller would not acknowledge the end of TLS in time."""
+        if self._is_served or (
+            not self.transport.is_closing() and self.transport.get_write_buffer_size()
+        ):
+            super().shutdown()
+        else:
+            self.drop()
 
 
 def _listen(address: str, port: int) -> socket.socket:

@@ -71,7 +71,7 @@ class Host:
 
 
 NOBODY = Host("http://127.0.0.1:9", "")
-"""A placeholder for a host that is unknown or did not answer."""
+"""A placeholder for a host that is unknown or did not answer. Nothing is sent to its URL."""
 
 
 class HostTransport(Transport, Protocol):
@@ -150,6 +150,8 @@ class HttpTransport:
         return (await self._post(self.hosts[operator], path, body, CBOR)).body
 
     async def _post(self, host: Host, path: str, body: bytes, kind: str) -> Response:
+        if host.url == NOBODY.url:
+            raise Unavailable("the URL of an operator's host is not known")
         response = await self._http.post(
             f"host {host.url}",
             f"{host.url}/v1/{path}",

@@ -13,7 +13,7 @@ from grail.errors import DecodeError, GrailError, Refused, TooLarge, Unavailable
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame, Reply
 from grail.quorum.report import LATE, REFUSED, SILENT, Report
-from grail.quorum.transport import Host, HttpTransport
+from grail.quorum.transport import NOBODY, Host, HttpTransport
 
 TOKEN = "a secret of this test"
 CBOR = {"content-type": "application/cbor"}
@@ -163,3 +163,11 @@ def test_a_caller_past_his_quota_is_told_how_long_to_wait():
     with pytest.raises(Unavailable) as caught:
         ask(lambda _: httpx.Response(429, json=said), frames.vote_frame(b"r"))
     assert caught.value.hint == "wait 3 s"
+
+
+def test_nothing_is_sent_to_the_placeholder_of_an_unknown_host():
+    sent = []
+    transport = HttpTransport([NOBODY], transport=httpx.MockTransport(sent.append))
+    with pytest.raises(Unavailable):
+        asyncio.run(transport.ask(0, frames.vote_frame(b"r")))
+    assert not sent

@@ -86,7 +86,7 @@ def test_D23_strangers_reach_these_frames_and_no_others(world, tmp_path):
         return {kind for kind in SUMMARIES if await host.ask(Frame(kind), **how) != 401}
 
     async def main():
-        assert await reached() == set(SUMMARIES) & {
+        assert await reached() == {
             *("status", "roster/view", "attest", "ancestors", "body"),
             *("vote", "open", "promise", "ballot", "commit", "share"),
             *("keystore/put", "keystore/get", "keystore/ask", "keystore/open"),

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import logging
 import socket
 import ssl
+import weakref
 from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -219,3 +221,41 @@ def test_D25_slow_strangers_do_not_shut_out_a_peer(world, tmp_path, kind):
                 writer.transport.abort()
 
     asyncio.run(main())
+
+
+def test_D25_a_failed_handshake_frees_its_buffer_without_the_garbage_collector(world, tmp_path):
+    made, original = weakref.WeakSet(), asyncio.sslproto.SSLProtocol
+
+    class Counted(original):
+        def __init__(self, *args, **named):
+            super().__init__(*args, **named)
+            made.add(self)
+
+    async def main():
+        async with public_host(world, tmp_path) as host:
+            for sent in (b"", b"GET / HTTP/1.1\r\n\r\n") * 10:
+                reader, writer = await asyncio.open_connection("127.0.0.1", host.port)
+                writer.write(sent)
+                writer.write_eof()
+                await reader.read()
+                writer.close()
+            assert len(made) <= 2  # the last ones may still be closing
+            assert len(host.server.connections) <= 2
+
+    gc.disable()
+    try:
+        with patch("asyncio.sslproto.SSLProtocol", Counted):
+            asyncio.run(main())
+    finally:
+        gc.enable()
+
+
+def test_a_host_stops_without_waiting_for_idle_callers(world, tmp_path, caplog):
+    async def main():
+        async with contextlib.AsyncExitStack() as outer, public_host(world, tmp_path) as host:
+            transport = await outer.enter_async_context(HttpTransport([host.seen_by()]))
+            await transport.ask(0, STATUS)
+        assert not host.server.server_state.connections
+
+    asyncio.run(main())
+    assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
