@@ -22,6 +22,8 @@ from typing import Self
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal
+from grail.client.founding import Deployed
+from grail.client.rosters import RosterChanged
 from grail.contract.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
 from grail.display.progress import showing
@@ -51,7 +53,6 @@ from grail_devnet.backend import backends, bitcoind_process
 from grail_devnet.backend.processes import Process, ProcessBackend
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
-from grail_devnet.bootstrap.genesis import Deployed
 from grail_devnet.bootstrap.zones import ZONES
 from grail_devnet.image.changed import copied
 from grail_devnet.image.launch import removed
@@ -64,7 +65,7 @@ from grail_devnet.network.launcher import believe, disbelieve, policy
 from grail_devnet.network.manager_requests import SECONDS as ASKED_SECONDS
 from grail_devnet.network.manager_requests import ask_manager, serve_requests
 from grail_devnet.network.restart import restart, resume, salvage, upgrade_advice
-from grail_devnet.network.roster_change import JOIN_SECONDS, RosterChange, RosterChanged
+from grail_devnet.network.roster_change import JOIN_SECONDS, RosterChange
 from grail_devnet.network.startup import Plan, Progress, Started, zkbtc
 from grail_devnet.network.state import (
     DOWN_SECONDS,
@@ -511,9 +512,9 @@ class Devnet(Renderable):
         them. If an earlier change is not finished, this method waits for that change first. Raises
         `InvalidInput`, `Unavailable` and `QuorumNotReached`.
         """
-        # The progress bar has a step for the message "operators to join". If this process starts
-        # the new operators, it also has a step for each operator, and one for their links.
-        joining = (add + 2 if self._managed_here else 1) if add else 0
+        # The progress bar has a step for the message "operators to join", and one for their links.
+        # If this process starts the new operators, it also has a step for each operator.
+        joining = (add + 2 if self._managed_here else 2) if add else 0
         with showing("roster", joining + 4, shown=progress is None) as bar:
             say = progress or bar
             self._portal.call(self._roster_change(say).has_key)
@@ -525,7 +526,7 @@ class Devnet(Renderable):
             return self._portal.call(self._roster_change(say).run, remove, quorum, before)
 
     def _join(self, count: int, progress: Progress) -> None:
-        """Start new operators. Returns when they know all rosters and have links to all others."""
+        """Start new operators. Returns when they know all rosters."""
         if not self._managed_here:
             self._ask_manager("join", count, JOIN_SECONDS)
             return

@@ -110,6 +110,9 @@ class Founders:
                         board.hang_up(number)
                 other.links.pop(place, None)
 
+    def keys(self, *places: int) -> set:
+        return {self.said[place].seat.key for place in places}
+
     def others(self, place: int) -> list[Statement]:
         return [each for at, each in enumerate(self.said) if at != place]
 

@@ -8,14 +8,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from grail.errors import Unavailable
 from grail.protocol.requests.frames import Frame, Reply
 from grail_host.runtime.enclave_client import SocketClient
 
 
 class SocketTransport:
-    """A `Transport` over unix sockets. It makes a new connection for each frame."""
+    """A `Transport` over unix sockets. It makes a new connection for each frame.
 
-    def __init__(self, sockets: Sequence[Path], *, seconds: float = 30) -> None:
+    None stands for an enclave that is down.
+    """
+
+    def __init__(self, sockets: Sequence[Path | None], *, seconds: float = 30) -> None:
         self.sockets = tuple(sockets)
         self._seconds = seconds
 
@@ -26,7 +30,9 @@ class SocketTransport:
         verified. Raises `Unavailable` if no reply comes, and `DecodeError` if the reply is
         malformed.
         """
-        line = SocketClient(self.sockets[operator], seconds=self._seconds)
+        if (socket := self.sockets[operator]) is None:
+            raise Unavailable("the enclave is down")
+        line = SocketClient(socket, seconds=self._seconds)
         try:
             return await line.ask(frame)
         finally:

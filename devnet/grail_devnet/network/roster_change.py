@@ -1,55 +1,48 @@
 """Changes the roster (list of operators) of a running network: some join, and some may leave.
 
-1. New operators start in the same way as the first ones, and read all rosters from the chain.
-2. The new operators sign the next roster, and the old operators agree to it.
-3. A quorum of old operators signs the spell: the transaction that names the next roster.
-4. When the spell is final (k blocks deep), the next roster gets new shares of the group key. All
-   Bitcoin addresses stay valid.
-5. The next roster gets the entries of the keystore, such as backups of wallets.
+Every operator takes the steps of an independent operator (`grail_host.founding`, docs/roster.md).
+This module starts the newcomers, passes the statements in memory, pays, mines and waits.
 """
 
 from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
 
 import anyio
 
 from grail.apps.shipped import shipped
 from grail.apps.zkbtc.roster import check_provable
-from grail.apps.zkbtc.rules import MAX_QUORUM
 from grail.bitcoin.addresses import Roster
-from grail.client.rosters import Reserves, books, publish_roster
-from grail.display import Renderable
-from grail.errors import DecodeError, GrailError, InvalidInput, SignatureInvalid, Unavailable
+from grail.client.rosters import RosterChanged, books, publish_roster
+from grail.errors import (
+    GrailError,
+    InvalidInput,
+    Refused,
+    SignatureInvalid,
+    Unavailable,
+)
 from grail.node.node import Node
-from grail.payments.receipt import Receipt
 from grail.payments.session import Session
+from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import (
     KEY_GROUP,
-    NEXT_ROSTER_AGREE,
-    NEXT_ROSTER_SIGN,
-    ROSTER_EXPECT,
-    ROSTER_LEAVE,
-    ROSTER_SAY,
     ROSTER_VIEW,
-    STATUS,
-    Frame,
-    Status,
 )
 from grail.protocol.requests.key_frames import KeyTerms, read_words
-from grail.protocol.requests.roster import NextRoster, next_roster_fields
 from grail.protocol.roster.heartbeat import SigningDomain
 from grail.protocol.roster.shown import RosterShown
 from grail.protocol.roster.state import RosterState
 from grail.protocol.rounds.messages import Scope
-from grail.quorum.transport import NOBODY, Host, HttpTransport
+from grail.quorum.transport import NOBODY, Host, HttpTransport, Transport
 from grail.storage.network_file import NetworkFile, Operator
 from grail.storage.private_files import read_private, write_private
 from grail.types import XOnlyKey
@@ -61,12 +54,16 @@ from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.bootstrap.zones import operator_of
 from grail_devnet.network import clusters
+from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.host_settings import tell_hosts
-from grail_devnet.network.keystore_handover import hand_over_entries
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.startup import READY_SECONDS, Plan, Progress, Started
 from grail_devnet.network.state import StateFolder
+from grail_host.founding import handover, next_roster
+from grail_host.founding.progress import ask
+from grail_host.runtime.enclave_client import TransportClient
+from grail_host.runtime.peers import Peers
 
 FOLLOW_SECONDS = 90.0
 """Timeout in seconds for operators to find a new roster on the chain, or to find each other. This
@@ -94,69 +91,21 @@ COIN = 250_000
 """Sats of the coin that pays the fee of a roster change. This is far above any fee."""
 
 
-@dataclass(frozen=True, repr=False)
-class RosterChanged(Renderable):
-    """The result of a roster change: its spell, and the guarded amounts before and after it.
+def _enclave(operator: Operator) -> TransportClient:
+    return TransportClient(clusters.sockets([operator]), 0)
 
-    `left` has the operators that are no longer in the roster. They run until `retire()` ends them.
-    `moves` is always empty: no coins have to move, because their addresses stay valid.
-    """
 
-    epoch: int
-    spell: Receipt
-    moves: tuple[Receipt, ...]
-    joined: tuple[str, ...]
-    left: tuple[str, ...]
-    before: Reserves
-    after: Reserves
+def _statement(operator: Operator) -> Statement:
+    return Statement(genesis.seat(operator.name, operator.key, operator.zones))
 
-    @property
-    def difference(self) -> int:
-        """The sum of all differences in `lines`, in sats. It is 0 if nothing was lost."""
-        return sum(abs(after - before) for _, before, after in self.lines[:3])
 
-    @property
-    def lines(self) -> tuple[tuple[str, int, int], ...]:
-        """The name of each reserve, with its amount before and after the change."""
-        before, after = self.before, self.after
-        return (
-            ("sats of zkBTC outside", before.supply, after.supply),
-            ("sats in the vault", before.vault, after.vault),
-            ("sats under apps", before.port_sats, after.port_sats),
-        )
+async def _view(operator: Operator) -> RosterShown:
+    return RosterShown.from_fields(await ask(_enclave(operator), ROSTER_VIEW))
 
-    def as_dict(self) -> dict[str, Any]:
-        """Return the fields as values for JSON."""
-        return {
-            "epoch": self.epoch,
-            "joined": list(self.joined),
-            "left": list(self.left),
-            "spell": self.spell.as_dict(),
-            "moves": [move.as_dict() for move in self.moves],
-            "before": self.before.as_dict(),
-            "after": self.after.as_dict(),
-            "difference": self.difference,
-        }
 
-    @property
-    def title(self) -> str:
-        """A sentence with the operators that joined and left."""
-        went = [
-            f"{' '.join(names)} {what}"
-            for what, names in (("joined", self.joined), ("left", self.left))
-            if names
-        ]
-        changes = ", ".join(went) or "the same operators"
-        return f"roster of epoch {self.epoch}: {changes}; the key and all addresses stay"
-
-    def _title(self) -> str:
-        return self.title
-
-    def _head(self) -> Sequence[str]:
-        return ("", "before", "after")
-
-    def _rows(self) -> Sequence[tuple[str, int, int]]:
-        return self.lines
+def _sockets(up: Mapping[str, Path | None], hosts: Sequence[Host]) -> nullcontext[Transport]:
+    """Reach the enclaves of these hosts by their sockets, so that partitions do not matter."""
+    return nullcontext(SocketTransport([up.get(host.url) for host in hosts]))
 
 
 def _newest(
@@ -195,29 +144,11 @@ class RosterChange:
     async def check(self, remove: Collection[str], add: int, quorum: int | None) -> None:
         """Raise `InvalidInput` if this change is impossible, before new operators are started."""
         state = await self.newest()
-        if not remove and not add and quorum is None:
-            raise InvalidInput(
-                "nothing would change", hint="remove or add an operator, or set another quorum"
-            )
-        leaving = [self.file.operator(name) for name in sorted(remove)]
+        leaving = [self.file.operator(name) for name in sorted(set(remove))]
         if gone := [operator.name for operator in leaving if operator.key not in state.keys]:
             raise InvalidInput(f"{gone[0]} is no longer in the roster", hint="end it with `retire`")
-        attesting = self.configuration.attesting
-        churn = 0 if attesting is None else attesting.churn
-        for what, count in (("come", add), ("go", len(set(remove)))):
-            if count < 0 or (churn and count > churn):
-                raise InvalidInput(
-                    f"{count} operators cannot {what} in one step",
-                    hint=f"choose a number from 0 to {churn or 'any'}",
-                )
-        size, signs = len(state.keys) + add - len(set(remove)), quorum or state.quorum
-        check_provable(size, signs)
-        if not 2 * size < 3 * signs <= 3 * size:
-            raise InvalidInput(
-                f"quorum {signs} of {size} operators is not allowed",
-                hint="more than two thirds must sign: "
-                f"{2 * size // 3 + 1} to {min(size, MAX_QUORUM)}",
-            )
+        check_provable(len(state.keys) + add - len(leaving), quorum or state.quorum)
+        next_roster.check_numbers(state, self.configuration, add, len(leaving), quorum or None)
 
     async def check_left(self, names: Collection[str]) -> None:
         """Make sure that the network no longer needs these operators.
@@ -226,36 +157,43 @@ class RosterChange:
         if one of them is in the newest roster, and `Unavailable` if entries could be lost.
         """
         state = await self.newest()
-        seated = sorted(o.name for o in self.file.operators if o.key in state.keys)
-        if both := [name for name in seated if name in names]:
+        leaving = [operator for operator in self.file.operators if operator.name in names]
+        if both := sorted(o.name for o in leaving if o.key in state.keys):
             raise InvalidInput(
                 f"{both[0]} is in the roster", hint="remove it by a roster change first"
             )
-        leaving = [operator for operator in self.file.operators if operator.name in names]
-        copied = self._handed_over()
-        down = sorted(o.name for o in leaving if str(o.key) not in copied and not self._alive(o))
+        needed = [o for o in leaving if str(o.key) not in self._handed_over()]
+        down = sorted(o.name for o in needed if not self._alive(o))
         if len(down) >= self.configuration.quorum:  # a quorum may be all who stored an entry
             raise Unavailable(
                 f"{', '.join(down)} are down, and may be the last to hold users' backups",
                 hint=f"start each, so that its backups are copied: grail devnet restart {down[0]}",
             )
-        await self._hand_over_entries({operator.key for operator in leaving}, state.roster)
+        if {o.key for o in needed} & await self._just_left():
+            await self._settle(state)
 
-    async def _hand_over_entries(self, sources: Collection[XOnlyKey], roster: Roster) -> None:
-        """Give a roster's members the keystore's entries of those `sources` that run.
+    async def _just_left(self) -> set[XOnlyKey]:
+        """Return the keys that the last change removed, unless their entries were copied."""
+        found = await self._done(self._up(), lambda operator: _enclave(operator).status())
+        seats = max((each.seats for each in found.values()), key=len, default=())
+        left = set(seats[-2].keys) - set(seats[-1].keys) if len(seats) > 1 else set()
+        return {key for key in left if str(key) not in self._handed_over()}
 
-        Each entry must reach so many members that their hosts go on copying it. Raises
-        `Unavailable`.
+    async def _settle(self, state: RosterState) -> None:
+        """Have the members copy the keystore's entries that their hosts have not copied yet.
+
+        Raises `Unavailable` unless a quorum then has all entries of the previous roster.
         """
-        running = self._up({*sources, *roster.keys})
-        await hand_over_entries(
-            clusters.sockets(running),
-            [place for place, each in enumerate(running) if each.key in sources],
-            [place for place, each in enumerate(running) if each.key in roster.keys],
-            len(roster.keys) - roster.quorum + 1,
+        up = self._up()
+        sockets = dict(zip((o.url for o in up), clusters.sockets(up).sockets, strict=True))
+        peers = Peers([Host(o.url, "", o.key) for o in up], partial(_sockets, sockets))
+        said = await self._done(
+            [o for o in up if o.key in state.keys],
+            lambda o: handover.settle(_enclave(o), peers, _statement(o)),
         )
-        left = {str(each.key) for each in running if each.key not in roster.keys}
-        keys = "\n".join(sorted(self._handed_over() | left))
+        if lacking := handover.missing(state, said.values()):
+            raise Unavailable(str(lacking), hint=f"{lacking.hint}; see: grail devnet status")
+        keys = "\n".join(sorted(self._handed_over() | set(map(str, await self._just_left()))))
         write_private(self.folder.path / HANDED_OVER, keys.encode())
 
     def _handed_over(self) -> set[str]:
@@ -267,10 +205,7 @@ class RosterChange:
         with bitcoind_process.free_ports(count) as ports:
             found = await self._begun(ports)
         self.file = self._with((*self.file.operators, *found))
-        state = await self.newest()
-        await self._on_record(found, state.epoch)
-        await self._say(state, found)
-        await self._expect(found)
+        await self._on_record(found, (await self.newest()).epoch)
         return self.file
 
     async def _begun(self, ports: Sequence[int]) -> list[Operator]:
@@ -311,10 +246,6 @@ class RosterChange:
         await started.start_standbys(which, launcher)
         return found
 
-    async def _say(self, state: RosterState, operators: Sequence[Operator]) -> None:
-        """Send these enclaves a roster's text (members, builds). The chain has only its hash."""
-        await self._asked(operators, Frame(ROSTER_SAY, state.serialize()), bool)
-
     async def runs(self, build: str) -> tuple[Image, tuple[str, ...]]:
         """Return an accepted build, and the names of the operators that run this build.
 
@@ -342,8 +273,7 @@ class RosterChange:
         """
         if operator.key not in (await self.newest()).keys:
             raise InvalidInput(f"{operator.name} is no longer in the newest roster")
-        said = Frame(ROSTER_LEAVE, leaving)
-        await genesis.ask_all(clusters.sockets([operator]), 1, said)
+        await next_roster.leave(_enclave(operator), leaving=leaving)
         deadline = time.monotonic() + FOLLOW_SECONDS
         while True:
             members = together(await self._views(), {}).members
@@ -357,63 +287,36 @@ class RosterChange:
                 )
             await anyio.sleep(PAUSE)
 
-    async def _expect(self, newcomers: Sequence[Operator]) -> None:
-        """Have every member's enclave link with the new operators."""
-        state, guilty = await self._known()
-        alive = self._up(set(state.keys) - guilty)
-        keys = [bytes(operator.key) for operator in newcomers]
-        await self._asked(alive, Frame(ROSTER_EXPECT, keys), bool)
-        self.progress("linking with the new operators")
-        await self._linked(alive, newcomers, state)
-
-    async def _linked(
-        self, members: Sequence[Operator], newcomers: Sequence[Operator], state: RosterState
-    ) -> None:
-        """Return when these members are linked with all newcomers. Raises `Unavailable`."""
-        wanted = {operator.key for operator in newcomers}
-
-        def linked(answer: Any) -> bool:
-            sights = RosterShown.from_fields(answer).sights
-            return wanted <= {sight.key for sight in sights if sight.linked}
-
-        view = Frame(ROSTER_VIEW)
-        await self._until(members, [state], view, linked, "linked with the newcomers")
-
-    async def _asked(
-        self, operators: Sequence[Operator], frame: Frame, read: Callable[[Any], Read]
+    async def _done(
+        self, operators: Sequence[Operator], work: Callable[[Operator], Awaitable[Read]]
     ) -> dict[XOnlyKey, Read]:
-        """Send a frame to these operators. Returns their answers by key; failures are left out.
+        """Do work for all these operators at once. Returns the results by key, without failures."""
+        results: dict[XOnlyKey, Read] = {}
 
-        `read` converts each answer.
-        """
-        transport = clusters.sockets(operators)
-        answers: dict[XOnlyKey, Read] = {}
-
-        async def one(place: int, key: XOnlyKey) -> None:
+        async def one(operator: Operator) -> None:
             with suppress(GrailError):
-                answers[key] = read((await transport.ask(place, frame)).unwrap())
+                results[operator.key] = await work(operator)
 
         async with anyio.create_task_group() as group:
-            for place, operator in enumerate(operators):
-                group.start_soon(one, place, operator.key)
-        return answers
+            for operator in operators:
+                group.start_soon(one, operator)
+        return results
 
     async def _until(
         self,
         operators: Sequence[Operator],
         rosters: Sequence[Roster | RosterState | KeyTerms],
-        frame: Frame,
-        done: Callable[[Any], bool],
+        done: Callable[[Operator], Awaitable[bool]],
         what: str,
     ) -> list[Operator]:
-        """Ask these operators until `done` is true for the answers of all of them.
+        """Ask these operators until `done` is true for all of them.
 
         After `LATE_SECONDS`, a quorum of each of the `rosters` suffices. Returns the operators for
         which `done` is true. Raises `Unavailable`.
         """
         begun = time.monotonic()
         while True:
-            answers = await self._asked(operators, frame, done)
+            answers = await self._done(operators, done)
             ready = [operator for operator in operators if answers.get(operator.key)]
             waited, keys = time.monotonic() - begun, {operator.key for operator in ready}
             enough = rosters and all(len(keys & {*each.keys}) >= each.quorum for each in rosters)
@@ -434,8 +337,7 @@ class RosterChange:
         return (await self._known())[0]
 
     async def _views(self) -> dict[XOnlyKey, RosterShown]:
-        alive = [operator for operator in self.file.operators if self._alive(operator)]
-        return await self._asked(alive, Frame(ROSTER_VIEW), RosterShown.from_fields)
+        return await self._done(self._up(), _view)
 
     async def _known(self) -> tuple[RosterState, frozenset[XOnlyKey]]:
         """Like `_newest()`, but wait for enclaves that have just started. Raises `Unavailable`."""
@@ -444,7 +346,7 @@ class RosterChange:
             try:
                 return _newest(await self._views(), self._ground)
             except Unavailable:
-                if not any(map(self._alive, self.file.operators)) or time.monotonic() > deadline:
+                if not self._up() or time.monotonic() > deadline:
                     raise
             await anyio.sleep(PAUSE)
 
@@ -452,33 +354,19 @@ class RosterChange:
     def _ground(self) -> SigningDomain:
         return SigningDomain(self.configuration.network.id, self.configuration.digest)
 
-    def _state(
-        self,
-        last: RosterState,
-        keys: Collection[XOnlyKey],
-        joined: Sequence[Operator],
-        quorum: int,
-        images: Collection[Image],
-    ) -> RosterState:
-        seats = {seat.key: seat for seat in last.seats}
-        for operator in joined:
-            seats[operator.key] = genesis.seat(operator.name, operator.key, operator.zones)
-        chosen = tuple(sorted(seats[key] for key in keys))
-        return RosterState(last.epoch + 1, chosen, quorum, last.internal_key, tuple(sorted(images)))
-
     async def in_step(self, roster: Roster) -> None:
         """Return when the members know the roster, and receive each other's heartbeats."""
         _, guilty = await self._known()
         members = self._up(set(roster.keys) - guilty)
 
-        def known(answer: Any) -> bool:
-            shown = RosterShown.from_fields(answer)
+        async def known(operator: Operator) -> bool:
+            shown = await _view(operator)
             state = shown.state
             heard = genesis.all_alive(shown, min(len(members), roster.quorum))
             return state is not None and state.roster == roster and heard
 
         what = f"in step with the roster of epoch {roster.epoch}"
-        await self._until(members, [roster], Frame(ROSTER_VIEW), known, what)
+        await self._until(members, [roster], known, what)
 
     def without(self, names: Collection[str]) -> NetworkFile:
         """Remove these operators from the network's file and from the hosts' settings."""
@@ -501,25 +389,35 @@ class RosterChange:
     ) -> Roster:
         """Make the next roster. New members sign it, and the old operators agree to it."""
         last, guilty = await self._known()
-        keys = [member.key for member in members]
-        state = self._state(last, keys, joined, quorum or last.quorum, images or last.images)
-        roster = state.roster
-        told = self._up({*last.keys, *keys} - guilty)
-        await self._say(state, told)
-        signed: dict[XOnlyKey, bytes] = {}
-        frame = Frame(NEXT_ROSTER_SIGN, next_roster_fields(roster))
-        sockets = clusters.sockets(joined)
-        answers = await genesis.ask_all(sockets, len(joined), frame)
-        for member, answer in zip(joined, answers, strict=True):
-            if not isinstance(answer, bytes):
-                raise DecodeError(f"{member.name}: the answer is not a signature")
-            signed[member.key] = answer
-        old = [operator for operator in told if operator.key in last.keys]
-        agreed = Frame(NEXT_ROSTER_AGREE, NextRoster.gathered(roster, signed).fields())
-        if len(await self._asked(old, agreed, bool)) < last.quorum:
-            await genesis.ask_all(clusters.sockets(old), len(old), agreed)  # raises the refusal
-        await self._linked(old, joined, last)  # old members vote only once these links exist
-        return roster
+        state = next_roster.propose(
+            last,
+            self.configuration,
+            add=[_statement(operator).seat for operator in joined],
+            remove=set(last.keys) - {member.key for member in members},
+            quorum=quorum or last.quorum,
+            images=images,
+        )
+        old, refusals = self._up(set(last.keys) - guilty), list[str]()
+        said = {operator.key: _statement(operator) for operator in (*joined, *old)}
+
+        async def agreed(operator: Operator) -> bool:
+            own, others = said[operator.key], list(said.values())
+            try:
+                own = await next_roster.agree(_enclave(operator), last, state, own, others)
+            except Refused as exc:
+                refusals.append(f"{operator.name}: {exc}")
+                return True  # a quorum may agree without it
+            said[operator.key] = own
+            return own.agreed == state.digest and not own.unlinked
+
+        await self._until(joined, [], agreed, "ready to join")
+        if joined and not refusals:
+            self.progress("linking with the new operators")
+        if not refusals:
+            await self._until(old, [last], agreed, "linked with the newcomers")
+        if lacking := next_roster.missing(last, state, said.values()):
+            raise Unavailable(min(refusals, default=str(lacking)))
+        return state.roster
 
     def _payer(self, session: Session) -> Account:
         """Return the account that pays the fee of the roster change.
@@ -546,22 +444,25 @@ class RosterChange:
             await self._has_key(session.scopes()[-1])
         finally:
             await session.close()
+        if self._up(await self._just_left()):  # the last change was interrupted
+            await self._settle(await self.newest())
 
     async def _has_key(self, scope: Scope) -> None:
         """Return when the members of this scope's roster have their shares of the key."""
         _, guilty = await self._known()
         members, terms = self._up(set(scope.keys) - guilty), KeyTerms(scope.keys, scope.quorum)
 
-        def begun(answer: Any) -> bool:
-            seats = Status.from_fields(answer).seats
-            return bool(seats) and seats[-1].begun
+        async def begun(operator: Operator) -> bool:
+            enclave = _enclave(operator)
+            seats = (await enclave.status()).seats
+            held = read_words(await ask(enclave, KEY_GROUP, terms.fields()))
+            return bool(held and seats and seats[-1].begun)
 
-        asked = (Frame(KEY_GROUP, terms.fields()), lambda answer: bool(read_words(answer)))
-        for frame, done in (asked, (Frame(STATUS), begun)):
-            await self._until(members, [terms], frame, done, "given their share of the key")
+        await self._until(members, [terms], begun, "given their share of the key")
 
-    def _up(self, keys: Collection[XOnlyKey]) -> list[Operator]:
-        return [o for o in self.file.operators if o.key in keys and self._alive(o)]
+    def _up(self, keys: Collection[XOnlyKey] | None = None) -> list[Operator]:
+        chosen = (o for o in self.file.operators if keys is None or o.key in keys)
+        return list(filter(self._alive, chosen))
 
     def _alive(self, operator: Operator) -> bool:
         name = f"{clusters.working(operator)[1]}/enclave"
@@ -576,12 +477,12 @@ class RosterChange:
         Raises `Unavailable`.
         """
 
-        def known(answer: Any) -> bool:
-            shown = Status.from_fields(answer).epoch
+        async def known(operator: Operator) -> bool:
+            shown = (await _enclave(operator).status()).epoch
             return shown is not None and shown >= epoch
 
         what = f"shown the roster of epoch {epoch}"
-        await self._until(operators, rosters, Frame(STATUS), known, what)
+        await self._until(operators, rosters, known, what)
 
     async def run(
         self,
@@ -629,7 +530,7 @@ class RosterChange:
         self.progress("waiting for heartbeats")
         await self.in_step(roster)
         if roster.keys != ruling.keys:
-            await self._hand_over_entries(set(ruling.keys) - self._late, roster)
+            await self._settle(await self.newest())
         after = await books(session)
         return RosterChanged(
             roster.epoch,

@@ -24,7 +24,7 @@ from grail.protocol.charms.roster_record import Epoch, Record
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import KnownChain, assemble_record, missing
 from grail.protocol.requests.frames import RECORD, EpochSeat, Frame, Status
-from grail.types import BlockHash, OutPoint
+from grail.types import BlockHash, OutPoint, XOnlyKey
 from grail_host.chain.follower import Follower
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.periodic import run_periodically
@@ -68,6 +68,7 @@ class RosterSpellWatcher:
         self._found: list[Found] = []
         self._from = 0
         self._unwanted: OutPoint | None = None
+        self._members: tuple[XOnlyKey, ...] = ()
         self._looked: tuple[BlockHash, OutPoint | None] | None = None
         self._reader = BlockReader(node, BATCH)
 
@@ -78,6 +79,8 @@ class RosterSpellWatcher:
     async def look(self) -> None:
         """Show the enclave new transactions. Raises `Unavailable` or `Refused`."""
         status = await self._enclave.status()
+        if status.keys != self._members:  # a founder refuses the deploy until it accepts the roster
+            self._members, self._unwanted, self._looked = status.keys, None, None
         tip = await self._node.getbestblockhash()
         if self._looked == (tip, status.port):
             return  # there is no new block
@@ -104,7 +107,7 @@ class RosterSpellWatcher:
                 (await self._enclave.ask(Frame(RECORD, record.fields()))).unwrap()
             except Refused as exc:
                 if exc.rule == "RosterInvalid":
-                    self._unwanted = found.port  # the enclave will never accept it, so do not retry
+                    self._unwanted = found.port  # a retry would get the same refusal
                 raise
 
     async def _undo(self) -> None:

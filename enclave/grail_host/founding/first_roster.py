@@ -101,6 +101,11 @@ class _Founders:
     def terms(self) -> KeyTerms:
         return KeyTerms(self.keys, self.configuration.quorum)
 
+    def having(self, own: Statement) -> _Founders:
+        """Return the founders, with a newer statement of one of them."""
+        made = (own if each.seat.key == own.seat.key else each for each in self.statements)
+        return _Founders(self.configuration, tuple(made))
+
     def lacking(self, stage: str) -> list[Statement]:
         """Return the founders that have not passed a stage of the newest attempt."""
         now = self.keys, self.attempt
@@ -162,9 +167,8 @@ def missing(
     if founders is None:
         silent = tuple(sorted(set(owners) - set(owners_of(statements))))
         return Missing("enclaves' keys are missing", silent, "each of them starts its operator")
-    hint = "check that their hosts reach each other, and that they run an accepted build"
     seats = [each.seat for each in statements]
-    if found := founders.stuck() or without_link(statements, seats, hint):
+    if found := founders.stuck() or without_link(statements, seats):
         return found
     if not founders.lacking("founded"):
         return None
@@ -211,11 +215,21 @@ async def step(
     made = for_key(own, status.key)
     if made != own or own.founded or status.epoch is not None:
         return made
+    founders = _Founders.of(configuration, [own, *others])
+    if founders is None:
+        return own
+    if stuck := founders.stuck():
+        raise StartAfresh(stuck)
+    if configuration.attesting is not None:
+        seen = await sights(enclave)
+        if own.keys and status.key not in seen and not own.restarted:
+            return replace(own, restarted=True)  # to be stored before the enclave is asked again
+        made = replace(own, unlinked=await unlinked(enclave, status.key, founders.keys, seen))
     try:
-        while (after := await _advance(enclave, configuration, made, others)) != made:
-            before, made = made, after
-            # These two must be stored before the enclave is asked again.
-            if made.unlinked or (made.group, made.restarted) != (before.group, before.restarted):
+        # A lost group key would mean a new attempt. So it is stored before the enclave signs.
+        while not made.unlinked and made.group in (b"", own.group):
+            before, made = made, await _advance(enclave, founders.having(made), made)
+            if made == before:
                 break
     except GrailError:
         if made == own:  # otherwise keep the progress: the next call meets the error again
@@ -223,29 +237,11 @@ async def step(
     return made
 
 
-async def _advance(
-    enclave: EnclaveClient,
-    configuration: Configuration,
-    own: Statement,
-    others: Sequence[Statement],
-) -> Statement:
+async def _advance(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
     """Take the next step if there is one, and return the statement after it."""
-    founders = _Founders.of(configuration, [own, *others])
-    if founders is None or own.founded:
-        return own
-    if stuck := founders.stuck():
-        raise StartAfresh(stuck)
-    if configuration.attesting is not None:
-        seen = await sights(enclave)
-        if own.keys and own.seat.key not in seen and not own.restarted:
-            return replace(own, restarted=True)
-        lacked = await unlinked(enclave, own.seat.key, founders.keys, seen)
-        own = replace(own, unlinked=lacked)
-        if lacked:
-            return own
     if own.keys != founders.keys:
         # If others have dealt for these keys, this operator has lost its statement.
-        dealt = any(each.parts and each.keys == founders.keys for each in others)
+        dealt = any(each.parts and each.keys == founders.keys for each in founders.statements)
         return await _begin(enclave, founders, own, max(own.attempt + 1, founders.attempt + dealt))
     if own.attempt < founders.attempt and not own.signature:
         return await _begin(enclave, founders, own, founders.attempt)

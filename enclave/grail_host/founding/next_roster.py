@@ -36,9 +36,17 @@ from grail_host.runtime.enclave_client import EnclaveClient
 
 
 def check_numbers(
-    last: RosterState, configuration: Configuration, add: int, remove: int, quorum: int
+    last: RosterState, configuration: Configuration, add: int, remove: int, quorum: int | None
 ) -> None:
-    """Raise `InvalidInput` unless so many operators may come and go, and leave this quorum."""
+    """Raise `InvalidInput` unless so many operators may come and go, and leave this quorum.
+
+    None stands for the quorum of `last`.
+    """
+    if not add and not remove and quorum is None:
+        raise InvalidInput(
+            "nothing would change", hint="remove or add an operator, or set another quorum"
+        )
+    quorum = last.quorum if quorum is None else quorum
     churn = 0 if configuration.attesting is None else configuration.attesting.churn
     for what, count in (("come", add), ("go", remove)):
         if count < 0 or (churn and count > churn):
@@ -85,7 +93,8 @@ def propose(
             )
     stay = [seat for seat in last.seats if not {seat.owner, seat.key} & set(remove)]
     signs = last.quorum if quorum is None else quorum
-    check_numbers(last, configuration, len(add), len(last.seats) - len(stay), signs)
+    gone = len(last.seats) - len(stay)
+    check_numbers(last, configuration, len(add), gone, quorum if images is None else signs)
     builds = last.images if images is None else tuple(sorted(set(images)))
     state = RosterState(
         last.epoch + 1, tuple(sorted([*stay, *add])), signs, last.internal_key, builds
@@ -116,25 +125,27 @@ def missing(
         return Missing(what, tuple(sorted(gone)), "make a new proposal", stuck=True)
     if silent := {seat.owner for seat in new if seat.key not in agreed}:
         return Missing("newcomers have not agreed", tuple(sorted(silent)), "they agree first")
-    members = [said[key] for key in last.keys if key in agreed]
-    ready = {each.seat.key for each in members if not each.unlinked}
-    if len(ready) >= last.quorum:
+    fresh = {seat.key for seat in new}
+    willing = [
+        said[key]
+        for key in last.keys
+        if key in agreed or (key in said and fresh & set(said[key].unlinked))
+    ]
+    if sum(not each.unlinked for each in willing) >= last.quorum:
         return None
-    if len(members) >= last.quorum and not any(said[seat.key].restarted for seat in new):
-        hint = "check that their hosts reach each other, and that they run an accepted build"
-        return without_link(members, new, hint) or Missing("links are missing", owners_of(members))
     if restarted := owners_of(said[seat.key] for seat in new if said[seat.key].restarted):
         return Missing(
             "these newcomers have restarted, and too few members are linked with them",
             restarted,
             "only members that had agreed before the restart link again: unless they are a quorum, "
             "each of these newcomers starts with an empty store, and somebody proposes anew",
-            stuck=len(members) < last.quorum,
+            stuck=len(agreed & set(last.keys)) < last.quorum,
         )
-    return Missing(
-        f"{len(members)} members have agreed, and {last.quorum} must; not yet",
-        tuple(sorted({seat.owner for seat in last.seats if seat.key not in agreed})),
-    )
+    if len(willing) >= last.quorum and (links := without_link(willing, new)):
+        return links
+    late = {seat.owner for seat in last.seats if said.get(seat.key) not in willing}
+    what = f"{len(willing)} members have agreed, and {last.quorum} must; not yet"
+    return Missing(what, tuple(sorted(late)))
 
 
 async def agree(
@@ -178,9 +189,16 @@ async def agree(
     if len(signed) < len(new) and own.agreed != proposed.digest:
         return own
     lacked = await unlinked(enclave, key, new, seen)
+    if own.agreed != proposed.digest and any(signed[each].restarted for each in lacked):
+        return replace(own, unlinked=lacked)  # this enclave may never link with that newcomer
     if own.agreed != proposed.digest:  # the enclave stores its operator's choice
         await _say(enclave, last, proposed)
-        await _agree(enclave, status, proposed, signed.values())
+        try:
+            await _agree(enclave, status, proposed, signed.values())
+        except Refused:
+            if lacked:  # it must reach a quorum of the next roster, which may need the newcomers
+                return replace(own, unlinked=lacked)
+            raise
     return replace(own, agreed=proposed.digest, next_signature=b"", unlinked=lacked)
 
 

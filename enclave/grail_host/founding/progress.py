@@ -59,9 +59,7 @@ def for_key(own: Statement, key: XOnlyKey) -> Statement:
     return own if seat.key == key else Statement(Seat(key, seat.owner, seat.account, seat.zone))
 
 
-def without_link(
-    statements: Iterable[Statement], known: Iterable[Seat], hint: str
-) -> Missing | None:
+def without_link(statements: Iterable[Statement], known: Iterable[Seat]) -> Missing | None:
     """Return the links that these operators lack, or None if they lack none."""
     names = {seat.key: seat.owner for seat in known}
     pairs = {
@@ -75,6 +73,7 @@ def without_link(
     shown = "; ".join(" and ".join(pair) for pair in sorted(pairs)[:3])
     more = f"; and {len(pairs) - 3} more" if len(pairs) > 3 else ""
     owners = tuple(sorted({owner for pair in pairs for owner in pair}))
+    hint = "check that their hosts reach each other, and that they run an accepted build"
     return Missing(f"attested links are missing ({shown}{more})", owners, hint)
 
 

@@ -131,11 +131,11 @@ class EntryCopier:
             return
         self._due = now + PAUSE * 2.0 ** (TRIES - self._tries_left)
         self._tries_left -= 1
-        await self._inherit(status)
+        await self.inherit(status)
         self._tries_left, self._due = 0, now + ROUTINE
         log.info("has the keystore's entries of the roster before epoch %d", status.epoch)
 
-    async def _inherit(self, status: Status) -> None:
+    async def inherit(self, status: Status) -> None:
         """Copy all entries of the previous roster. Raises `Unavailable` if some may be missing."""
         keys, rosters = _others(status)
         async with self._peers.ranked(keys) as transport:

@@ -15,6 +15,7 @@ from functools import lru_cache
 
 from grail.errors import TooLarge, Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply, Status, announced, lengthened
+from grail.quorum.transport import Transport
 from grail_enclave.system.sockets import Address
 from grail_enclave.system.streams import Streams, connect, send
 
@@ -62,6 +63,25 @@ class EnclaveClient(ABC):
     @abstractmethod
     async def aclose(self) -> None:
         """Close all connections."""
+
+
+class TransportClient(EnclaveClient):
+    """The connection to one of the enclaves that a transport reaches, by its number there."""
+
+    def __init__(self, transport: Transport, number: int) -> None:
+        self._transport = transport
+        self._number = number
+
+    async def ask(self, frame: Frame) -> Reply:
+        """Send a frame and return the reply. Raises `Unavailable` or `DecodeError`."""
+        return await self._transport.ask(self._number, frame)
+
+    async def ask_raw(self, frame: bytes) -> bytes:
+        """Send the bytes of a frame and return the bytes of the reply. Raises `Unavailable`."""
+        return (await self.ask(Frame.parse(frame))).serialize()
+
+    async def aclose(self) -> None:
+        """Do nothing: the transport's owner closes it."""
 
 
 class SocketClient(EnclaveClient):

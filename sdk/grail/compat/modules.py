@@ -249,7 +249,6 @@ MODULES: dict[str, str | tuple[str, str]] = {
     "grail_devnet.host_settings": "grail_devnet.network.host_settings",
     "grail_devnet.impostor": "grail_devnet.network.impostor",
     "grail_devnet.kernel_calls": "grail_devnet.backend.kernel_calls",
-    "grail_devnet.key_generation": "grail_devnet.bootstrap.key_generation",
     "grail_devnet.kms.envelope_writer": "grail_devnet.aws.envelope_writer",
     "grail_devnet.kms.keys": "grail_devnet.aws.kms_keys",
     "grail_devnet.kms.service": "grail_devnet.aws.kms_service",

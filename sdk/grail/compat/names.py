@@ -214,6 +214,7 @@ NAMES: dict[str, str | tuple[str, str]] = {
     "grail_devnet.attacks:LAG_SECONDS": ("grail.compat.devnet:LAG_SECONDS", "wallet.steal"),
     "grail_devnet.attacks:verified": ("grail.compat.devnet:verified", "wallet.steal"),
     "grail_devnet.enclave_socket:ask_raw": ("grail.compat.devnet:ask_raw", "SocketTransport"),
+    "grail_devnet.bootstrap.genesis:FEE_RATE": "grail.client.founding:FEE_RATE",
     "grail_devnet.genesis:statuses": ("grail.compat.devnet:statuses", "Devnet.status"),
     "grail_devnet.local.node:PATIENCE": ("grail.compat.devnet:PATIENCE", "a number of your own"),
     "grail_devnet.local.operators:UNLIMITED": (

@@ -198,6 +198,7 @@ REMOVED: dict[str, str] = {
     "grail_devnet.genesis:agree_on_state": DEVNET,
     "grail_devnet.genesis:publish_deploy": DEVNET,
     "grail_devnet.genesis:record_deploy": DEVNET,
+    "grail_devnet.key_generation": DEVNET,
     "grail_devnet.local.blocks:header_of": LOCAL,
     "grail_devnet.local.operators:FramesHere": LOCAL,
     "grail_devnet.regtest:describe": DEVNET,

@@ -11,10 +11,10 @@ import pytest
 
 import grail
 from grail import U64, PooledApp, Token, action
+from grail.client import founding
 from grail.payments import signing
 from grail.protocol.requests import full_history
 from grail.protocol.requests.configuration import Configuration
-from grail_devnet.bootstrap import genesis
 
 pytestmark = pytest.mark.devnet
 
@@ -45,7 +45,7 @@ def made() -> Iterator[SimpleNamespace]:
     """A till whose coins went through many hands before they came into it."""
     few = partial(Configuration, max_ancestors=MOST, max_unconfirmed=MOST)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(genesis, "Configuration", few)
+        patch.setattr(founding, "Configuration", few)
         with grail.local(proofs=False) as net:
             alice, bob = net.wallet("alice"), net.wallet("bob")
             coin, _ = alice.issue(1_000, "COIN").token, bob.issue(1_000, "NOTE")

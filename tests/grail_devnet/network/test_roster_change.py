@@ -15,7 +15,6 @@ from roster_world import BEST, GROUND, IMAGE, OTHER_IMAGE, first_state, keys
 from rosters_world import Rosters
 
 from grail.errors import Unavailable
-from grail.protocol.requests.frames import STATUS, Frame
 from grail.protocol.roster.heartbeat import Equivocation, Heartbeat
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.network_file import Operator
@@ -54,8 +53,11 @@ def test_R14_one_that_is_cut_off_is_waited_for_once(
     made = change(world, monkeypatch, dead)
     operators = [each for each in made.file.operators if each.key in roster.keys]
 
+    async def answers(operator: Operator) -> bool:
+        return bool(await roster_change._enclave(operator).status())
+
     async def ready(made: RosterChange) -> set[XOnlyKey]:
-        found = await made._until(operators, [roster], Frame(STATUS), bool, "there")
+        found = await made._until(operators, [roster], answers, "there")
         return {operator.key for operator in found}
 
     assert anyio.run(ready, made) == set(roster.keys) - set(dead)

@@ -6,9 +6,11 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 import pytest
-from enclave_world import World
+from enclave_world import World, ask
 from rosters_world import Rosters
 
+from grail.errors import Refused
+from grail.protocol.requests import frames
 from grail_host.chain import roster_spells
 from grail_host.chain.roster_spells import RosterSpellWatcher
 
@@ -97,3 +99,23 @@ def test_S12_a_spell_that_is_not_deep_or_undone_is_not_shown(host_of, world):
         assert epochs(running) == 2
 
     at_work(host_of, world, test)
+
+
+def test_a_founder_that_accepts_the_first_roster_late_is_shown_the_deploy_again(host_of):
+    world = World.begun(4, 3)
+    enclave = world.new()
+
+    async def main() -> None:
+        async with host_of(world, enclave=enclave) as running:
+            follower, bundles = running.follower, [world.app.bundle.serialize()]
+            watcher = RosterSpellWatcher(
+                follower._node, running.link, follower, world.configuration, bundles
+            )
+            with pytest.raises(Refused):
+                await watcher.look()
+            await watcher.look()
+            ask(enclave, frames.FIRST_ROSTER_ACCEPT, world.first_roster.fields()).unwrap()
+            await watcher.look()
+            assert epochs(running) == 1
+
+    asyncio.run(main())

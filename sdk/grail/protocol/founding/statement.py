@@ -45,6 +45,8 @@ class Statement(Serializable):
 
     - `agreed`: the digest of the next roster's text, once the operator has agreed to it.
     - `next_signature`: a newcomer's signature of that roster.
+    - `settled`: the last epoch for which a member has got its share of the key, and the keystore's
+      entries of the roster before.
 
     `unlinked` has the keys of founders or newcomers to which the enclave still lacks a link.
     `restarted` says that the enclave has restarted with a stored key that has no seat yet. Only
@@ -62,6 +64,7 @@ class Statement(Serializable):
     founded: bool = False
     agreed: MaybeDigest = b""
     next_signature: MaybeSignature = field(default=b"", repr=False)
+    settled: U32 = 0
     unlinked: Keys = field(default=(), repr=False)
     restarted: bool = False
 

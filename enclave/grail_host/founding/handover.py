@@ -1,0 +1,46 @@
+"""Tells an operator that has left the roster when it may switch off.
+
+Hosts fetch the group key and the keystore's entries from the previous roster by themselves. A
+member states when it has both. Until a quorum has, the operators that left must keep running.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from grail.protocol.founding.statement import Statement
+from grail.protocol.roster.state import RosterState
+from grail_host.founding.progress import Missing, for_key
+from grail_host.group.keystore_copier import EntryCopier
+from grail_host.runtime.enclave_client import EnclaveClient
+from grail_host.runtime.peers import Peers
+
+
+async def settle(enclave: EnclaveClient, peers: Peers, own: Statement) -> Statement:
+    """Return a member's statement, which names the newest roster once the member has taken over.
+
+    For that it needs its share of the key, and all entries that a quorum of the previous roster
+    stored. This copies those that are still missing. Raises `Unavailable` if some may be missing.
+    """
+    status = await enclave.status()
+    own = for_key(own, status.key)
+    if not status.epoch or status.index is None or own.settled == status.epoch:
+        return own
+    if not status.seats[-1].begun:
+        return own
+    await EntryCopier(enclave, peers).inherit(status)
+    return replace(own, settled=status.epoch)
+
+
+def missing(newest: RosterState, statements: Collection[Statement]) -> Missing | None:
+    """Return the members that have not taken over, or None once a quorum has."""
+    settled = {each.seat.key for each in statements if each.settled >= newest.epoch}
+    late = [seat for seat in newest.seats if seat.key not in settled]
+    if not newest.epoch or len(newest.seats) - len(late) >= newest.quorum:
+        return None
+    return Missing(
+        "members still fetch their share of the key, or users' stored secrets",
+        tuple(sorted({seat.owner for seat in late})),
+        "keep the operators that left running",
+    )
