@@ -16,7 +16,7 @@ from grail.commands.terminal import READING, Json, emit, note
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=example("join grail-invite:... --node http://localhost:38332 --cookie FILE"))
+@verbs.command(epilog=example("join INVITE --node http://localhost:38332 --cookie FILE"))
 def join(
     invite: Annotated[
         list[str],

@@ -53,7 +53,7 @@ def opened(network: str | None) -> Iterator[Connection]:
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
     from grail.connection.joining import named  # imported only now, so that `--help` is quick
-    from grail.connection.network_kinds import fit_hint
+    from grail.payments.joined import fit_hint
 
     with named(network) as connection:
         try:

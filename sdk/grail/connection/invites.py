@@ -53,6 +53,10 @@ TRUST: Final = (
 )
 
 
+class _Mistyped(FoundingInvalid, InvalidInput):
+    """The text is no invite. That is a failed check, and also wrong input."""
+
+
 @dataclass(frozen=True, repr=False)
 class Joined(Renderable):
     """A network that passed the checks: its saved file, its charter and its operators."""
@@ -124,7 +128,7 @@ def read_invite(invite: Invite | str) -> Invite:
         raise
     except InvalidInput as exc:
         hint = exc.hint or "an operator gets the invite from: grail operator status"
-        raise FoundingInvalid("InviteInvalid", str(exc), hint=hint) from exc
+        raise _Mistyped("InviteInvalid", str(exc), hint=hint) from exc
 
 
 def _unpinned(urls: Sequence[str]) -> list[Host]:

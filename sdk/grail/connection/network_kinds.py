@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -43,8 +42,6 @@ CALLS: dict[str, tuple[str, ...]] = {
 }
 """The kinds of network that have a call of `net`. All networks have all other calls."""
 
-_ON_A_DEVNET = re.compile(r"; on a devnet[:,] .*?(?=\. [A-Z]|$)| \(on a devnet: .*?\)")
-
 INSTEAD = {
     "faucet": "pay the wallet's address from another wallet",
     "mine": "wait for the chain's miners: net.wait(receipt)",
@@ -67,11 +64,6 @@ def kind_of(file: NetworkFile) -> str:
     if file.manager != ELSEWHERE:
         return DEVNET
     return SHARED if file.node_url.endswith("/node") else REMOTE
-
-
-def fit_hint(hint: str, file: NetworkFile) -> str:
-    """Return a hint, on a joined network without its part that begins with "on a devnet"."""
-    return hint if file.charter is None else _ON_A_DEVNET.sub("", hint)
 
 
 def warned(session: Session) -> list[tuple[str, str]]:

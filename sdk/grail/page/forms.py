@@ -102,7 +102,8 @@ def toolbar(session: Session, viewed: str = "") -> Html:
     options = [tag("option", name, value=name) for name in names]
     select = tag("select", *options, id="wallet", data_viewed=viewed, autocomplete="off")
     who = [tag("label", "Act as ", select), tag("span", id="holds", data_own="")]
-    who += [] if viewed else [tag("a", "Faucet, pay, peg", id="opener", data_own="")]
+    offers = "Faucet, pay, peg" if session.mines else "Pay, peg"
+    who += [] if viewed else [tag("a", offers, id="opener", data_own="")]
     waiting = f", {len(ledger.waiting):,} unconfirmed" if ledger.waiting else ""
     return section(
         "toolbar",
@@ -110,7 +111,7 @@ def toolbar(session: Session, viewed: str = "") -> Html:
         tag(
             "div",
             tag("span", f"block {ledger.height:,}{waiting}", id="tip"),
-            mine_button("mine", 1, "mined"),
+            mine_button("mine", 1, "mined") if session.mines else "",
             id="mining",
         ),
         answers(id="mined"),

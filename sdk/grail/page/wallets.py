@@ -82,8 +82,9 @@ def _forms(session: Session, held: Wallet) -> Iterator[Html]:
     """The forms by which this wallet gets and spends money."""
     own, sats = hidden("wallet", held.name), amount_field("sats", "Amount", "sats")
     tokens = [(each.id, unit(short(each.name))) for each in held.tokens]
-    made = form("faucet", "faucet", "Get sats", hidden("to", held.name), sats)
-    yield card("Faucet", made, about="Play money. The faucet also mines a block.")
+    if session.mines:
+        made = form("faucet", "faucet", "Get sats", hidden("to", held.name), sats)
+        yield card("Faucet", made, about="Play money. The faucet also mines a block.")
     what = choice("token", "Of", [("", "sats"), *tokens], data_optional="")
     fields = amount_field("amount", "Amount"), what, payee_field("to", "To")
     yield card("Pay", form("pay", "pay", "Pay", own, *fields))
@@ -114,6 +115,7 @@ def _deposit(session: Session, own: Html, deposit: Deposit) -> Html:
     if deposit.blocks_needed:
         said = f"{deposit.confirmations} of {session.network.k} blocks deep"
         step = mine_button(f"mine-{name}", deposit.blocks_needed, "pegged")
+        step = step if session.mines else Html("")
     elif (deposit.recoverable_at or 0) <= session.ledger.height + 1:
         said = "too old for a peg-in"
         step = form(f"recover-{name}", "recover", "Take back", own, which, output="pegged")

@@ -1,8 +1,9 @@
-"""Keeps the file of a joined network up to date, while its operators change or move."""
+"""A session's part on a joined network: its charter, and operators who change or move."""
 
 from __future__ import annotations
 
 import contextlib
+import re
 import time
 from collections.abc import Iterable
 from dataclasses import replace
@@ -24,6 +25,13 @@ LAST_PAUSE: Final = 300.0
 """Seconds between attempts to find a new roster's members. Each failure doubles the pause."""
 
 AGAIN: Final = "join again with the network's invite: that keeps your wallets"
+
+_ON_A_DEVNET = re.compile(r"; on a devnet[:,] .*?(?=\. [A-Z]|$)")
+
+
+def fit_hint(hint: str, file: NetworkFile) -> str:
+    """Return a hint, on a joined network without its part that begins with "on a devnet"."""
+    return hint if file.charter is None else _ON_A_DEVNET.sub("", hint)
 
 
 def read_charter(file: NetworkFile) -> Charter:

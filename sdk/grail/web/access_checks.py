@@ -38,14 +38,14 @@ READING = ("GET", "HEAD")
 
 LOST = (
     "This address is incomplete, or its page was closed.\n"
-    "Open the page again: `grail devnet page` in a shell, or net.page() in Python.\n"
+    "Open the page again: `grail page` in a shell, or net.page() in Python.\n"
 )
 
 OTHER_HOST = "This host name is not served here. Use localhost in the page's address.\n"
 
 OTHER_SITE = (
     "Pages of other sites may not send requests to this page.\n"
-    "To let your own front end use the API: grail devnet page --allow-origin ORIGIN\n"
+    "To let your own front end use the API: grail page --allow-origin ORIGIN\n"
 )
 
 NOTEBOOKS = "http://localhost:* http://127.0.0.1:* https://localhost:* vscode-webview:"

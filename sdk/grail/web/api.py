@@ -29,6 +29,7 @@ from grail.errors import (
     RuleBroken,
     Unavailable,
 )
+from grail.payments.joined import fit_hint
 from grail.payments.session import Session
 from grail.web.site import Network
 
@@ -199,7 +200,7 @@ class Api:
                     return handle(call, *given)
             except GrailError as exc:
                 exc.args = (net.session.labels.named(str(exc)), *exc.args[1:])
-                exc.hint = net.session.labels.named(exc.hint)
+                exc.hint = fit_hint(net.session.labels.named(exc.hint), net.session.file)
                 raise
 
         return await anyio.to_thread.run_sync(run, limiter=self._threads)

@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import json
+import math
 import os
+import re
+from contextlib import closing
 from dataclasses import replace
 
+import anyio
+import httpx
 import pytest
 from joined_world import NODE, World, card_of
 from typer.testing import CliRunner
@@ -25,14 +30,17 @@ from grail.errors import (
     Unavailable,
     WrongArguments,
 )
+from grail.page.views import ACTIONS, VIEWS
 from grail.protocol.attestation import pcr
 from grail.protocol.attestation.challenge import document_fields
 from grail.protocol.attestation.user_data import Claim
 from grail.protocol.founding.charter import Invite
 from grail.protocol.founding.notice import digest_of
 from grail.protocol.requests.frames import ATTEST, Frame
+from grail.quorum import members
 from grail.storage import network_file
 from grail.types import OutPoint, Txid
+from grail.web.server import Page
 from grail_devnet.aws.nsm_module import EmulatedModule
 from grail_devnet.local.attestation import IMAGE, Attestation
 from grail_enclave.system.nsm import Module
@@ -331,6 +339,33 @@ def test_the_command_joins_and_its_verbs_then_find_the_network(world) -> None:
     assert run("address", "--wallet", "alice", "--network", "club", "--json")["address"] == address
     with grail.connect("club") as net, pytest.raises(NotOnThisNetwork):
         net.faucet(address, 1_000)
+
+
+def test_the_page_offers_no_faucet_and_no_mining(world) -> None:
+    with grail.join(world.invite(), **NODE) as net:
+        net.wallet("alice")
+        with (
+            closing(Page(lambda: net, VIEWS, ACTIONS)) as page,
+            httpx.Client(trust_env=False) as at,
+        ):
+            shown = at.get(f"{page.url}wallets/alice").text
+    assert "Peg in" in shown
+    assert not re.search("Faucet|Mine a block", shown)
+
+
+def test_a_host_that_hangs_does_not_hold_up_a_join(world, monkeypatch) -> None:
+    monkeypatch.setattr(members, "GRACE", 0)
+    answer = world._answer
+
+    async def hanging(host, path, body):
+        if host.url in (LIAR, world.seats[0].card.url):
+            await anyio.sleep_forever()
+        return await answer(host, path, body)
+
+    monkeypatch.setattr(members, "PATIENCE", math.inf)
+    monkeypatch.setattr(world, "_answer", hanging)
+    joined = world.join(world.invite(None, LIAR, world.seats[1].card.url))
+    assert verdicts(world, joined) == ["silent", "attested", "attested", "attested"]
 
 
 def test_A18_all_callers_together_get_a_limited_number_of_documents(world) -> None:

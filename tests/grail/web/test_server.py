@@ -73,7 +73,7 @@ def test_nothing_is_shown_without_the_token(page: Page) -> None:
     for path in ("", "hello", f"{token[:-1]}/hello", f"x/{token}/hello", "page.js", "%ff/hello"):
         answer = httpx.get(root + path, headers=own(page))
         assert answer.status_code == 404
-        assert "grail devnet page" in answer.text
+        assert "grail page" in answer.text
         assert httpx.post(root + path, data={"a": "1"}, headers=own(page)).status_code == 404
     assert SENT == []
 
