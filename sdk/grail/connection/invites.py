@@ -255,11 +255,18 @@ def roster_in_charge(session: Session) -> Roster:
     )
 
 
+def _holds(folder: Path, charter: Charter) -> bool | None:
+    """Whether a folder has this network, even with one file damaged. None if it has no network."""
+    own = charter.policy.to_json().encode(), charter.serialize()
+    found = read_private(folder / CONFIGURATION), read_private(folder / CHARTER)
+    return None if found == (None, None) else own[0] == found[0] or own[1] == found[1]
+
+
 def _folder_for(charter: Charter, name: str | None) -> Path:
     """Return the folder of a network: the one that it has, or a new one. Raises `InvalidInput`."""
-    root, text = network_file.joined_folder(), charter.policy.to_json().encode()
+    root = network_file.joined_folder()
     folders = (each for each in sorted(root.iterdir()) if each.is_dir())
-    if had := next((f for f in folders if read_private(f / CONFIGURATION) == text), None):
+    if had := next((f for f in folders if _holds(f, charter)), None):
         if name not in (None, had.name):
             raise InvalidInput(
                 f"you have joined this network as {had.name}, and your wallets are there",
@@ -274,7 +281,7 @@ def _folder_for(charter: Charter, name: str | None) -> Path:
 
 def _check_free(folder: Path, charter: Charter) -> None:
     """Raise `InvalidInput` if a folder has the files of another network."""
-    if read_private(folder / CONFIGURATION) not in (None, charter.policy.to_json().encode()):
+    if _holds(folder, charter) is False:
         raise InvalidInput(
             f"{folder} has another network, and perhaps its wallets", hint="give another name"
         )

@@ -14,7 +14,7 @@ from grail.errors import DecodeError, GrailError, TooNew, Unavailable
 from grail.protocol.founding.charter import Charter
 from grail.quorum.members import ATTESTED, SILENT, Member, Survey, survey
 from grail.quorum.transport import NOBODY, Connect, Host
-from grail.storage.network_file import FILE, NetworkFile, Operator
+from grail.storage.network_file import FILE, NetworkFile, Operator, load
 from grail.storage.private_files import read_private
 
 MAX_AGE: Final = 3_600
@@ -102,7 +102,8 @@ class OperatorFinder:
             file = relisted(file, found)
         self._not_before = 0.0
         with contextlib.suppress(GrailError):  # a full disk must not stop a payment
-            file.save()
+            # Read first: the user may have joined again meanwhile, with another node.
+            replace(load(file.folder), operators=file.operators).save()
         if self.is_due(file, roster):
             self._not_before = time.monotonic() + self._pause
             self._pause = min(2 * self._pause, LAST_PAUSE)

@@ -103,7 +103,7 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
             switches += rule == "HistoryMissing"
             first_switch = rule == "HistoryMissing" and switches == 1
             if not first_switch and anyio.current_time() >= started + _patience(session, rule):
-                if not has_looked and await session.find_operators():
+                if rule == "QuorumNotReached" and not has_looked and await session.find_operators():
                     has_looked = True
                     continue
                 error = in_names(session, exc, scope)

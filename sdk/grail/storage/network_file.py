@@ -22,6 +22,9 @@ from grail.storage.private_files import check_private, private_folder, state_roo
 from grail.types import XOnlyKey
 
 FILE = "network.json"
+JOINED = "networks"
+"""The folder of the networks that were joined by an invite."""
+
 FORMAT = 1
 JOINED_FORMAT = 2
 """The format of a network with a charter. Versions that know no charters refuse it by its number,
@@ -152,7 +155,7 @@ def networks_folder() -> Path:
 
 def joined_folder() -> Path:
     """The folder that contains one folder for each network that was joined by an invite."""
-    return private_folder(private_folder(state_root()) / "networks")
+    return private_folder(private_folder(state_root()) / JOINED)
 
 
 def joined_names() -> list[str]:
@@ -201,7 +204,9 @@ def load(folder: Path) -> NetworkFile:
     except TooNew:
         raise
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError, GrailError) as exc:
-        raise DecodeError(f"{path}: not the file of a network ({type(exc).__name__})") from exc
+        hint = "join again: that keeps your wallets" if folder.parent.name == JOINED else ""
+        said = f"{path}: not the file of a network ({type(exc).__name__})"
+        raise DecodeError(said, hint=hint) from exc
 
 
 def find(name: str | None = None) -> NetworkFile:

@@ -325,6 +325,15 @@ def test_D22_a_changed_configuration_is_not_used(world) -> None:
     world.join().file.configuration.write_text(configured(world, max_fee=1))
     with pytest.raises(Incorrect):
         grail.connect()
+    world.join()
+    grail.connect().close()
+
+
+def test_an_open_session_does_not_undo_a_later_join(world) -> None:
+    with grail.join(world.invite(), **NODE) as net:
+        grail.join(world.invite(), **NODE | {"node": "http://other.invalid"}).close()
+        assert net.roster.state.quorum == 3
+    assert network_file.find_any().node_url == "http://other.invalid"
 
 
 def test_the_command_joins_and_its_verbs_then_find_the_network(world) -> None:
