@@ -9,6 +9,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
+from grail.payments import coin_selection
 from grail.payments.operation import Coins, Operation, intent_of, key_of
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.records import Outgoing
@@ -46,13 +47,17 @@ class Merging:
         done = await self._earlier()
         if done and self.once is not None:
             return done
-        purse = self.wallet.session.purse(self.wallet.account.script)
+        purse = coin_selection.purse(
+            self.wallet.session,
+            self.wallet.account.script,
+            Coins.OLD if self.token is None else Coins.USABLE,
+        )
         coins, for_fees = self._worth_merging(purse), Shortlist()
         if self.token is not None:
             for_fees.fill(purse.coins)
         for start in range(0, len(coins), MOST_COINS):
             batch = coins[start : start + MOST_COINS]
-            if len(batch) == 1:
+            if len(batch) == 1 and not batch[0].old:
                 break
             try:
                 self._check(batch, purse)

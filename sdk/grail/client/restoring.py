@@ -59,7 +59,13 @@ def coins_elsewhere(ledger: Ledger, account: Account, words: str, passphrase: st
     the seed was never used, a note says so: a wrong passphrase opens an empty wallet.
     """
     used = _used_scripts(ledger, words, passphrase)
-    if not used:
+    if not used and ledger.is_partial:
+        notebook.note(
+            f"nothing was paid to {account.address} from block {ledger.first:,} on; if these "
+            "words have older coins, or coins at other addresses, pay them there with another "
+            "wallet program"
+        )
+    elif not used:
         cause = "check the passphrase" if passphrase else "they may need a passphrase"
         notebook.note(
             f"nothing was ever paid to the taproot addresses of these words on this chain; "

@@ -27,7 +27,7 @@ from grail.protocol.charms.app import App, Contract, Data, fe, identity_of, scri
 from grail.protocol.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
 from grail.protocol.charms.state import element, kind_of
 from grail.types import MAX_MONEY, OutPoint, Txid, TxOut
-from grail.wallet.coins import Coin, plain
+from grail.wallet.coins import RENEW, Coin, plain
 
 MAX_AMOUNT = (1 << 64) - 1
 
@@ -373,11 +373,13 @@ def _first(purse: Purse) -> Coin:
     """Return one of the sender's coins that hold only sats, from `purse.first` if possible."""
     found = plain(purse.first) or plain(purse.coins)
     if not found:
-        later = sum(coin.sats for coin in plain(purse.waiting))
+        waiting = plain(purse.waiting)
+        later = sum(coin.sats for coin in waiting if not coin.old)
+        hint = "wait for a block, or get more sats; on a devnet, ask the faucet"
         raise InsufficientFunds(
             "no plain sats (sats on coins without charms) are available"
             + (f"; {later:,} wait for a block" if later else ""),
-            hint="wait for a block, or get more sats; on a devnet, ask the faucet",
+            hint=RENEW if waiting and not later else hint,
         )
     return found[0]
 

@@ -25,11 +25,12 @@ from grail.errors import DecodeError, InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import Row, read_inputs
 from grail.types import XOnlyKey
+from grail.wallet import watch
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 
-NOTE = b"grail escrow"
+NOTE = watch.NOTE
 """The first bytes of the output that publishes an escrow's terms."""
 
 DELAY = 1_008

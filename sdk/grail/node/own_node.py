@@ -41,8 +41,9 @@ WALLET_CALLS = (
     *("getbestblockhash", "getblock", "getblockchaininfo", "getblockcount", "getblockhash"),
     *("getblockheader", "getmempoolentry", "getmempoolinfo", "getnetworkinfo", "getrawmempool"),
     *("getrawtransaction", "gettxout", "sendrawtransaction", "submitpackage", "testmempoolaccept"),
+    "getindexinfo",
 )
-OPERATOR_CALLS = (*WALLET_CALLS, "getindexinfo", "gettxspendingprevout")
+OPERATOR_CALLS = (*WALLET_CALLS, "gettxspendingprevout")
 """The RPC calls that `-rpcwhitelist` must allow."""
 
 
@@ -89,7 +90,7 @@ async def examine(
         network = Fields("getnetworkinfo", await node.call("getnetworkinfo"))
         lacks = _of_version(network) or [
             *_of_blocks(blocks, found.chain),
-            *(await _of_index(node, blocks) if operator else ()),
+            *await _of_index(node, blocks),
             *await _of_mempool(node, network),
         ]
     if lacks:

@@ -34,7 +34,7 @@ async def chain(visit: PageRequest) -> PageResponse:
     session = visit.session
     await session.refresh()
     ledger = session.ledger
-    heights = range(ledger.height, max(-1, ledger.height - BLOCKS), -1)
+    heights = range(ledger.height, max(ledger.first - 1, ledger.height - BLOCKS), -1)
     times = await _times(session, heights[-1], heights[0])
     tiles = [_tile(session, "next block", ledger.waiting, "")]
     for height in heights:
@@ -104,7 +104,8 @@ async def block(visit: PageRequest) -> PageResponse:
     height = int(number)
     name, txids = session.ledger.block(height)
     [when] = (await _times(session, height, height)).values()
-    beside = [link("Earlier block", "blocks", str(height - 1))] if height else []
+    is_first = height == session.ledger.first
+    beside = [] if is_first else [link("Earlier block", "blocks", str(height - 1))]
     beside += (
         [link("Later block", "blocks", str(height + 1))] if height < session.ledger.height else []
     )

@@ -65,7 +65,7 @@ def search(session: Session, text: str) -> str:
         return f"blocks/{int(number)}"
     beginning = text.lower().partition(":")[0]
     if len(beginning) >= LEAST and HEX.fullmatch(beginning):
-        for height in range(ledger.height, -1, -1):
+        for height in range(ledger.height, ledger.first - 1, -1):
             block, txids = ledger.block(height)
             if str(block).startswith(beginning):
                 return f"blocks/{height}"

@@ -100,7 +100,7 @@ def purse(
 def _split(
     session: SendContext, script: bytes, held: Iterable[Coin], allowed: Coins
 ) -> tuple[list[Coin], list[Coin]]:
-    """Return the coins that can be spent now, and those that wait for a block."""
+    """Return the coins that can be spent now, and those that need a block or a merge."""
     ledger, height = session.ledger, session.ledger.height + 1
     unconfirmed, foreign = Coins.UNCONFIRMED in allowed, Coins.FOREIGN in allowed
     free, waiting = list[Coin](), list[Coin]()
@@ -119,6 +119,7 @@ def _split(
             coin = replace(coin, own=own[txid])  # noqa: PLW2901 -- only sets `own`
         trusted = coin.height is not None or coin.own or foreign
         spendable = trusted and coin.spendable(height, unconfirmed=unconfirmed)
+        spendable &= Coins.OLD in allowed or not coin.old
         (free if spendable else waiting).append(coin)
     return free, waiting
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 from grail.bitcoin.psbt import Psbt
+from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx
 from grail.payments.known_apps import needed_bundles
 from grail.protocol.requests import evidence
@@ -41,11 +42,18 @@ async def request_for(
 
 async def _known(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> KnownChain:
     fetched: dict[Txid, Tx] = {}
-    transactions = _Asked(lambda txid: ledger.ever_seen(txid) or fetched.get(txid))
-    inclusions = _Asked(ledger.inclusion)
+    proofs: dict[Txid, Inclusion | None] = {}
+
+    def transaction(txid: Txid) -> Tx | None:
+        return fetched.get(txid) or (None if ledger.is_skipped(txid) else ledger.ever_seen(txid))
+
+    transactions = _Asked(transaction)
+    inclusions = _Asked(lambda txid: proofs.get(txid) or ledger.inclusion(txid))
     known = KnownChain(transactions, inclusions, ledger.record, ledger.network, of_change)
     while absent := evidence.missing(psbt, known):
         fetched |= {txid: await ledger.transaction(txid) for txid in absent}
+        for txid in filter(ledger.is_skipped, absent):
+            proofs[txid] = await ledger.skipped_inclusion(txid)
     return known
 
 

@@ -14,7 +14,7 @@ from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.protocol.charms.app import App, Contract, identity_of
-from grail.wallet.coins import Coin, plain
+from grail.wallet.coins import RENEW, Coin, plain
 
 
 def draft_transfer(
@@ -35,13 +35,13 @@ def draft_transfer(
     return draft.assemble()
 
 
-def fresh_input(coins: Sequence[Coin]) -> Coin:
+def fresh_input(coins: Sequence[Coin], waiting: Sequence[Coin] = ()) -> Coin:
     """A coin with only sats, whose outpoint identifies a new app. Raises `InsufficientFunds`."""
     free = plain(coins)
     if not free:
-        raise InsufficientFunds(
-            "the wallet has no coin without charms", hint="ask the faucet for sats"
-        )
+        has_old = any(coin.old for coin in waiting)
+        hint = RENEW if has_old else "pay sats to the wallet's address; on a devnet: ask the faucet"
+        raise InsufficientFunds("the wallet has no usable coin without charms", hint=hint)
     return free[0]
 
 
@@ -55,7 +55,7 @@ def draft_issue(
     """
     if not 0 < supply < 1 << 64:
         raise InvalidInput(f"supply of {supply} units, expected 1 to 2^64 - 1")
-    first = fresh_input(purse.coins)
+    first = fresh_input(purse.coins, purse.waiting)
     contract = Contract(identity_of(first.outpoint), app.bundle.vk)
     draft = Draft(context)
     draft.spend(first)

@@ -64,7 +64,7 @@ class Watch:
         """The events since the last call."""
         session, ledger = call.session, call.session.ledger
         await session.refresh()
-        heights = range(max(0, ledger.height + 1 - DEPTH), ledger.height + 1)
+        heights = range(max(ledger.first, ledger.height + 1 - DEPTH), ledger.height + 1)
         blocks, found = {at: ledger.block(at)[0] for at in heights}, list[Struct]()
         # Read the ledger before the first await, since other calls may refresh it meanwhile.
         txids = {at: ledger.block(at)[1][1:] for at in heights}

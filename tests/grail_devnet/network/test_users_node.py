@@ -12,15 +12,20 @@ from shell import grail, told
 
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, NodeUnfit, NotOnThisNetwork
-from grail.node.own_node import examine
 from grail.storage.network_file import folder_of, networks_folder
 from grail_devnet.devnet import Devnet
 from grail_devnet.network import users_node
 
-pytestmark = [pytest.mark.devnet, pytest.mark.usefixtures("state")]
+pytestmark = pytest.mark.devnet
 
 PASSWORD = "op3n-s3same"
 FEW = ("--operators", "2", "--quorum", "2")
+
+
+@pytest.fixture(autouse=True)
+def state(monkeypatch, tmp_path_factory) -> None:
+    """An empty state folder, whose path is short enough for unix sockets."""
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("s")))
 
 
 @pytest.fixture
@@ -97,9 +102,6 @@ def test_an_unfit_node_is_refused_with_every_option_that_it_lacks(tmp_path) -> N
             Devnet(operators=2, quorum=2, node=theirs.url, cookie=theirs.cookie)
         for option in options:
             assert option.partition("=")[0] in caught.value.hint
-        with pytest.raises(NodeUnfit) as caught:
-            theirs.node.portal.call(examine, theirs.node.inner, operator=False)
-        assert "-txindex" not in caught.value.hint
         assert theirs.node.getblockcount() == 0
     assert list(networks_folder().iterdir()) == []
 

@@ -1,0 +1,54 @@
+"""Waits for the confirmations of a transaction: `net.wait()`."""
+
+from __future__ import annotations
+
+import anyio
+
+from grail.bitcoin.network import REGTEST
+from grail.display.progress import showing
+from grail.errors import Unavailable
+from grail.payments.session import Session
+from grail.types import Txid
+
+REGTEST_SECONDS = 60.0
+"""Default timeout on regtest, where a block comes only if somebody asks for it."""
+
+SPACINGS = 12
+"""Elsewhere, the default timeout for each confirmation, in times between two blocks: two hours."""
+
+POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 1.0
+"""Seconds between two looks at the node: on regtest, and elsewhere."""
+
+
+async def wait(
+    session: Session, txid: Txid, confirmations: int, seconds: float | None, *, shown: bool
+) -> int:
+    """Return the transaction's confirmations once it has enough. See `Connection.wait`."""
+    chain = session.network.chain
+    is_slow = chain != REGTEST
+    if seconds is None:
+        seconds = confirmations * SPACINGS * chain.target_spacing if is_slow else REGTEST_SECONDS
+    deadline, counted = anyio.current_time() + seconds, 0
+    with showing("confirmations", confirmations, shown=shown and is_slow) as step:
+        while True:
+            found = await session.fate(txid)
+            found.check()
+            if found.depth >= confirmations:
+                return found.depth
+            while counted <= found.depth:
+                step(f"{counted} of {confirmations}")
+                counted += 1
+            if anyio.current_time() >= deadline:
+                break
+            await anyio.sleep(SLOW_POLL_SECONDS if is_slow else POLL_SECONDS)
+    hint = "wait longer; on a devnet, call net.mine()"
+    if is_slow:
+        minutes = (confirmations - found.depth) * chain.target_spacing // 60
+        hint = f"wait longer, or leave `seconds` out: the rest takes about {minutes:,} minutes"
+    elif not session.mines:
+        hint = session.block_hint
+    raise Unavailable(
+        f"transaction {txid} has {found.depth} of {confirmations} confirmations after "
+        f"{seconds:.0f} s",
+        hint=hint,
+    )

@@ -1,0 +1,149 @@
+"""A wallet on a chain that began long before its network, and that strangers use too."""
+
+from __future__ import annotations
+
+import pytest
+
+import grail
+from grail.bitcoin.network import REGTEST
+from grail.bitcoin.tx import Tx, TxIn
+from grail.connection.connection import Connection
+from grail.errors import InsufficientFunds, InvalidInput, NodeUnfit
+from grail.storage.store import FAUCET
+from grail.types import TxOut
+from grail.wallet import ledger as ledgers
+from grail.wallet.account import Account
+from grail.wallet.ledger import Ledger
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with grail.local(operators=4, quorum=3) as net:
+        yield net
+
+
+@pytest.fixture
+def net(shared):
+    with shared.undo():
+        yield shared
+
+
+def selective(net, monkeypatch) -> Connection:
+    """A second program, which reads the chain as on a signet: from the pinned header on."""
+    monkeypatch.setattr(ledgers, "LOOK_BACK", 0)
+    other = net.connect()
+    session = other.session
+    session.ledger = Ledger(
+        session.node,
+        session.network,
+        session.zkbtc,
+        session.ledger.bundles.values(),
+        pinned=session.configuration.pinned.height,
+        selective=True,
+    )
+    return other
+
+
+def stranger(net, name: str):
+    """A funded wallet whose key the second program does not have."""
+    wallet = net._opened(Account.generate(name, REGTEST))
+    net.faucet(wallet.address, 5_000_000)
+    return wallet
+
+
+def test_strangers_payments_are_not_kept_but_their_spells_are_checked(net, monkeypatch) -> None:
+    other, eve, alice = selective(net, monkeypatch), stranger(net, "eve"), net.wallet("alice")
+    paid = [eve.pay(10_000 + n, Account.generate("x", REGTEST).address).txid for n in range(3)]
+    net.mine()
+    eve.issue(1_000, "EVE")
+    net.mine()
+    eve.transfer("EVE", 400, alice)  # unconfirmed, and paid from a skipped coin
+    assert other.wallet("alice").balance().units(net.token("EVE")) == 400
+    net.mine()
+    assert other.height == net.height
+    ours, whole = other.session.ledger, net.session.ledger
+    assert ours.state_hash() == whole.state_hash()
+    assert ours.absent(paid) == paid
+    assert whole.absent(paid) == []
+    for tx in ours.newest():
+        assert ours.inclusion(tx.txid) == whole.inclusion(tx.txid)
+    with pytest.raises(InvalidInput, match="older than this network"):
+        ours.block(ours.first - 1)
+
+
+def test_operators_get_the_history_that_the_wallet_has_skipped(net, monkeypatch) -> None:
+    other, eve, alice = selective(net, monkeypatch), stranger(net, "eve"), net.wallet("alice")
+    net.faucet(alice, 5_000_000)
+    eve.issue(1_000_000, "EVE")
+    net.mine()
+    eve.transfer("EVE", 400_000, alice)
+    address = other.wallet("alice").deposit_address()
+    net.faucet(address, 1_000_000)  # as another wallet program pays it
+    net.mine(6)
+    alice = selective(net, monkeypatch).wallet("alice")  # it has not seen the address
+    (deposit,) = alice.deposits()
+    assert (deposit.address, deposit.sats) == (address, 1_000_000)
+    alice.peg_in(deposit)
+    net.mine()
+    alice.create_pool("zkBTC", 100_000, net.token("EVE"), 200_000, name="POOL")
+    net.mine()
+    alice.swap("POOL", net.token("EVE"), 5_000)
+    assert alice.balance().units(net.token("EVE")) == 195_000
+
+
+def test_a_new_script_makes_the_ledger_read_again(net, monkeypatch) -> None:
+    other, eve = selective(net, monkeypatch), stranger(net, "eve")
+    ledger = other.session.ledger
+    assert other.height == net.height
+    assert ledger.coins(eve.script) == []
+    assert ledger.watch([eve.script])
+    eve.pay(1_000_000, Account.generate("x", REGTEST).address)
+    net.mine()
+    assert other.height == net.height
+    assert ledger.coins(eve.script) == net.session.ledger.coins(eve.script)
+    assert not ledger.watch([eve.script])
+
+
+def test_a_spend_that_pays_nothing_back_is_seen_and_undone(net, monkeypatch) -> None:
+    other, alice = selective(net, monkeypatch), net.wallet("alice")
+    net.faucet(alice, 50_000)
+    coins = other.wallet("alice").coins()
+    away = TxOut(sum(c.sats for c in coins) - 1_000, Account.generate("x", REGTEST).script)
+    tx = Tx(2, tuple(TxIn(coin.outpoint) for coin in coins), (away,))
+    tx = alice.inner.account.sign_all(tx, [coin.output for coin in coins])
+    before = net.snapshot()
+    net.portal.call(net.session.publish, tx)
+    net.mine()
+    assert other.wallet("alice").balance().sats == 0
+    net.revert(before)
+    assert other.wallet("alice").coins() == coins
+
+
+def test_an_old_coin_pays_for_no_spell_until_it_is_merged(net, monkeypatch) -> None:
+    eve = stranger(net, "eve")
+    monkeypatch.setattr(net.session.ledger, "pinned", net.height + 1)
+    net.session.ledger._shown.clear()
+    assert net.session.usable(eve.script) == []
+    with pytest.raises(InsufficientFunds) as caught:
+        eve.issue(1_000, "EVE")
+    assert "merge" in caught.value.hint
+    assert len(eve.merge()) == 1
+    net.mine()
+    eve.issue(1_000, "EVE")
+
+
+def test_a_node_below_the_first_block_is_refused(net) -> None:
+    session = net.session
+    ledger = Ledger(session.node, session.network, session.zkbtc, pinned=100_000)
+    with pytest.raises(NodeUnfit):
+        net.portal.call(ledger.follow)
+
+
+def test_a_network_without_a_faucet_says_what_to_do(net) -> None:
+    net.session.store.remove(FAUCET)
+    with pytest.raises(InvalidInput) as caught:
+        Connection.faucet(net, net.session.network.chain.hrp, 1_000)
+    assert "sendtoaddress" in caught.value.hint
+    with pytest.raises(InvalidInput) as caught:
+        net.portal.call(net.session.mine)
+    assert "generatetoaddress" in caught.value.hint
