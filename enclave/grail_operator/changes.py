@@ -1,0 +1,285 @@
+"""The verbs that change a roster, and `publish`, which also sends the deploy."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from grail.apps.shipped import shipped
+from grail.apps.zkbtc.roster import check_provable
+from grail.client.founding import publish_deploy
+from grail.client.rosters import publish_roster
+from grail.connection import invites
+from grail.display import Cell, Renderable
+from grail.errors import InsufficientFunds, InvalidInput, Unavailable
+from grail.protocol.founding.card import Card
+from grail.protocol.founding.charter import Charter
+from grail.protocol.founding.notice import Notice
+from grail.protocol.founding.proposal import Proposal
+from grail.protocol.founding.text import FoundingInvalid
+from grail.protocol.requests.attesting import Image
+from grail.protocol.requests.frames import ROSTER_SAY, ROSTER_VIEW
+from grail.protocol.roster.shown import RosterShown
+from grail.protocol.roster.state import RosterState
+from grail.quorum import notices
+from grail.quorum.transport import Host, HttpTransport
+from grail.storage.hashed_files import HashedFiles
+from grail.storage.private_files import private_folder, write_private
+from grail.types import Txid
+from grail_enclave.system.sockets import address
+from grail_host.founding import first_roster, next_roster
+from grail_host.founding.progress import Missing, ask
+from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
+from grail_operator import consent, wallet
+from grail_operator.board import Board
+from grail_operator.folder import Folder
+
+ENCLAVE_SECONDS = 10.0
+
+
+@contextlib.asynccontextmanager
+async def own_enclave(folder: Folder) -> AsyncIterator[EnclaveClient]:
+    """Connect to the operator's enclave. Raises `Unavailable` if the operator does not run."""
+    folder.accepted()
+    if not folder.is_running():
+        raise Unavailable(f"{folder.card().name} is not running", hint="grail operator run")
+    client = SocketClient(address(folder.settings().socket), seconds=ENCLAVE_SECONDS)
+    async with contextlib.aclosing(client):
+        yield client
+
+
+@dataclass(frozen=True)
+class Change:
+    """What a proposal is to change.
+
+    - `accept`: the first digits of newcomers' builds that the roster does not accept yet
+    - `add_builds`, `drop_builds`: further builds to accept, and first digits of builds to refuse
+    """
+
+    add: Sequence[Card] = ()
+    remove: Sequence[str] = ()
+    quorum: int | None = None
+    accept: Sequence[str] = ()
+    add_builds: Sequence[Image] = ()
+    drop_builds: Sequence[str] = ()
+
+
+@dataclass(frozen=True, repr=False)
+class ProposalShown(Renderable):
+    """A proposal as people compare it."""
+
+    proposal: Proposal
+
+    def _title(self) -> str:
+        proposed = self.proposal.proposed
+        return (
+            f"proposal {self.proposal.fingerprint}\n"
+            f"roster of epoch {proposed.epoch}: any {proposed.quorum} of {len(proposed.seats)} "
+            f"must sign (now {self.proposal.last.quorum} of {len(self.proposal.last.seats)})"
+        )
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        proposal = self.proposal
+        before, after = set(proposal.last.images), set(proposal.proposed.images)
+        return [
+            *(("joins", f"{card.name} at {card.url}") for card in proposal.cards),
+            *(("leaves", seat.owner) for seat in proposal.leaving),
+            *(("new build", consent.short(build)) for build in sorted(after - before)),
+            *(("dropped build", consent.short(build)) for build in sorted(before - after)),
+        ]
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values for JSON."""
+        proposal = self.proposal
+        return {
+            "proposal": proposal.text(),
+            "fingerprint": proposal.fingerprint,
+            "epoch": proposal.proposed.epoch,
+            "joining": [seat.owner for seat in proposal.joining],
+            "leaving": [seat.owner for seat in proposal.leaving],
+        }
+
+
+async def _newest(enclave: EnclaveClient) -> RosterState:
+    shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
+    status = await enclave.status()
+    if status.epoch is None or shown.state is None or shown.state.epoch != status.epoch:
+        raise InvalidInput(
+            "this operator's enclave does not have the present roster",
+            hint="a member proposes, once `grail operator status` says that he signs",
+        )
+    return shown.state
+
+
+async def _notice_of(card: Card, charter: Charter) -> Notice:
+    """Ask a newcomer's host for its notice. Raises `Unavailable` or `FoundingInvalid`."""
+    async with HttpTransport([Host(card.url, certificate=card.certificate)]) as host:
+        try:
+            heard = await notices.ask(host, 0)
+        except Unavailable as exc:
+            hint = f"{card.name} first starts his operator: grail operator run INVITE"
+            raise Unavailable(f"{card.name}: {exc}", hint=hint) from exc
+    if not heard:
+        raise Unavailable(f"{card.name}'s enclave has not started yet", hint="try again soon")
+    heard[0].check(charter.digest, charter.policy.network.id)
+    consent.check_cards([heard[0].card], [card], "host's notice")
+    return heard[0]
+
+
+def _builds(last: RosterState, change: Change) -> set[Image]:
+    new = {card.build for card in change.add}
+    kept = {*last.images, *change.add_builds}
+    consent.check_builds(new, kept, change.accept, change.add)
+    for digits in change.drop_builds:
+        found = [build for build in kept if build[0].hex().startswith(digits.strip().lower())]
+        if len(found) != 1:
+            raise InvalidInput(
+                f"{len(found)} accepted builds begin with {digits[:40]!r}, expected one",
+                hint=", ".join(map(consent.short, last.images)),
+            )
+        kept.remove(found[0])
+    return kept | new
+
+
+def _check_names(state: RosterState) -> None:
+    for name, count in state.shares("owner").items():
+        if count > 1:
+            raise InvalidInput(
+                f"the roster would have two operators called {name}",
+                hint=f"to replace the present one, add --remove {name}",
+            )
+
+
+async def propose(folder: Folder, change: Change) -> ProposalShown:
+    """Make a proposal, to which nobody has agreed yet. Raises `GrailError`."""
+    async with own_enclave(folder) as enclave:
+        last = await _newest(enclave)
+    charter, builds = folder.accepted(), _builds(last, change)
+    heard = [await _notice_of(card, charter) for card in change.add]
+    heard.sort(key=lambda notice: notice.enclave)
+    proposed = next_roster.propose(
+        last,
+        charter.policy,
+        add=[notice.statement.seat for notice in heard],
+        remove=change.remove,
+        quorum=change.quorum,
+        images=builds,
+    )
+    if (proposed.seats, proposed.quorum, proposed.images) == (last.seats, last.quorum, last.images):
+        raise InvalidInput(
+            "nothing would change", hint="give --add CARD, --remove NAME or --quorum"
+        )
+    _check_names(proposed)
+    check_provable(len(proposed.seats), proposed.quorum)
+    proposal = Proposal(charter.digest, last, proposed, tuple(notice.card for notice in heard))
+    write_private(folder / "proposed", proposal.digest)
+    return ProposalShown(proposal)
+
+
+async def agree(
+    folder: Folder, proposal: Proposal, cards: Sequence[Card], builds: Sequence[str]
+) -> None:
+    """Check a proposal and store it. The running host then has its enclave agree.
+
+    `cards` are those of the newcomers, from their owners. Raises `GrailError`.
+    """
+    charter, own, last = folder.accepted(), folder.card(), proposal.last
+    if proposal.charter != charter.digest:
+        raise FoundingInvalid("CharterDiffers", "the proposal is for another network")
+    async with own_enclave(folder) as enclave:
+        status = await enclave.status()
+        if status.epoch is None or status.epoch < last.epoch:
+            raise Unavailable(
+                f"this enclave has not read the roster of epoch {last.epoch} yet",
+                hint="try again soon; `grail operator status` says what is missing",
+            )
+        if status.epoch > last.epoch:
+            raise InvalidInput(
+                f"the proposal follows the roster of epoch {last.epoch}, but the chain has epoch "
+                f"{status.epoch}",
+                hint="if the change is still wanted, make a new proposal",
+            )
+        await ask(enclave, ROSTER_SAY, last.serialize())
+        if await _newest(enclave) != last:
+            raise FoundingInvalid("RosterSwapped", "the proposal misstates the present roster")
+    if status.key not in (*last.keys, *proposal.proposed.keys):
+        raise InvalidInput(
+            f"{own.name}'s enclave is in neither roster of the proposal",
+            hint="a newcomer's enclave draws a new key at each start until he has agreed: ask for "
+            "a new proposal",
+        )
+    remade = next_roster.propose(
+        last,
+        charter.policy,
+        add=proposal.joining,
+        remove=[seat.key for seat in proposal.leaving],
+        quorum=proposal.proposed.quorum,
+        images=proposal.proposed.images,
+    )
+    if remade != proposal.proposed:
+        raise FoundingInvalid(
+            "RosterSwapped", "the proposal changes the seat of a member who stays"
+        )
+    _check_names(remade)
+    check_provable(len(remade.seats), remade.quorum)
+    consent.check_cards(proposal.cards, [own, *cards], "proposal")
+    consent.check_builds(remade.images, {*last.images, own.build}, builds, proposal.cards)
+    folder.keep(proposal)
+
+
+async def leave(folder: Folder, *, leaving: bool) -> None:
+    """Ask for this operator's removal from now on, or no longer. Raises `GrailError`."""
+    async with own_enclave(folder) as enclave:
+        await next_roster.leave(enclave, leaving=leaving)
+    # The host repeats the request, since a restarted enclave forgets it.
+    if leaving:
+        write_private(folder / "leaving", b"", lasting=True)
+    else:
+        (folder / "leaving").unlink(missing_ok=True)
+
+
+def _too_early(missing: Missing | None) -> Unavailable:
+    hint = missing.hint if missing else ""
+    return Unavailable(f"nothing was published: {missing}", hint=hint or "grail operator status")
+
+
+async def publish(folder: Folder) -> Txid:
+    """Send the deploy, or the roster that a quorum has agreed to. Raises `GrailError`."""
+    board = Board.load(folder)
+    charter, policy = board.charter, board.charter.policy
+    account = wallet.account_of(folder, policy.network.chain)
+    if board.is_founding:
+        state = first_roster.founded(policy, board.statements)
+        if state is None:
+            owners = [card.name for card in charter.cards]
+            raise _too_early(first_roster.missing(policy, board.statements, owners))
+        apps = shipped().with_bundles(charter.bundles, HashedFiles(folder / "files").get)
+        async with folder.node() as node:
+            deployed = await publish_deploy(node, policy, apps.zkbtc, state.roster, account)
+        return deployed.tx.txid
+    if (proposal := board.pending) is None:
+        raise InvalidInput(
+            "there is nothing to publish", hint="to change the roster: propose, and then agree"
+        )
+    if missing := next_roster.missing(proposal.last, proposal.proposed, board.statements):
+        raise _too_early(missing)
+    own = folder.node_settings()
+    joined = await invites.enter(
+        charter,
+        own.url,
+        own.cookie,
+        folder=private_folder(folder / "wallet"),
+        urls=[card.url for card in board.contacts()],
+    )
+    session = await invites.open_session(joined.file)
+    try:
+        if session.ledger.record.rosters[-1].epoch > proposal.last.epoch:
+            raise InvalidInput("the next roster is published already", hint="grail operator status")
+        return (await publish_roster(session, account, proposal.proposed.roster)).txid
+    except InsufficientFunds as exc:
+        exc.hint = wallet.funding_hint(account)
+        raise
+    finally:
+        await session.close()

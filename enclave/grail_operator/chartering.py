@@ -1,0 +1,251 @@
+"""`grail operator found` makes a charter. `run` first accepts a charter or an invite."""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from grail.apps.shipped import network_apps
+from grail.apps.zkbtc.roster import check_provable
+from grail.bitcoin.network import REGTEST
+from grail.client.founding import configure
+from grail.connection import invites
+from grail.contract.ceremony import folder as ceremony
+from grail.contract.ceremony.keys import Keys
+from grail.contract.keys.zkeys import with_zkeys
+from grail.display import Cell, Renderable
+from grail.errors import InvalidInput, NodeUnfit
+from grail.node.node import Node
+from grail.node.own_node import NodeChain, examine
+from grail.protocol.attestation.root import AWS_ROOT
+from grail.protocol.founding.card import Card
+from grail.protocol.founding.charter import Charter, Invite, check_distinct
+from grail.protocol.founding.text import FoundingInvalid
+from grail.protocol.requests.attesting import Attesting
+from grail.protocol.requests.configuration import check_quorum
+from grail.storage.hashed_files import HashedFiles
+from grail.storage.private_files import private_folder
+from grail.storage.store import MemoryStore
+from grail_operator import consent, emulated, wallet
+from grail_operator.board import Known
+from grail_operator.folder import Folder
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """What a founder has, beside a charter, to make or to check it.
+
+    - `cards`: the cards that he got from their owners
+    - `keys`: the folder of the ceremony. Without it, the keys come from the public seed
+    - `builds`: the first digits of the builds that he accepts beside his own
+    - `trusts_keys`: whether he accepts keys to which he has not contributed
+    """
+
+    cards: Sequence[Card] = ()
+    keys: Path | None = None
+    builds: Sequence[str] = ()
+    trusts_keys: bool = False
+    progress: bool = False
+
+
+@dataclass(frozen=True, repr=False)
+class CharterShown(Renderable):
+    """A charter as people compare it. `keys` is its ceremony, if that was verified here."""
+
+    charter: Charter
+    keys: Keys | None = None
+
+    def _title(self) -> str:
+        charter, policy = self.charter, self.charter.policy
+        chain = NodeChain(policy.network.chain, charter.challenge)
+        signs = f"any {policy.quorum} of {policy.operators} must sign"
+        lines = [
+            f"charter {charter.fingerprint}",
+            f"{chain}: {signs}, and {policy.network.k} blocks are final",
+        ]
+        if self.keys is not None:
+            lines.append(f"keys by {', '.join(each.name for each in self.keys.contributors)}")
+            if not self.keys.hermez:
+                lines.append("The powers of tau are not Hermez's. Who made them can forge proofs.")
+        if policy.single_party:
+            lines.append("The keys come from a public seed: anybody can forge proofs.")
+        if charter.attesting.root != AWS_ROOT:
+            lines.append(invites.EMULATED)
+        return "\n".join(lines)
+
+    def _head(self) -> Sequence[str]:
+        return "founder", "host", "card"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [(card.name, card.url, card.fingerprint) for card in self.charter.cards]
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values for JSON."""
+        return {
+            "charter": self.charter.text(),
+            "fingerprint": self.charter.fingerprint,
+            "founders": [card.name for card in self.charter.cards],
+            "quorum": self.charter.policy.quorum,
+        }
+
+
+def _bundles(evidence: Evidence) -> tuple[tuple[bytes, ...], Keys | None]:
+    """Return the bundles of the network's apps, with the verified keys of the ceremony."""
+    apps = network_apps()
+    if evidence.keys is None:
+        return tuple(app.bundle.serialize() for app in apps), None
+    keys = ceremony.verify(evidence.keys, apps, progress=evidence.progress)
+    made = (
+        with_zkeys(app, {n: key.read() for n, key in keys.of(app.name).items()}, keys.ptau_sha256)
+        for app in apps
+    )
+    return tuple(app.bundle.serialize() for app in made), keys
+
+
+async def found(
+    folder: Folder, evidence: Evidence, quorum: int | None = None, depth: int | None = None
+) -> CharterShown:
+    """Make a charter whose deploy this operator will publish. Nothing is stored or paid.
+
+    Raises `InvalidInput`, `FoundingInvalid`, `CeremonyInvalid`, `NodeUnfit` or `Unavailable`.
+    """
+    own = folder.card()
+    cards = tuple(sorted({own, *evidence.cards}, key=lambda card: card.name))
+    check_distinct(cards)
+    quorum = 2 * len(cards) // 3 + 1 if quorum is None else quorum
+    check_quorum(len(cards), quorum)
+    check_provable(len(cards), quorum)
+    builds = tuple(sorted({card.build for card in cards}))
+    consent.check_builds(builds, [own.build], evidence.builds, cards)
+    authority, root = emulated.new_authority() if folder.choices().emulated else (b"", AWS_ROOT)
+    async with folder.node() as node:
+        on = await examine(node, calls=("scantxoutset",))
+        if evidence.keys is None and on.chain != REGTEST:
+            raise InvalidInput(
+                f"got no keys, and operators on {on.chain.name} refuse those of the public seed",
+                hint="hold a ceremony with `grail keys`, and name its folder with --keys",
+            )
+        coin = await wallet.grail_coin(node, wallet.account_of(folder, on.chain))
+        bundles, keys = _bundles(evidence)
+        policy = await configure(
+            node,
+            on.chain,
+            coin,
+            hashlib.sha256(bundles[0]).digest(),
+            operators=len(cards),
+            quorum=quorum,
+            k=depth,
+            single_party=keys is None,
+            attesting=Attesting(root, builds),
+        )
+    return CharterShown(Charter(policy.to_json(), cards, bundles, on.challenge, authority), keys)
+
+
+def check_charter(folder: Folder, charter: Charter, evidence: Evidence) -> CharterShown:
+    """Make a founder's checks that need no node. Raises as `found` does."""
+    consent.check_founder(charter, folder.card(), evidence.cards, evidence.builds)
+    _check_hardware(folder, charter)
+    if evidence.keys is None and not charter.policy.single_party:
+        raise InvalidInput(
+            "the charter has the keys of a ceremony, which you must verify",
+            hint="get the ceremony's last folder, and name it with --keys",
+        )
+    bundles, keys = _bundles(evidence)
+    if bundles != charter.bundles:
+        raise FoundingInvalid(
+            "KeysSwapped",
+            f"the charter's keys are not those of {evidence.keys or 'this version and its seed'}",
+            hint="use the same folder of keys, and the same version, as who made the charter",
+        )
+    if keys is not None and not (keys.mine or evidence.trusts_keys):
+        names = ", ".join(each.name for each in keys.contributors)
+        raise FoundingInvalid(
+            "NotContributed",
+            f"this user has not contributed to the keys: together, {names} can forge proofs",
+            hint="run `grail keys contribute`, and ask for a new charter. If you contributed with "
+            "snarkjs or elsewhere, or trust one of them, add --trust-keys",
+        )
+    return CharterShown(charter, keys)
+
+
+def _check_hardware(folder: Folder, charter: Charter) -> None:
+    if folder.choices().emulated:
+        emulated.authority_of(charter)
+    else:
+        consent.check_nitro(charter)
+
+
+async def check_chain(node: Node, charter: Charter) -> None:
+    """Raise `NodeUnfit` unless the node is fit, and has the block from which enclaves start."""
+    policy = charter.policy
+    await examine(node, NodeChain(policy.network.chain, charter.challenge))
+    height, header = policy.pinned.height, policy.pinned.header.serialize()
+    if await node.getblockcount() < height or await node.headers(height, height) != [header]:
+        raise NodeUnfit(
+            f"node {node.url}: it lacks the charter's block at height {height:,}",
+            hint="connect it to the other operators' nodes (-addnode), and wait until it is synced",
+        )
+
+
+def keep(folder: Folder, shown: CharterShown) -> None:
+    """Store a checked charter, with the files that the host will serve."""
+    files = HashedFiles(private_folder(folder / "files"))
+    for key in () if shown.keys is None else shown.keys.keys:
+        files.put(key.read())
+    files.put(shown.charter.serialize())
+    folder.keep(shown.charter)
+
+
+async def check_invite(
+    folder: Folder, invite: Invite, node: tuple[str, str], *, progress: bool
+) -> tuple[CharterShown, Known]:
+    """Make a user's checks of a network. Returns its charter, and a newcomer's first board."""
+    with tempfile.TemporaryDirectory() as scratch:
+        joined = await invites.enter(invite, *node, folder=Path(scratch), shown=progress)
+    _check_hardware(folder, joined.charter)
+    consent.check_policy(joined.charter)
+    seeds = tuple(member.card for member in joined.members if member.card is not None)
+    return CharterShown(joined.charter), Known(joined.state.epoch, joined.state.keys, seeds=seeds)
+
+
+async def start_afresh(folder: Folder, node: tuple[str, str]) -> Path | None:
+    """Move the enclave's store aside, so that it draws a new key. Returns where the files are now.
+
+    Raises `InvalidInput` if the enclave's key has a seat on the chain, or may be about to get one.
+    """
+    charter, known = folder.charter(), Known.load(folder)
+    if charter is None:
+        return None
+    if known.own is not None:
+        await _check_unseated(charter, known, node)
+    aside = private_folder(folder / f"earlier-{secrets.token_hex(4)}")
+    for name in (*emulated.STATE, "proposal", "proposed", "leaving", *wallet.NETWORK):
+        if (folder / name).exists():
+            (folder / name).rename(aside / name.rpartition("/")[2])
+    replace(known, own=None).keep(folder)
+    return aside
+
+
+async def _check_unseated(charter: Charter, known: Known, node: tuple[str, str]) -> None:
+    assert known.own is not None
+    async with Node(*node) as client:
+        await check_chain(client, charter)
+    session = await invites.bare_session(charter, node[0], Path(node[1]), MemoryStore())
+    await session.close()
+    ledger = session.ledger
+    holders = ledger.holders(session.zkbtc.nft)
+    is_changing = any(coin.height is None for coin in holders)
+    deciding = ledger.record.deciding(ledger.height + 1)
+    rosters = ledger.record.rosters[0 if deciding is None else deciding.number :]
+    if is_changing or any(known.own.enclave in roster.keys for roster in rosters):
+        raise InvalidInput(
+            "a roster is waiting for a block, and may have this enclave's key"
+            if is_changing
+            else "this enclave has a seat, and an empty store would lose its share of the key",
+            hint="start it without --afresh. If its store is lost, the others first remove it",
+        )

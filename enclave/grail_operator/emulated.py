@@ -1,0 +1,157 @@
+"""Runs an operator's enclave without AWS, on the devnet's emulated security module and key service.
+
+All operators of such a network share one certificate authority, whose secret key is in the charter.
+So its attestation documents prove nothing, and each operator can read his own enclave's keys.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import logging
+import os
+from collections.abc import Iterator
+from typing import Any, Final
+
+from grail.errors import InvalidInput
+from grail.protocol.attestation.root import Root
+from grail.protocol.founding.charter import Charter
+from grail.protocol.founding.text import FoundingInvalid
+from grail.protocol.requests.attesting import Image
+from grail.storage.private_files import private_folder, write_private
+from grail_devnet.aws import kms_service
+from grail_devnet.aws.kms_keys import KmsKey
+from grail_devnet.aws.nsm_authority import Authority, Holder
+from grail_devnet.aws.nsm_module import now
+from grail_devnet.backend import sandbox
+from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.processes import ProcessBackend, python
+from grail_devnet.image import launch
+from grail_devnet.image.measure import measure
+from grail_devnet.network.launcher import Launcher
+from grail_devnet.network.state import MAX_SOCKET_PATH, StateFolder
+from grail_operator.folder import Folder
+
+NODE: Final = "operator-01"
+"""The name of the only machine in the hardware's folder."""
+
+STATE: Final = ("enclave/hosts", "enclave/modules", "enclave/kms")
+"""The parts of an operator's folder with his enclave's sealed records, and their keys."""
+
+WATCH_PAUSE: Final = 1.0
+
+log = logging.getLogger("grail_host")
+
+
+def _state(folder: Folder) -> StateFolder:
+    return StateFolder(folder / "enclave")
+
+
+def make_image(folder: Folder) -> Image:
+    """Write the image of the installed enclave, and return its build. Raises `GrailError`."""
+    state = _state(folder)
+    longest = len(os.fsencode(state.module_socket(NODE))) + 1
+    if longest > MAX_SOCKET_PATH:
+        raise InvalidInput(
+            f"{folder.path}: the path is {longest - MAX_SOCKET_PATH} bytes too long for a socket",
+            hint="give a shorter path with --home",
+        )
+    private_folder(state.path)
+    if state.image.exists():
+        launch.removed(state.image)
+    return launch.made(state.image).registers
+
+
+def new_authority() -> tuple[bytes, bytes]:
+    """Make a certificate authority. Returns its secret for a charter, and its root's SHA-256."""
+    authority = Authority.draw(now())
+    return json.dumps(authority.zone.to_dict()).encode(), Root.from_pem(authority.root_pem).sha256
+
+
+def authority_of(charter: Charter) -> Authority:
+    """Return the charter's authority. Raises `FoundingInvalid` unless it has the charter's root."""
+    with contextlib.suppress(ValueError, RecursionError):
+        authority = Authority(Holder.from_dict(json.loads(charter.authority)))
+        if Root.from_pem(authority.root_pem).sha256 == charter.attesting.root:
+            return authority
+    raise FoundingInvalid(
+        "RootWrong",
+        "this operator's hardware is emulated, but the charter has no authority for its root",
+        hint="for AWS Nitro, make the operator with `grail operator init --build FILE`",
+    )
+
+
+class Hardware:
+    """The emulated hardware of one operator. Raises `FoundingInvalid` if its image has changed."""
+
+    def __init__(self, folder: Folder, charter: Charter) -> None:
+        self._state = state = _state(folder)
+        image, build = measure(state.image), folder.card().build
+        if image.registers != build:
+            raise FoundingInvalid(
+                "BuildWrong",
+                f"the files in {state.image} are not the build on this operator's card",
+                got=image.registers[0].hex()[:12],
+                expected=build[0].hex()[:12],
+                hint="restore the files: another build cannot open the enclave's records",
+            )
+        authority = authority_of(charter)
+        write_private(state.root, authority.root_pem)
+        write_private(state.configuration, charter.configuration.encode())
+        self._launcher = Launcher(state, image, sandbox.find(), authority)
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[dict[str, Any]]:
+        """Prepare the devices, and yield the host's settings for them. `run` starts them."""
+        state, launcher = self._state, self._launcher
+        for lack in launcher.sandbox.missing:
+            log.warning("the enclave is not isolated from this machine: %s", lack)
+        private_folder(state.store(NODE).parent)
+        private_folder(state.socket(NODE).parent)
+        self._backend = ProcessBackend(state.path)
+        with contextlib.closing(self._backend), free_ports(1) as (port,):
+            if state.credentials(NODE).exists():  # it is written last
+                kms_service.move(state.kms, port)
+            else:
+                launcher.modules([NODE], port)
+            *_, key = KmsKey.of(state.kms, NODE)
+            try:
+                yield {
+                    "socket": str(state.socket(NODE)),
+                    "calls": str(state.calls(NODE)),
+                    "store": str(state.store(NODE)),
+                    "key": {
+                        "arn": key.arn,
+                        "credentials": str(state.credentials(NODE)),
+                        "server": kms_service.address(state.kms),
+                        "root": str(state.root),
+                    },
+                }
+            finally:
+                self._backend.stop()
+
+    async def run(self) -> None:
+        """Start the devices and the enclave, and start each again when it ends."""
+        launcher, backend = self._launcher, self._backend
+        while True:
+            if self._has_ended("devices"):
+                arguments = launcher.modules_again([NODE], keys=True).arguments
+                backend.start(NODE, {"devices": python("grail_devnet.nsm", *arguments)})
+            listens = self._state.module_socket(NODE).is_socket()
+            if listens and self._has_ended("enclave"):
+                backend.start(NODE, {"enclave": launcher.enclave(NODE)})
+            await asyncio.sleep(WATCH_PAUSE if listens else WATCH_PAUSE / 10)
+
+    def _runs(self, name: str) -> bool:
+        return any(p.name == f"{NODE}/{name}" and p.alive for p in self._backend.processes())
+
+    def _has_ended(self, name: str) -> bool:
+        """Whether a process does not run. If it ran before, its last line is logged."""
+        if self._runs(name):
+            return False
+        with contextlib.suppress(InvalidInput):
+            log.warning(
+                "%s: ended, and starts again: %s", name, self._backend.logs(f"{NODE}/{name}", 1)
+            )
+        return True

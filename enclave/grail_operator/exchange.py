@@ -1,0 +1,239 @@
+"""The work of an independent operator's host: it takes its own steps, and exchanges notices.
+
+The host talks only to its own enclave, and reads only the notices of other hosts. It sends a new
+notice to all of them at once, and asks them at intervals for what it has missed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from dataclasses import replace
+from typing import Final
+
+from grail.contract.keys.key_file import zkey_hashes
+from grail.errors import DecodeError, GrailError, InvalidInput, Unavailable
+from grail.node.node import Node
+from grail.protocol.founding.card import Card
+from grail.protocol.founding.notice import Notice, digest_of
+from grail.protocol.founding.statement import Statement
+from grail.protocol.founding.text import FoundingInvalid
+from grail.protocol.requests.frames import NOTICE_SIGN, Status
+from grail.quorum import files, notices
+from grail.quorum.transport import Host, HttpTransport
+from grail.storage.hashed_files import HashedFiles
+from grail.wire import read
+from grail_host.founding import first_roster, next_roster
+from grail_host.founding.progress import StartAfresh, StatementInvalid, ask, for_key
+from grail_host.runtime.card_peers import CardPeers, Peer
+from grail_host.runtime.enclave_client import EnclaveClient, level_of
+from grail_operator.board import Board
+from grail_operator.folder import Folder, Report, Trouble
+
+LEAST_PAUSE: Final = 0.05
+STEP_PAUSE: Final = 0.5
+"""Seconds between two looks at the enclave and the folder, unless a new notice comes."""
+
+BUSY_PAUSE, QUIET_PAUSE = 2.0, 15.0
+"""Seconds between two requests to another host, while something is missing and otherwise."""
+
+ANSWER_SECONDS: Final = 15.0
+FILES_PAUSE: Final = 10.0
+
+STUCK: Final = (InvalidInput, StartAfresh, StatementInvalid)
+"""The errors that do not end by waiting."""
+
+log = logging.getLogger("grail_host")
+
+
+class Exchange:
+    """Keeps an operator's board up to date. `run` and `fetch_keys` are loops of the host."""
+
+    def __init__(self, folder: Folder) -> None:
+        self._folder, self._key = folder, folder.key()
+        self.board = Board.load(folder)
+        self._stored = self.board.known
+        self._peers = self.board.peers()
+        self.peers = CardPeers(self._key, self.board.charter.policy.network.id, lambda: self._peers)
+        self._report = self._reported = Report()
+        self._news = asyncio.Event()
+        self._contacts: dict[Card, tuple[asyncio.Task[None], asyncio.Event]] = {}
+        self._read_proposal: int | None = None
+
+    async def answer(self, body: bytes) -> bytes:
+        """Take the caller's notice, and return all notices. Raises `DecodeError`."""
+        given = notices.unpacked(body)
+        if len(given) > 1:
+            raise DecodeError(f"notices: got {len(given)}, expected at most the caller's own")
+        self._hear(given)
+        return notices.packed(self.board.notices)
+
+    def _hear(self, heard: list[Notice]) -> None:
+        before = self.board.known
+        self._set(self.board.heard(heard))
+        if self.board.known != before:
+            self._news.set()
+
+    def _set(self, board: Board) -> None:
+        self.board, self._peers = board, board.peers()
+
+    async def run(self, enclave: EnclaveClient, node: Node) -> None:
+        """Take the operator's steps until cancelled. Errors go to the log and to the report."""
+        try:
+            while True:
+                self._news.clear()
+                await self.look(enclave, node)
+                self._follow_contacts()
+                await asyncio.sleep(LEAST_PAUSE)
+                await _until(self._news, STEP_PAUSE)
+        finally:
+            tasks = [task for task, _ in self._contacts.values()]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def look(self, enclave: EnclaveClient, node: Node) -> None:
+        """Do what can be done now, and store the board and the report."""
+        trouble = None
+        try:
+            self._load_proposal()
+            status = await enclave.status()
+            self._set(self.board.after(status))
+            own = self.board.known.own
+            said = Statement(self.board.card.seat(status.key)) if own is None else own.statement
+            said = for_key(said, status.key)
+            await self._publish(enclave, said)
+            await self._publish(enclave, await self._step(enclave, node, status, said))
+            if self.board.known != self._stored:
+                self._stored = self.board.known
+                self._stored.keep(self._folder)
+        except GrailError as exc:
+            trouble = Trouble(str(exc), exc.hint, stuck=isinstance(exc, STUCK))
+            if trouble != self._report.own:
+                log.log(level_of(exc), "%s%s", exc, f" ({exc.hint})" if exc.hint else "")
+        except Exception:  # a bug: the host continues
+            log.exception("notices")
+        proposal = self.board.proposal
+        self._report = Report(
+            trouble, self._report.others, proposal.digest.hex() if proposal else ""
+        )
+        if self._report != self._reported:
+            with contextlib.suppress(Unavailable):
+                self._folder.keep_json("report.json", self._report)
+                self._reported = self._report
+
+    def _load_proposal(self) -> None:
+        path = self._folder / "proposal"
+        changed = path.stat().st_mtime_ns if path.exists() else None
+        if changed != self._read_proposal:
+            self._set(replace(self.board, proposal=self._folder.proposal()).heard(()))
+            self._read_proposal = changed
+
+    async def _step(
+        self, enclave: EnclaveClient, node: Node, status: Status, own: Statement
+    ) -> Statement:
+        board = self.board
+        policy, others = board.charter.policy, [each.statement for each in board.known.others]
+        if board.is_founding:
+            # An enclave needs a moment to learn of the deploy. A founder who has lost his board
+            # must not begin again in that moment.
+            coin = await node.gettxout(policy.network.grail_outpoint, mempool=False)
+            if coin is not None or own.signature:
+                return await first_roster.step(enclave, policy, own, others)
+        if status.index is not None and status.epoch is not None:
+            await next_roster.leave(enclave, leaving=(self._folder / "leaving").exists())
+        if (proposal := board.pending) is not None:
+            return await next_roster.agree(enclave, proposal.last, proposal.proposed, own, others)
+        return own
+
+    async def _publish(self, enclave: EnclaveClient, statement: Statement) -> None:
+        """Sign a notice with this statement, store it, and send it to all contacts."""
+        charter, card, last = self.board.charter.digest, self.board.card, self.board.known.own
+        if last is not None and (last.card, last.statement) == (card, statement):
+            return
+        # The time lets another machine of this operator go on without knowing the last number.
+        serial = max(time.time_ns() // 1_000_000, 0 if last is None else last.serial + 1)
+        digest = digest_of(charter, card, serial, statement)
+        vouch = read(bytes, await ask(enclave, NOTICE_SIGN, digest), "signature")
+        own = Notice(charter, card, serial, statement, vouch, self._key.sign(digest))
+        known = replace(self.board.known, own=own)
+        known.keep(self._folder)
+        self._stored = known
+        self._set(replace(self.board, known=known))
+        if statement.founded and not (last and last.statement.founded):
+            log.info("the enclave has accepted the first roster")
+        self._news.set()
+        for _, changed in self._contacts.values():
+            changed.set()
+
+    def _follow_contacts(self) -> None:
+        wanted = self.board.contacts()
+        for card in self._contacts.keys() - set(wanted):
+            self._contacts.pop(card)[0].cancel()
+            self._note(card, "")
+        for card in wanted:
+            if card not in self._contacts:
+                changed = asyncio.Event()
+                self._contacts[card] = asyncio.create_task(self._follow(card, changed)), changed
+
+    def _host(self, card: Card) -> Host:
+        return self.peers.host(Peer(card.key, card.url, card.certificate))
+
+    async def _follow(self, card: Card, changed: asyncio.Event) -> None:
+        """Exchange notices with one host. Each has its own task, so a slow one delays no other."""
+        async with HttpTransport([self._host(card)], timeout=ANSWER_SECONDS) as transport:
+            while True:
+                changed.clear()
+                try:
+                    heard = await notices.ask(transport, 0, self.board.known.own)
+                    self._hear(heard)
+                    self._check_own_notice(card, heard)
+                    self._note(card, "")
+                except GrailError as exc:
+                    self._note(card, str(exc))
+                await _until(changed, QUIET_PAUSE if self._is_quiet() else BUSY_PAUSE)
+
+    def _check_own_notice(self, card: Card, heard: list[Notice]) -> None:
+        """Raise `FoundingInvalid` if the host's own notice does not fit the card and charter."""
+        board = self.board
+        own = next((each for each in heard if each.card.key == card.key), None)
+        if own is not None:
+            own.check(board.charter.digest, board.charter.policy.network.id)
+            if board.known.epoch is None and own.card != card:
+                raise FoundingInvalid("CardSwapped", f"{card.name} has another card by now")
+
+    def _is_quiet(self) -> bool:
+        board = self.board
+        heard = {notice.enclave for notice in board.notices}
+        is_complete = board.known.epoch is not None and heard >= set(board.known.members)
+        return is_complete and board.pending is None
+
+    def _note(self, card: Card, trouble: str) -> None:
+        others = self._report.others
+        if others.get(card.name, "") != trouble:
+            log.info("%s: %s", card.name, trouble or "no trouble any more")
+            others = {n: text for n, text in (others | {card.name: trouble}).items() if text}
+            self._report = Report(self._report.own, others, self._report.proposal)
+
+    async def fetch_keys(self) -> None:
+        """Fetch the network's proving keys that this host lacks, so that it can serve them."""
+        store = HashedFiles(self._folder / "files")
+        bundles = self.board.charter.parsed_bundles
+        for digest in (each for bundle in bundles for each in zkey_hashes(bundle).values()):
+            while store.size(digest) is None:
+                try:
+                    hosts = [self._host(card) for card in self.board.contacts()]
+                    async with HttpTransport(hosts) as transport:
+                        await files.fetch(digest, transport, what="a proving key", cache=store)
+                except GrailError as exc:
+                    log.info("%s", exc)
+                if store.size(digest) is None:
+                    await asyncio.sleep(FILES_PAUSE)
+
+
+async def _until(event: asyncio.Event, seconds: float) -> None:
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await event.wait()

@@ -1,0 +1,243 @@
+"""An operator's folder. Only its owner can enter it, and no file in it is ever half written.
+
+operator.json   where the host listens, and the operator's node
+card            the operator's card
+card.key        the card's secret key
+tls.key, tls.pem   the host's secret TLS key, and its certificate
+charter         the charter, once the operator has accepted it
+files/          the charter and the network's proving keys, by their hashes
+board           the newest notices, the operator's own among them
+proposal        the next roster that the operator agrees to
+proposed        the digest of the last proposal that he made
+leaving         exists while he asks to leave
+report.json     what hinders the running host
+host.json       the running host's settings
+journal/ apps/  the host's unfinished transactions, and the apps that it serves
+enclave/        the emulated hardware, with the enclave's image and sealed records
+wallet/         the wallet that pays for the deploy and for roster changes
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Self, TypeVar
+
+import msgspec
+
+from grail.crypto.schnorr import KeyPair
+from grail.errors import DecodeError, InvalidInput, TooNew
+from grail.node.node import Node
+from grail.protocol.founding.card import Card
+from grail.protocol.founding.charter import Charter
+from grail.protocol.founding.proposal import Proposal
+from grail.protocol.founding.text import Document
+from grail.storage.private_files import (
+    check_private,
+    read_private,
+    state_root,
+    unwritable,
+    write_private,
+)
+from grail_host.runtime.settings import NodeSettings, Settings, read_settings
+from grail_operator import texts
+
+FORMAT: Final = 1
+LOCK_SECONDS: Final = 1.0
+
+D = TypeVar("D", bound=Document)
+S = TypeVar("S", bound=msgspec.Struct)
+
+
+class Choices(msgspec.Struct, frozen=True):
+    """What `init` was told, apart from the card."""
+
+    format: int
+    address: str
+    port: int
+    emulated: bool
+    node: NodeSettings | None = None
+
+
+class Trouble(msgspec.Struct, frozen=True):
+    """An error of the running host. `stuck` says that waiting will not help."""
+
+    text: str
+    hint: str = ""
+    stuck: bool = False
+
+
+class Report(msgspec.Struct, frozen=True):
+    """What hinders the running host: in its own steps, and with other hosts, by operator's name.
+
+    `proposal` is the digest in hex of the proposal that the host has last worked on.
+    """
+
+    own: Trouble | None = None
+    others: dict[str, str] = {}
+    proposal: str = ""
+
+
+@dataclass(frozen=True)
+class Folder:
+    """The files of one operator. All methods raise `InvalidInput` for a file that is damaged."""
+
+    path: Path
+
+    @classmethod
+    def at(cls, path: Path | None) -> Self:
+        """Return the folder at this path, or at the default one. It need not exist."""
+        return cls(state_root() / "operator" if path is None else path.expanduser().resolve())
+
+    @classmethod
+    def open(cls, path: Path | None) -> Self:
+        """Return the folder of an operator that `init` has made."""
+        folder = cls.at(path)
+        if folder.path.exists():
+            check_private(folder.path)
+        if not (folder / "card").exists():
+            raise InvalidInput(
+                f"{folder.path} has no operator",
+                hint="make one with `grail operator init`, or name his folder with --home",
+            )
+        folder.choices()
+        return folder
+
+    def __truediv__(self, name: str) -> Path:
+        return self.path / name
+
+    def choices(self) -> Choices:
+        """Return the choices. Raises `TooNew`."""
+        path = self / "operator.json"
+        TooNew.check(path, (_read_json(path, _Versioned) or _Versioned()).format, FORMAT)
+        if (found := _read_json(path, Choices)) is None:
+            raise InvalidInput(f"{path} is missing", hint="run `grail operator init` again")
+        return found
+
+    def key(self) -> KeyPair:
+        """Return the card key."""
+        path = self / "card.key"
+        try:
+            return KeyPair(bytes.fromhex((read_private(path, secret=True) or b"").decode()))
+        except ValueError as exc:
+            if isinstance(exc, InvalidInput) and "mode" in str(exc):
+                exc.hint = f"chmod 600 {path}"
+                raise
+            raise InvalidInput(f"{path} is missing or damaged", hint="restore it") from None
+
+    def card(self) -> Card:
+        """Return the operator's card."""
+        return texts.read(Card, self / "card")
+
+    def charter(self) -> Charter | None:
+        """Return the charter that the operator has accepted."""
+        return self._document(Charter)
+
+    def accepted(self) -> Charter:
+        """Like `charter`, but raise `InvalidInput` if there is none."""
+        if (charter := self.charter()) is None:
+            raise InvalidInput(
+                f"{self.card().name} has no network yet",
+                hint="grail operator run CHARTER CARD..., or grail operator run INVITE",
+            )
+        return charter
+
+    def proposal(self) -> Proposal | None:
+        """Return the last proposal that the operator has agreed to."""
+        return self._document(Proposal)
+
+    def _document(self, kind: type[D]) -> D | None:
+        path = self / kind.KIND
+        return texts.read(kind, path) if path.exists() else None
+
+    def keep(self, document: Document) -> None:
+        """Store the card, the charter or the proposal. Raises `Unavailable`."""
+        write_private(self / document.KIND, f"{document.text()}\n".encode(), lasting=True)
+
+    def keep_json(self, name: str, value: object) -> None:
+        """Store a value as JSON. Raises `Unavailable`."""
+        write_private(self / name, msgspec.json.format(msgspec.json.encode(value)) + b"\n")
+
+    def report(self) -> Report:
+        """Return the running host's report."""
+        return _read_json(self / "report.json", Report) or Report()
+
+    def settings(self) -> Settings:
+        """Return the settings of the host's last start."""
+        return read_settings(self / "host.json")
+
+    def node_settings(self) -> NodeSettings:
+        """Return the node of the running host, or else the one that `init` was given."""
+        found = self.settings().node if self.is_running() else self.choices().node
+        if found is None:
+            raise InvalidInput(
+                "this operator has no Bitcoin node",
+                hint="run `grail operator init` again, with --node URL --cookie FILE",
+            )
+        return found
+
+    def node(self) -> Node:
+        """Return a client of the operator's node."""
+        found = self.node_settings()
+        return Node(found.url, found.cookie)
+
+    def is_locked(self) -> bool:
+        """Whether `grail operator run` uses this folder. It may still be making its checks."""
+        with self._lock_file() as handle:
+            return not _locked(handle, fcntl.LOCK_SH)
+
+    def is_running(self) -> bool:
+        """Whether the operator's host has started."""
+        return self.is_locked() and (self / "host.json").exists()
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        """Hold the folder's lock. Raises `InvalidInput` if another process runs this operator."""
+        deadline = time.monotonic() + LOCK_SECONDS  # `is_locked` holds the lock for a moment
+        with self._lock_file() as handle:
+            while not _locked(handle, fcntl.LOCK_EX):
+                if time.monotonic() > deadline:
+                    raise InvalidInput(
+                        f"the operator in {self.path} is running already", hint="stop it first"
+                    )
+                time.sleep(0.02)
+            for name in ("report.json", "host.json"):
+                (self / name).unlink(missing_ok=True)
+            yield
+
+    @contextlib.contextmanager
+    def _lock_file(self) -> Iterator[int]:
+        path = self / "run.lock"
+        try:
+            handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+        except OSError as exc:
+            raise unwritable(path, exc) from exc
+        try:
+            yield handle
+        finally:
+            os.close(handle)
+
+
+class _Versioned(msgspec.Struct):
+    format: int = FORMAT
+
+
+def _locked(handle: int, kind: int) -> bool:
+    try:
+        fcntl.flock(handle, kind | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def _read_json(path: Path, kind: type[S]) -> S | None:
+    raw = read_private(path)
+    try:
+        return None if raw is None else msgspec.json.decode(raw, type=kind)
+    except (msgspec.DecodeError, UnicodeDecodeError) as exc:
+        raise DecodeError(f"{path}: {exc}") from exc

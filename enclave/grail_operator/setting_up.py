@@ -1,0 +1,148 @@
+"""`grail operator init`: makes an operator's folder and his card."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import secrets
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+from urllib.parse import urlsplit
+
+from grail.bitcoin.network import Chain
+from grail.errors import InvalidInput
+from grail.node.node import Node
+from grail.node.own_node import NodeChain, examine, keep_login
+from grail.protocol.attestation.builds import read_build
+from grail.protocol.founding.card import Card, check_name, port_of
+from grail.protocol.requests.attesting import Image, check_images
+from grail.storage.private_files import create_private, private_folder, write_private
+from grail_host.runtime.certificate import new_identity, read_certificate
+from grail_host.runtime.settings import NodeSettings
+from grail_operator import emulated
+from grail_operator.board import Board
+from grail_operator.folder import FORMAT, Choices, Folder
+
+EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
+LOGIN: Final = "node.login"
+
+
+@dataclass(frozen=True)
+class Wishes:
+    """What `init` is told.
+
+    - `listen`: ADDRESS:PORT or PORT, if the host is not to listen at the port of its URL
+    - `build`: the enclave's image file for AWS Nitro. Without it, the hardware is emulated
+    """
+
+    name: str
+    url: str
+    node: str | None = None
+    cookie: Path | None = None
+    listen: str | None = None
+    build: Path | None = None
+    zones: Sequence[str] = ()
+
+
+def image_of(path: Path) -> Image:
+    """Return the build in an image file, or in a file of its PCRs. Raises `InvalidInput`."""
+    pcrs = read_build(path).pcrs
+    image = tuple(pcrs.get(index, b"") for index in range(3))
+    check_images([image])
+    return image
+
+
+def listening(url: str, listen: str | None) -> tuple[str, int]:
+    """Return the address and the port at which the host of a URL listens. Raises `InvalidInput`."""
+    name = urlsplit(url).hostname or ""
+    address = "::" if ":" in name else EVERYWHERE
+    with contextlib.suppress(ValueError):
+        if (own := ipaddress.ip_address("127.0.0.1" if name == "localhost" else name)).is_loopback:
+            address = str(own)
+    if listen is None:
+        return address, port_of(url)
+    given, _, port = listen.strip().rpartition(":")
+    with contextlib.suppress(ValueError):
+        if 0 < int(port) < 1 << 16:
+            return str(ipaddress.ip_address(given.strip("[]") or address)), int(port)
+    raise InvalidInput(
+        f"--listen: got {listen[:60]!r}, expected PORT or ADDRESS:PORT", hint="such as 0.0.0.0:8443"
+    )
+
+
+async def init(folder: Folder, wishes: Wishes) -> tuple[Card, Chain | None]:
+    """Make the operator, or change his URL or node. Returns his card and his node's chain.
+
+    The keys in a folder are never replaced. Raises `InvalidInput`, `NodeUnfit` or `Unavailable`.
+    """
+    url = wishes.url.strip().lower().rstrip("/")
+    check_name(wishes.name)
+    port_of(url)
+    address, port = listening(url, wishes.listen)
+    if wishes.node is None and wishes.build is None:
+        raise InvalidInput("got no Bitcoin node", hint="add --node URL --cookie FILE")
+    build = None if wishes.build is None else image_of(wishes.build)
+    private_folder(folder.path)
+    with folder.running():
+        last = folder.card() if (folder / "card").exists() else None
+        if last is not None and folder.charter() is not None:
+            _check_change(folder, last, wishes, url, build)
+            build = last.build
+        node, chain = await _node(folder, wishes)
+        build = build or emulated.make_image(folder)
+        if last is None:
+            _make_keys(folder, urlsplit(url).hostname or "")
+        zones = tuple(wishes.zones) or (last.zones if last else ("unnamed",))
+        pinned = read_certificate(folder / "tls.pem")
+        card = Card.signed(
+            folder.key(), wishes.name, url, certificate=pinned, build=build, zones=zones
+        )
+        if last is not None and card.fields()[:-1] == last.fields()[:-1]:
+            card = last  # a new signature would make it another card
+        choices = Choices(FORMAT, address, port, emulated=wishes.build is None, node=node)
+        folder.keep_json("operator.json", choices)
+        folder.keep(card)  # last: a folder without it has no operator
+    return card, chain
+
+
+def _check_change(
+    folder: Folder, last: Card, wishes: Wishes, url: str, build: Image | None
+) -> None:
+    """Raise `InvalidInput` if the operator's network would no longer know him after this change."""
+    changes = {
+        "name": wishes.name != last.name,
+        "zones": bool(wishes.zones) and tuple(wishes.zones) != last.zones,
+        "build": build not in (None, last.build) or folder.choices().emulated != (build is None),
+        "URL": url != last.url and Board.load(folder).is_founding,
+    }
+    for what, changed in changes.items():
+        if changed:
+            raise InvalidInput(
+                f"{last.name} has accepted a charter, so the {what} cannot change",
+                hint="for another operator, name another folder with --home",
+            )
+
+
+async def _node(folder: Folder, wishes: Wishes) -> tuple[NodeSettings | None, Chain | None]:
+    """Examine the node. A login in its URL is stored only if the node is fit."""
+    if wishes.node is None:
+        return None, None
+    charter, trial = folder.charter(), folder / f"{LOGIN}.new"
+    expected = charter and NodeChain(charter.policy.network.chain, charter.challenge)
+    try:
+        async with Node(*keep_login(wishes.node, wishes.cookie, trial)) as node:
+            found = await examine(node, expected)
+    finally:
+        trial.unlink(missing_ok=True)
+    url, cookie = keep_login(wishes.node, wishes.cookie, folder / LOGIN)
+    return NodeSettings(url, str(cookie)), found.chain
+
+
+def _make_keys(folder: Folder, host: str) -> None:
+    identity = new_identity(host)
+    with contextlib.suppress(FileExistsError):  # left by an `init` that was interrupted
+        create_private(folder / "card.key", secrets.token_hex(32).encode())
+    write_private(folder / "tls.key", identity.key, lasting=True)
+    write_private(folder / "tls.pem", identity.certificate_pem, lasting=True)

@@ -1,0 +1,257 @@
+"""`grail operator status`: where the operator stands, what is missing, and from whom."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from grail.display import Cell, Renderable
+from grail.errors import GrailError
+from grail.node.node import Node
+from grail.protocol.founding.charter import Invite
+from grail.protocol.requests.frames import KEY_GROUP, ROSTER_VIEW, Status
+from grail.protocol.requests.key_frames import KeyTerms, read_words
+from grail.protocol.roster.shown import RosterShown, Sight
+from grail.storage.private_files import read_private
+from grail.types import OutPoint
+from grail_host.founding import first_roster, next_roster
+from grail_host.founding.progress import Missing, ask
+from grail_operator import wallet
+from grail_operator.board import Board
+from grail_operator.changes import own_enclave
+from grail_operator.folder import Folder, Report
+
+INVITE_URLS: Final = 4
+"""Number of hosts in an invite. One that answers is enough."""
+
+
+@dataclass(frozen=True)
+class Stage:
+    """Where an operator stands. `name` is for programs; `waits` says that it is not his turn."""
+
+    name: str
+    text: str
+    hint: str = ""
+    waits: bool = True
+
+
+@dataclass(frozen=True)
+class Facts:
+    """What the folder, the enclave and the node say.
+
+    - `depth`: the confirmations of a deploy or roster that the enclave does not have yet, or None
+    - `publishes`: whether this operator made the charter or the proposal that is at stake
+    """
+
+    board: Board
+    report: Report
+    enclave: Status
+    shown: RosterShown
+    has_share: bool = False
+    depth: int | None = None
+    publishes: bool = False
+
+    def is_alive(self, sight: Sight) -> bool:
+        """Whether the enclave has a heartbeat of this member that lets it sign."""
+        fresh = 1_000 * self.board.charter.attesting.fresh_seconds
+        return sight.alive is not None and sight.alive <= fresh
+
+
+def _lacking(name: str, missing: Missing) -> Stage:
+    return Stage("stuck" if missing.stuck else name, str(missing), missing.hint, not missing.stuck)
+
+
+def _agreed(facts: Facts, what: str, maker: str) -> Stage:
+    if facts.publishes:
+        return Stage("agreed", f"{what}: it is your turn", "grail operator publish", waits=False)
+    return Stage("agreed", f"{what}, and who made the {maker} publishes it")
+
+
+def stage_of(facts: Facts) -> Stage:
+    """Return where a running operator stands. Raises `StatementInvalid`."""
+    board, enclave, trouble = facts.board, facts.enclave, facts.report.own
+    k = board.charter.policy.network.k
+    if facts.depth is not None and facts.depth < k:
+        what = "deploy" if board.known.epoch is None else "next roster"
+        return Stage("published", f"the {what} has {facts.depth} of {k} confirmations")
+    if facts.depth is not None or enclave.epoch != board.known.epoch:
+        hint = "if this lasts, the host's log says why the enclave refuses a roster"
+        return Stage("reading", "the enclave reads the rosters from the chain", hint)
+    own, pending = board.known.own, board.pending
+    is_seen = pending is None or facts.report.proposal == pending.digest.hex()
+    if own is None or own.enclave != enclave.key or not is_seen:
+        return Stage("starting", "the host has not taken its next step yet")
+    if trouble is not None and trouble.stuck:
+        return Stage("stuck", trouble.text, trouble.hint, waits=False)
+    if enclave.epoch is None:
+        owners = [card.name for card in board.charter.cards]
+        if missing := first_roster.missing(board.charter.policy, board.statements, owners):
+            return _lacking("founding", missing)
+        return _agreed(facts, "all founders have accepted the first roster", "charter")
+    if pending is not None:
+        if missing := next_roster.missing(pending.last, pending.proposed, board.statements):
+            return _lacking("agreeing", missing)
+        return _agreed(facts, "a quorum has agreed to the next roster", "proposal")
+    return _seated(facts) if enclave.index is not None else _unseated(facts)
+
+
+def _seated(facts: Facts) -> Stage:
+    enclave = facts.enclave
+    if enclave.alarm is not None:
+        text = f"a quorum signed the incorrect transaction {enclave.alarm}"
+        return Stage("alarm", text, "the enclave signs only roster changes", waits=False)
+    if not (facts.has_share and enclave.seats[-1].begun):
+        return Stage("handover", "the enclave waits for its share of the group key")
+    alive = sum(facts.is_alive(sight) for sight in facts.shown.sights if sight.key in enclave.keys)
+    counts = f"{alive} of {len(enclave.keys)} members are alive, and {enclave.quorum} must sign"
+    if alive < enclave.quorum:
+        return Stage("alone", f"the enclave cannot sign: {counts}")
+    return Stage("signing", f"the enclave signs in epoch {enclave.epoch}: {counts}", waits=False)
+
+
+def _unseated(facts: Facts) -> Stage:
+    if not any(seat.index is not None for seat in facts.enclave.seats):
+        hint = "give a member your card. He proposes, and you agree first"
+        return Stage("outside", "the enclave has no seat", hint, waits=False)
+    if facts.has_share:
+        hint = "keep it running: the next roster may need its share of the key"
+        return Stage("leaving", "the enclave has left the roster, and hands over", hint)
+    text = "the enclave has left the roster, and has deleted its share of the key"
+    return Stage("left", text, "you can stop it", waits=False)
+
+
+@dataclass(frozen=True, repr=False)
+class OperatorStatus(Renderable):
+    """An operator's stage. `operators` has each one's name, URL and state."""
+
+    name: str
+    stage: Stage
+    operators: Sequence[tuple[str, str, str]] = ()
+    charter: str = ""
+    invite: str = ""
+    address: str = ""
+
+    def _title(self) -> str:
+        notes = {"next": self.stage.hint, "charter": self.charter, "wallet": self.address}
+        lines = [f"{name}: {text}" for name, text in notes.items() if text]
+        return "\n".join([f"{self.name}: {self.stage.text}", *lines])
+
+    def _head(self) -> Sequence[str]:
+        return "operator", "host", "state"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return self.operators
+
+    def __str__(self) -> str:
+        return super().__str__() + (f"\n\n{self.invite}" if self.invite else "")
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values for JSON."""
+        return {
+            "name": self.name,
+            "stage": self.stage.name,
+            "text": self.stage.text,
+            "hint": self.stage.hint,
+            "charter": self.charter or None,
+            "invite": self.invite or None,
+            "wallet": self.address or None,
+            "operators": [dict(zip(self._head(), row, strict=True)) for row in self.operators],
+        }
+
+
+def _operators(facts: Facts) -> list[tuple[str, str, str]]:
+    board, troubles, state = facts.board, facts.report.others, facts.shown.state
+    heard = {notice.enclave: notice for notice in board.notices}
+    if board.known.epoch is None or state is None:
+        up = {notice.card.name for notice in board.notices}
+        cards = board.charter.cards if board.is_founding else [n.card for n in board.notices]
+        return [
+            (c.name, c.url, troubles.get(c.name) or ("answers" if c.name in up else "not heard"))
+            for c in sorted(cards, key=lambda card: card.name)
+        ]
+    sights, rows = {sight.key: sight for sight in facts.shown.sights}, []
+    for seat in (*state.seats, *(board.pending.joining if board.pending else ())):
+        sight, notice = sights.get(seat.key), heard.get(seat.key)
+        agreed = (
+            board.pending and notice and notice.statement.agreed == board.pending.proposed.digest
+        )
+        said = [
+            "newcomer" if seat not in state.seats else "member",
+            "alive" if sight and facts.is_alive(sight) else "",
+            "has lied" if seat.key in facts.shown.guilty else "",
+            "asks to leave" if sight and sight.leaving else "",
+            "has agreed" if agreed else "",
+            troubles.get(seat.owner, ""),
+        ]
+        rows.append((seat.owner, notice.card.url if notice else "", ", ".join(filter(None, said))))
+    return sorted(rows)
+
+
+def _invite(facts: Facts) -> str:
+    """Return the invite once this operator's enclave has accepted the deploy."""
+    board = facts.board
+    urls = [notice.card.url for notice in board.notices if notice.enclave in board.known.members]
+    if facts.enclave.epoch is None or not urls:
+        return ""
+    return Invite(board.charter.digest, tuple(urls[:INVITE_URLS])).text()
+
+
+async def _depth(node: Node, spent: OutPoint, k: int) -> int | None:
+    """Return the confirmations, up to k, of a coin's spend. None if the coin is unspent."""
+    if await node.gettxout(spent) is not None:
+        return None
+    if await node.gettxout(spent, mempool=False) is not None:
+        return 0
+    tip = await node.getblockcount()
+    for depth in range(1, min(k, tip)):
+        ((_, txs),) = await node.blocks(tip - depth + 1, tip - depth + 1)
+        if any(txin.outpoint == spent for tx in txs for txin in tx.inputs):
+            return depth
+    return k
+
+
+async def _facts(folder: Folder, board: Board, script: bytes) -> Facts:
+    network = board.charter.policy.network
+    async with own_enclave(folder) as enclave:
+        status = await enclave.status()
+        shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
+        facts = Facts(board, folder.report(), status, shown)
+        if seats := [seat for seat in status.seats if seat.index is not None]:
+            terms = KeyTerms(seats[-1].keys, seats[-1].quorum)
+            words = read_words(await ask(enclave, KEY_GROUP, terms.fields()))
+            facts = replace(facts, has_share=bool(words))
+    async with folder.node() as node:
+        depth = await _depth(node, status.port or network.grail_outpoint, network.k)
+        coin = await node.gettxout(network.grail_outpoint)
+    if board.pending is not None:
+        publishes = read_private(folder / "proposed") == board.pending.digest
+    else:
+        publishes = coin is not None and coin.script == script
+    return replace(facts, depth=depth, publishes=publishes)
+
+
+async def look(folder: Folder) -> OperatorStatus:
+    """Return the operator's status. Raises `InvalidInput` only for a damaged folder."""
+    name = folder.card().name
+    if folder.charter() is None:
+        hint = "grail operator run CHARTER CARD..., or grail operator run INVITE"
+        if folder.is_locked():
+            return OperatorStatus(name, Stage("starting", "he checks the network"))
+        return OperatorStatus(name, Stage("new", "he has no network yet", hint, waits=False))
+    board = Board.load(folder)
+    account = wallet.account_of(folder, board.charter.policy.network.chain)
+    stage = Stage("stopped", "he is not running", "grail operator run", waits=False)
+    made = OperatorStatus(name, stage, charter=board.charter.fingerprint, address=account.address)
+    if not folder.is_locked():
+        return made
+    try:
+        facts = await _facts(folder, board, account.script)
+    except GrailError as exc:
+        hint = "if this lasts, read the host's log. On a standby machine, this is normal"
+        return replace(made, stage=Stage("starting", str(exc), hint))
+    try:
+        stage = stage_of(facts)
+    except GrailError as exc:
+        stage = Stage("stuck", str(exc), exc.hint, waits=False)
+    return replace(made, stage=stage, operators=_operators(facts), invite=_invite(facts))
