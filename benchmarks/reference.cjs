@@ -58,6 +58,28 @@ const commands = {
     };
   },
 
+  // the steps of phase 2, one by one
+  async first(r1cs, ptau, out) {
+    const { result, cpu } = await timed(() => snarkjs.zKey.newZKey(r1cs, ptau, out, quiet));
+    if (result === -1) throw new Error("snarkjs refuses this circuit or powers of tau");
+    return { cpu };
+  },
+
+  async contribute(zkey, out, name) {
+    const { result, cpu } = await timed(() => snarkjs.zKey.contribute(zkey, out, name, "no secret: a test", quiet));
+    return { hash: Buffer.from(result).toString("hex"), cpu };
+  },
+
+  async beacon(zkey, out, name, value) {
+    return { hash: Buffer.from(await snarkjs.zKey.beacon(zkey, out, name, value, 10, quiet)).toString("hex") };
+  },
+
+  // `snarkjs zkey verify` is `first`, and then this
+  async follows(first, ptau, zkey) {
+    const { result, cpu } = await timed(() => snarkjs.zKey.verifyFromInit(first, ptau, zkey, quiet));
+    return { holds: result, cpu };
+  },
+
   async prove(zkey, wtns, count) {
     const { result, runs } = await repeated(Number(count), () => snarkjs.groth16.prove(zkey, wtns, quiet));
     return { proof: result.proof, publics: result.publicSignals, runs };
@@ -75,6 +97,7 @@ const commands = {
 };
 
 async function main() {
+  console.log = console.error; // snarkjs prints why it refuses a key, and stdout is for answers
   for await (const line of readline.createInterface({ input: process.stdin })) {
     const [command, ...args] = JSON.parse(line);
     const answer = await commands[command](...args).catch((error) => ({ error: `${error.stack || error}` }));

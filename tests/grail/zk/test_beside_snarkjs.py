@@ -8,14 +8,17 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import ptau_file
 import pytest
 import reference
 from curve import Q
+from phase2_keys import chain, changed, mixed_circuit, powers, small_app
 from sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
 
-from grail.errors import DecodeError, ProofInvalid
+from grail.contract.ceremony import folder
+from grail.errors import CeremonyInvalid, DecodeError, ProofInvalid
 from grail.native import R
-from grail.zk import groth16, snarkjs
+from grail.zk import groth16, phase2, snarkjs
 from grail.zk.r1cs import R1cs, witness_file
 
 pytestmark = pytest.mark.ext
@@ -150,3 +153,62 @@ def test_published_vectors_verify_under_node(node: reference.Snarkjs, vectors: P
     proof = (folder / "proof.json").read_text()
     assert node.verify(*texts, proof)["holds"] is True
     assert node.verify(texts[0], '["34"]', proof)["holds"] is False
+
+
+# ------------------------------------------------------------------------------------- phase 2
+
+
+@pytest.mark.parametrize("circuit", [R1CS, mixed_circuit(1), mixed_circuit(2, rows=29)], ids=len)
+def test_our_first_key_is_snarkjs_byte_for_byte(node: reference.Snarkjs, circuit: bytes) -> None:
+    """The last circuit fills its domain, and the powers of tau are no larger than it needs."""
+    ptau = node.path("quick.ptau", ptau_file.quick(5))
+    node.run("first", node.path("any.r1cs", circuit), ptau, "first.zkey")
+    assert powers().first_key(circuit) == node.path("first.zkey").read_bytes()
+
+
+def test_each_tool_contributes_after_the_other_and_verifies(node: reference.Snarkjs) -> None:
+    ptau, circuit = reference.powers_of_tau(node, 8), mixed_circuit(3)
+    ours = phase2.Powers(ptau.read_bytes(), 5)
+    ours.check()
+    node.run("first", node.path("any.r1cs", circuit), ptau, "0.zkey")
+    node.path("1.zkey", phase2.contribute(ours.first_key(circuit), "ann"))
+    ben = node.run("contribute", "1.zkey", "2.zkey", "b\u00e9n")
+    beacon = node.run("beacon", "2.zkey", "3.zkey", "block", "c0ffee")
+    last = phase2.contribute(node.path("3.zkey").read_bytes(), "cat")
+    assert node.run("follows", "0.zkey", ptau, node.path("4.zkey", last))["holds"] is True
+    listed = ours.verify(circuit, last)
+    assert [each.name for each in listed] == ["ann", "b\u00e9n", "block", "cat"]
+    assert [each.hash.hex() for each in listed[1:3]] == [ben["hash"], beacon["hash"]]
+    assert [each.beacon for each in listed] == [None, None, bytes.fromhex("c0ffee"), None]
+    false = changed(last, 9, lambda h: h[64:128] + h[:64] + h[128:])
+    assert node.run("follows", "0.zkey", ptau, node.path("false.zkey", false))["holds"] is False
+
+
+def test_Z9_a_reused_or_false_beacon_is_refused(node: reference.Snarkjs) -> None:
+    node.run("beacon", node.path("ann.zkey", chain()[1]), "once.zkey", "block", "c0ffee")
+    node.run("beacon", "once.zkey", "twice.zkey", "again", "c0ffee")
+    once = node.path("once.zkey").read_bytes()
+    assert once.endswith(bytes.fromhex("020a0303c0ffee"))
+    for zkey, expected in [
+        (node.path("twice.zkey").read_bytes(), ("Reused", 3, "again")),
+        (once[:-1] + b"\xef", ("Beacon", 2, "block")),
+        *((once[:-6] + bytes([n]) + once[-5:], ("Beacon", 2, "block")) for n in (11, 63, 255)),
+    ]:
+        with pytest.raises(CeremonyInvalid) as caught:
+            powers().verify(R1CS, zkey)
+        assert (caught.value.rule, caught.value.number, caught.value.contributor) == expected
+
+
+def test_Z9_a_beacon_alone_makes_no_keys(
+    node: reference.Snarkjs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    apps, keys = [small_app("Jar", put=R1CS)], tmp_path / "keys"
+    (key,) = folder.new(keys, node.path("quick.ptau", ptau_file.quick(5)), apps).keys
+    node.run("beacon", key.path, "next.zkey", "block", "c0ffee")
+    key.path.write_bytes(node.path("next.zkey").read_bytes())
+    with pytest.raises(CeremonyInvalid) as caught:
+        folder.verify(keys, apps)
+    assert caught.value.rule == "NoContribution"
+    found = folder.contribute(keys, apps, "ann").contributors
+    assert [(each.name, each.beacon) for each in found] == [("block", True), ("ann", False)]

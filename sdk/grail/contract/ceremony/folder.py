@@ -54,6 +54,7 @@ def new(
             write(draft / circuit.file("r1cs"), circuit.r1cs)
             write(draft / circuit.file("zkey"), zkey)
             keys.append(_key(folder, circuit, zkey, ()))
+            records.note_passed(*_hashes(powers, circuit, keys[-1]))
         actions = {app.name: list(app.circuits) for app in apps}
         manifest = Manifest(secrets.token_hex(16), powers.hash.hex(), actions)
         write(draft / MANIFEST, manifest.serialize())
@@ -96,7 +97,7 @@ def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = Fal
     """Verify every key against its circuit and the powers of tau, link by link (threat Z9).
 
     Raises `CeremonyInvalid`, also if a key has no private contribution, or if the folder lacks the
-    contribution that this user made to it. Raises `InvalidInput` if it is for other apps.
+    last contribution that this user made to it. Raises `InvalidInput` if it is for other apps.
     """
     folder, circuits = Path(folder), layout.circuits_of(apps)
     manifest, own = layout.manifest_of(folder, circuits), records.kept()
@@ -104,9 +105,8 @@ def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = Fal
         found = _verified(folder, manifest, circuits, step)
     contributors = contributors_of(found.keys, [record.contributions for record in own])
     found = replace(found, contributors=contributors)
-    made = [record for record in own if record.ceremony == manifest.id]
-    if made and not found.mine:
-        raise _dropped(found, made[-1])
+    for record in [each for each in own if each.ceremony == manifest.id][-1:]:
+        _check_kept(found, record)
     for key in found.keys:
         if all(each.beacon is not None for each in key.contributions):
             raise CeremonyInvalid(
@@ -118,15 +118,17 @@ def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = Fal
     return found
 
 
-def _dropped(found: Keys, record: records.Record) -> CeremonyInvalid:
-    lacking = (key.path for key in found.keys if record.contributions.isdisjoint(key.contributions))
-    return CeremonyInvalid(
-        "Dropped",
-        f"your contribution {joint_hash(record.contributions).hex()} was dropped or renamed",
-        file=str(next(lacking, found.folder)),
-        contributor=next((each.name for each in record.contributions), ""),
-        hint="ask for the folder that followed yours, or contribute again to this one",
-    )
+def _check_kept(found: Keys, record: records.Record) -> None:
+    own = record.contributions
+    for key in found.keys:
+        if own.isdisjoint(key.contributions):
+            raise CeremonyInvalid(
+                "Dropped",
+                f"your contribution {joint_hash(own).hex()} was dropped or renamed",
+                file=str(key.path),
+                contributor=next((each.name for each in own), ""),
+                hint="ask for the folder that followed yours, or contribute again to this one",
+            )
 
 
 def _verified(folder: Path, manifest: Manifest, circuits: Sequence[Circuit], step: Step) -> Keys:
@@ -144,8 +146,10 @@ def _verified(folder: Path, manifest: Manifest, circuits: Sequence[Circuit], ste
         step(f"verify {circuit.file('zkey')}")
         zkey = read(path := folder / circuit.file("zkey"))
         with naming(path):
-            listed = _interruptible(powers.verify, circuit.r1cs, zkey)
-        keys.append(_key(folder, circuit, zkey, listed))
+            keys.append(_key(folder, circuit, zkey, phase2.contributions(zkey)))
+            if not records.has_passed(*(hashes := _hashes(powers, circuit, keys[-1]))):
+                _interruptible(powers.verify, circuit.r1cs, zkey)
+                records.note_passed(*hashes)
     return Keys(folder, powers.hash, hashlib.sha256(raw).digest(), powers.hermez, tuple(keys), ())
 
 
@@ -153,8 +157,15 @@ def _powers(path: Path, raw: bytes, circuits: Sequence[Circuit]) -> phase2.Power
     power = max(phase2.power_for(circuit.r1cs) for circuit in circuits)
     with naming(path):
         powers = _interruptible(phase2.Powers, raw, power)
-        _interruptible(records.check_once, powers)
+        if not powers.hermez and not records.has_passed(powers.hash, bytes([power])):
+            _interruptible(powers.check)
+            records.note_passed(powers.hash, bytes([power]))
     return powers
+
+
+def _hashes(powers: phase2.Powers, circuit: Circuit, key: Key) -> tuple[bytes, ...]:
+    """The hashes of all that the verdict on a key depends on."""
+    return powers.hash, hashlib.sha256(circuit.r1cs).digest(), key.sha256
 
 
 def _key(folder: Path, of: Circuit, zkey: bytes, listed: tuple[phase2.Contribution, ...]) -> Key:
