@@ -1,6 +1,6 @@
 """The steps that the units of a machine on AWS run (enclave/aws/start, docs/nitro.md).
 
-    configure            writes the host's settings, and the secrets that they name
+    configure            writes the operator's folder, the host's settings, and their secrets
     after-node COMMAND   waits until the Bitcoin node has caught up, and then becomes COMMAND
     check                renews the secrets, and tells CloudWatch whether the machine could work
 
@@ -27,6 +27,11 @@ from grail.storage.private_files import private_folder, write_private
 FILES: Final = Path("/opt/grail/files")
 AUTHORITIES: Final = Path("/opt/grail/rds.pem")
 STATE: Final = Path("/var/lib/grail")
+UPLOADED: Final = STATE / "bucket" / "home"
+"""The operator's folder as the bucket has it. The host works in a copy."""
+HOME: Final = STATE / "home"
+CHANGING: Final = ("board", "wallet")
+"""The parts of that folder that a machine changes. The bucket's older state never replaces them."""
 SETTINGS: Final = STATE / "nitro.json"
 CREDENTIALS: Final = STATE / "secrets" / "credentials"
 PASSFILE: Final = STATE / "secrets" / "pgpass"
@@ -42,7 +47,7 @@ log = logging.getLogger("grail_host")
 
 
 def host_settings(stack: Mapping[str, str], zone: str, keys: Sequence[str]) -> dict[str, Any]:
-    """The file for `grail operator run --nitro`. `keys` are ARNs, the newest first."""
+    """The file for `grail operator run --settings`. `keys` are ARNs, the newest first."""
     newest, *earlier = (
         {
             "arn": arn,
@@ -52,7 +57,7 @@ def host_settings(stack: Mapping[str, str], zone: str, keys: Sequence[str]) -> d
         for arn in keys
     )
     own = {"url": "http://127.0.0.1:8332", "cookie": str(STATE / "node" / "cookie")}
-    other = {"url": stack["GRAIL_NODE_URL"], "cookie": str(STATE / "home" / "node.cookie")}
+    other = {"url": stack["GRAIL_NODE_URL"], "cookie": str(HOME / "node.cookie")}
     return {
         "socket": "vsock:16:5000",
         "calls": "vsock:16:5001",
@@ -91,17 +96,38 @@ def passfile_line(secret: str) -> str:
 
 
 def configure() -> None:
-    """Write the host's settings, the credentials and the password."""
+    """Write the operator's folder, the host's settings, the credentials and the password."""
     zone = _tool("ec2-metadata", "--quiet", "--availability-zone").strip()
     if not zone or " " in zone:  # the tool prints "not available", and succeeds
         raise Unavailable(f"ec2-metadata: got {zone!r}, expected the name of a zone")
     keys, listed = [os.environ["GRAIL_KEY"]], FILES / "kms-keys"
     if listed.exists():
         keys = listed_keys(listed.read_text("utf-8-sig", errors="replace"))
+    settings = host_settings(os.environ, zone, keys) | _more_settings(UPLOADED / "settings.json")
+    _copy_home()
     private_folder(CREDENTIALS.parent)
     _renew_credentials()
     _renew_password()
-    write_private(SETTINGS, json.dumps(host_settings(os.environ, zone, keys), indent=1).encode())
+    write_private(SETTINGS, json.dumps(settings, indent=1).encode())
+
+
+def _more_settings(path: Path) -> dict[str, Any]:
+    try:
+        found = json.loads(path.read_bytes()) if path.exists() else {}
+    except ValueError as exc:
+        raise InvalidInput(f"home/{path.name}: {exc}") from exc
+    if not isinstance(found, dict):
+        raise InvalidInput(f"home/{path.name}: got a {type(found).__name__}, expected an object")
+    return found
+
+
+def _copy_home() -> None:
+    for path in sorted(each for each in UPLOADED.rglob("*") if each.is_file()):
+        name, raw = path.relative_to(UPLOADED), path.read_bytes()
+        copy = HOME / name
+        if not (copy.exists() and (name.parts[0] in CHANGING or copy.read_bytes() == raw)):
+            copy.parent.mkdir(parents=True, exist_ok=True)  # private, by the umask of `start`
+            write_private(copy, raw, lasting=True)
 
 
 def after_node(command: Sequence[str]) -> None:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+import re
+import shlex
 import shutil
 import time
 from urllib.parse import parse_qs, urlsplit
 
 import httpx
 import pytest
-from aws_world import KEY, STORE, ZONE, Machine
+import typer
+from aws_world import KEY, ROOT, STORE, ZONE, Machine
 
 from grail.errors import InvalidInput, Unavailable
 from grail.node import node
@@ -17,6 +20,8 @@ from grail_enclave.nitro import CALLS, FRAMES
 from grail_enclave.system.sockets import Vsock, address
 from grail_host import aws_machine
 from grail_host.runtime.settings import read_settings
+from grail_operator.cli import verbs
+from grail_operator.folder import Folder
 
 UNITS = {"grail-node.service", "grail-host.service", "grail-enclave.service", "grail-check.timer"}
 FIRST_BOOT = "bash /cloud/user-data; cat /run/active"
@@ -65,6 +70,26 @@ def test_the_host_accepts_the_settings_of_a_first_boot(booted):
     assert {"-txindex=1", f"-rpcport={port}", f"-rpccookiefile={settings.node.cookie}"} <= {*unit}
 
 
+def parsed(command):
+    """The arguments of a line with `grail operator`, as the real command reads them."""
+    verb, *words = shlex.split(re.split("grail[ -]operator ", command)[1].partition(">")[0])
+    return typer.main.get_command(verbs).commands[verb].make_context(verb, words).params
+
+
+def test_the_hosts_unit_runs_the_operator_of_the_bucket(booted):
+    unit = (booted.folder / "etc/systemd/system/grail-host.service").read_text()
+    given = parsed(re.search(".*grail operator .*", unit)[0])
+    assert str(given["settings"]) == str(aws_machine.SETTINGS)
+    folder = Folder.open(booted.folder / str(given["home"])[1:])
+    assert folder.key().public == Folder.open(booted.bucket / "home").card().key
+
+
+def test_the_pages_commands_exist():
+    page = (ROOT / "docs/nitro.md").read_text().replace("\\\n", "")
+    lines = re.findall(r"^ +(?:sudo )?(grail[ -]operator .*?)(?: +#.*)?$", page, re.MULTILINE)
+    assert len([parsed(line) for line in lines]) >= 6
+
+
 def test_D8_only_the_hosts_user_can_read_secrets(booted):
     assert (booted.state / "home/card.key").exists()
     assert [path for path in booted.state.rglob("*") if path.stat().st_mode & 0o077] == []
@@ -81,6 +106,9 @@ def test_a_reboot_starts_everything_again_with_todays_secrets_and_keys(machine):
     newer = KEY.replace("1234abcd", "0000aaaa")
     (machine.bucket / "kms-keys").write_text(f"\ufeff{newer}\r\n{KEY}\r\n")
     machine.rotate("the-next-week", "second")
+    (machine.bucket / "home/settings.json").write_text('{"takeover_after": 9}')
+    (machine.bucket / "home/board").write_text("as uploaded")
+    (machine.state / "home/board").write_text("newer")
     for program in ("curl", "pip", "dnf"):  # a reboot needs nobody but AWS
         (machine.cloud / "down" / program).touch()
     done = machine.run(f"{REBOOT}; systemctl execute grail-enclave.service")
@@ -89,6 +117,9 @@ def test_a_reboot_starts_everything_again_with_todays_secrets_and_keys(machine):
     assert machine.calls()[-1] == "the enclave ended", "its unit lasts as long as the enclave"
     settings = settings_of(machine)
     assert [key.arn for key in (settings.key, *settings.earlier_keys)] == [newer, KEY]
+    assert settings.takeover_after == 9
+    assert (machine.state / "home/board").read_text() == "newer"
+    assert (machine.state / "home/card").read_text() == (machine.bucket / "home/card").read_text()
     assert (machine.state / "secrets/pgpass").read_text().endswith(":the-next-week\n")
     assert "second" in (machine.state / "secrets/credentials").read_text()
 
@@ -100,12 +131,11 @@ def test_the_allocator_refuses_a_file_without_its_first_line(machine):
     assert "missing memory reservation" in done.stderr
 
 
-@pytest.mark.parametrize("name", ["charter", "home/card.key"])
-def test_a_machine_starts_nothing_before_its_files_are_there(tmp_path, name):
+def test_a_machine_starts_nothing_before_its_files_are_there(tmp_path):
     machine = Machine(tmp_path)
-    (machine.bucket / name).unlink()
+    (machine.bucket / "home/charter").unlink()
     done = machine.run(FIRST_BOOT)
-    assert f"s3://ann-files/{name} is missing" in done.stderr
+    assert "s3://ann-files/home/charter is missing" in done.stderr
     assert done.stdout.split() == ["nitro-enclaves-allocator.service"]
     assert "Restart=on-failure" in (tmp_path / "etc/systemd/system/grail-start.service").read_text()
 

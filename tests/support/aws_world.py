@@ -6,6 +6,7 @@ folder. Each `Machine.run` gets an empty /run and ends all processes, as a reboo
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import io
 import json
@@ -20,6 +21,10 @@ from pathlib import Path
 
 import pytest
 import yaml
+
+from grail_devnet.image.eif_writer import image_file
+from grail_operator import setting_up
+from grail_operator.folder import Folder
 
 ROOT = Path(__file__).resolve().parents[2]
 AWS = ROOT / "enclave" / "aws"
@@ -93,14 +98,14 @@ class Machine:
         archive = _archive(f"bitcoin-{release}/bin", bitcoind)
         given = {"NodeSha256": hashlib.sha256(archive).hexdigest(), **parameters}
         user_data = properties("Machine")["LaunchTemplateData"]["UserData"]["Fn::Base64"]
-        public = "grail-enclave.eif", "grail_pro-1-py3.whl", "requirements.txt", "charter"
-        private = "card", "card.key", "tls.pem", "operator.json"
+        public = "grail_pro-1-py3.whl", "requirements.txt"
+        image = self.bucket / "grail-enclave.eif"
         files = {
             self.archive: archive,
             self.authorities: "certificates",
             self.bucket / "start": (AWS / "start").read_text(),
             **{self.bucket / name: name for name in public},
-            **{self.bucket / "home" / name: name for name in private},
+            image: image_file(b"kernel", "panic=30", (b"boots", b"application"), "x"),
             self.cloud / "user-data": resolved(user_data, **given),
             self.cloud / "zone": ZONE + "\n",
             self.cloud / "secret-arn": SECRET,
@@ -119,6 +124,9 @@ class Machine:
         for name in re.findall(r"^stand_(\S+)\(\)", STAND_INS.read_text(), re.MULTILINE):
             (folder / "sbin" / name).symlink_to("stand-ins")
         self.rotate(PASSWORD, "first")
+        wishes = setting_up.Wishes("ann", "https://ann.example.org", build=image, zones=[ZONE])
+        asyncio.run(setting_up.init(Folder(self.bucket / "home"), wishes))
+        (self.bucket / "home/charter").write_text("only the host reads it")
 
     def rotate(self, password, token):
         """Give the database's secret another password, and the role other credentials."""
@@ -139,7 +147,7 @@ class Machine:
 
     def _sandbox(self):
         command = [_bwrap(), "--unshare-all", "--die-with-parent", "--uid", "1000", "--gid", "1000"]
-        command += ["--cap-add", "CAP_NET_BIND_SERVICE", "--proc", "/proc", "--dev", "/dev"]
+        command += ["--proc", "/proc", "--dev", "/dev"]
         command += ["--tmpfs", "/run", "--tmpfs", "/tmp", "--chdir", "/", "--clearenv"]
         command += ["--setenv", "PATH", "/usr/local/sbin:/usr/bin:/bin"]
         for name in ("etc", "var", "opt", "cloud"):
