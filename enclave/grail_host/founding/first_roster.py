@@ -14,6 +14,7 @@ import hashlib
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final
@@ -112,10 +113,14 @@ class _Founders:
         return [s for s in self.statements if (s.keys, s.attempt) != now or not getattr(s, stage)]
 
     def stuck(self) -> Missing | None:
-        """Return the founders whose enclaves are bound to keys of which one is gone, or None."""
-        bound = (s for s in self.statements if s.keys != self.keys and (s.signature or s.restarted))
-        owners = owners_of(bound)
-        what = "a founder has a new key, and these enclaves cannot begin again with it"
+        """Return the founders whose enclaves cannot follow into the newest attempt, or None."""
+        owners = owners_of(
+            each
+            for each in self.statements
+            if (each.signature and (each.keys, each.attempt) != (self.keys, self.attempt))
+            or (each.restarted and each.keys != self.keys)
+        )
+        what = "a founder has a new key or has begun again, and these enclaves cannot follow"
         return Missing(what, owners, AFRESH, stuck=True) if owners else None
 
     def blame(self, wrong: Callable[[Statement], bool], message: str) -> None:
@@ -211,6 +216,13 @@ async def step(
     again. A call may be repeated after any error or restart. Raises `StatementInvalid`,
     `StartAfresh`, and the enclave's `Refused` or `Unavailable`.
     """
+    # Usually the enclave is where `own` says. Only if it refuses, or has nothing to do, ask it.
+    with suppress(GrailError):
+        founders = _Founders.of(configuration, [own, *others])
+        if founders is not None and own.keys == founders.keys and not founders.stuck():
+            made = await _go_on(enclave, founders, own)
+            if made != own:
+                return made
     status = await enclave.status()
     made = for_key(own, status.key)
     if made != own or own.founded or status.epoch is not None:
@@ -225,6 +237,12 @@ async def step(
         if own.keys and status.key not in seen and not own.restarted:
             return replace(own, restarted=True)  # to be stored before the enclave is asked again
         made = replace(own, unlinked=await unlinked(enclave, status.key, founders.keys, seen))
+    return await _go_on(enclave, founders, made)
+
+
+async def _go_on(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
+    """Take all steps that are possible now."""
+    made = own
     try:
         # A lost group key would mean a new attempt. So it is stored before the enclave signs.
         while not made.unlinked and made.group in (b"", own.group):
@@ -243,7 +261,7 @@ async def _advance(enclave: EnclaveClient, founders: _Founders, own: Statement) 
         # If others have dealt for these keys, this operator has lost its statement.
         dealt = any(each.parts and each.keys == founders.keys for each in founders.statements)
         return await _begin(enclave, founders, own, max(own.attempt + 1, founders.attempt + dealt))
-    if own.attempt < founders.attempt and not own.signature:
+    if own.attempt < founders.attempt:
         return await _begin(enclave, founders, own, founders.attempt)
     for needed, made, take in (
         ("first_signature", own.parts, _deal),

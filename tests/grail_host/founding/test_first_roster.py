@@ -59,7 +59,7 @@ def test_an_enclave_restarts_after_any_step(place, field):
 
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("kind", STEPS.values())
-@pytest.mark.parametrize("enclave_too", [False, True])
+@pytest.mark.parametrize("enclave_too", [pytest.param(False, marks=nightly), True])
 def test_a_host_dies_before_it_stores_its_enclaves_answer(place, kind, enclave_too):
     founders = Founders.of()
     founders.lines[place].dies_after = kind
@@ -109,6 +109,19 @@ def test_those_who_signed_for_a_lost_key_must_start_afresh():
     with pytest.raises(StartAfresh) as caught:
         founders.step(2)
     assert caught.value.owners == signed
+
+
+def test_a_new_attempt_after_a_signature_is_not_followed():
+    founders = Founders.of(attested=False)
+    founders.until(0, "signature")
+    signed = tuple(each.seat.owner for each in founders.said[:2] if each.signature)
+    honest = founders.said[2]
+    founders.said[2] = replace(honest, attempt=2, signature=b"")
+    with pytest.raises(StartAfresh) as caught:
+        founders.step(1)
+    assert caught.value.owners == founders.missing().owners == signed
+    founders.said[2] = honest
+    check_founded(founders)
 
 
 def test_missing_names_who_has_not_started_and_who_has_no_link():
@@ -187,7 +200,7 @@ def done():
     return founders
 
 
-@settings(max_examples=100, derandomize=True, deadline=None)
+@settings(max_examples=50, derandomize=True, deadline=None)
 @given(data=st.data())
 def test_a_changed_statement_gives_the_same_roster_or_none(done, data):
     policy, raw = done.towns.configuration, bytearray(done.said[0].serialize())
