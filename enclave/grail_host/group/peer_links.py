@@ -8,7 +8,6 @@ again.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import math
 import time
@@ -18,7 +17,7 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from typing import Any
 
-from grail.errors import GrailError, Unavailable
+from grail.errors import GrailError, Refused, Unavailable
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
 from grail.protocol.requests.link_frames import Sealed, Tick, carry_frame, read_messages
@@ -52,6 +51,11 @@ CARRY_SECONDS = 10.0
 """Timeout for one message and its answer."""
 LONELY = 30.0
 """Seconds without any link after which the host logs a warning."""
+BACK_OFF = 0.25
+"""After an enclave has refused a link, the pause before the next attempt, as a part of the time
+since the first refusal. So a short refusal, as while a network starts, causes almost no delay."""
+LONGEST_BACK_OFF = 30.0
+"""Maximum number of seconds of that pause."""
 MOST = 16
 """Maximum number of messages that a link carries between two ticks. As many may wait in its queue.
 Two enclaves usually exchange four messages, or a few more while one fetches old member lists."""
@@ -79,6 +83,15 @@ class Line:
     busy: bool = False
 
 
+@dataclass(slots=True)
+class _Failure:
+    """Since when no link to a host has opened, when to try again, and the last logged error."""
+
+    since: float
+    retry_at: float = 0.0
+    said: str = ""
+
+
 class Carrier:
     """Opens the links of one enclave, and carries their messages.
 
@@ -100,6 +113,9 @@ class Carrier:
         self._lines: dict[Host, Line] = {}
         """By host with its token, and not by URL: a dishonest member may claim another's URL."""
         self._dialling: set[Host] = set()
+        self._failures: dict[Host, _Failure] = {}
+        self._failed_under: object = None
+        """The keys of the peers and the newest roster. When they change, all back-offs end."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._sealing = asyncio.Lock()
         self._wait, self._alive = HURRY, 0
@@ -120,6 +136,7 @@ class Carrier:
         """Open links and carry messages. Returns the seconds until the next call."""
         begun = time.monotonic()
         transport = await self._connected()
+        await self._end_back_offs()
         await self._together(self._dial(transport, place) for place in self._undialled())
         async with self._sealing:
             try:
@@ -190,7 +207,9 @@ class Carrier:
     async def _connected(self) -> Transport:
         """A transport to all hosts. It is opened again when operators have joined or left."""
         hosts = self._peers.renew()
-        if self._key is None:  # if the enclave is not up yet, fail once here, not for each link
+        # If the enclave is not up yet, fail once here, not for each link. Where keys decide who
+        # dials, ask each time: an enclave without a seat gets a new key when it restarts.
+        if self._key is None or not all(host.url.startswith(LOCAL) for host in hosts):
             self._key = (await self._enclave.status()).key
         if self._transport is None or hosts != self._hosts:
             await self._hang_up()
@@ -217,11 +236,39 @@ class Carrier:
         self._rested |= self._wait == PAUSE
         return self._wait
 
+    async def _end_back_offs(self) -> None:
+        """Try refused links again at once if the peers or the roster have changed."""
+        if not self._failures:
+            self._failed_under = None
+            return
+        seats = (await self._enclave.status()).seats
+        under = self._key, [(host, host.key) for host in self._hosts], seats and seats[-1].keys
+        if self._failed_under not in (None, under):
+            self._failures.clear()
+        self._failed_under = under
+
+    def _failed(self, host: Host, error: Exception) -> None:
+        """Back off if an enclave has refused, since each attempt costs two attestations.
+
+        An error is logged once. A host that does not answer may still be starting, so that is
+        logged only after `LONELY` seconds.
+        """
+        now = time.monotonic()
+        failure = self._failures.setdefault(host, _Failure(now))
+        lasted, said = now - failure.since, str(error) or "no answer in time"
+        if isinstance(error, Refused):
+            failure.retry_at = now + min(LONGEST_BACK_OFF, BACK_OFF * lasted)
+        if said != failure.said and (isinstance(error, Refused) or lasted > LONELY):
+            failure.said = said
+            log.info("link to %s: %s", host.url, said)
+
     def _undialled(self) -> list[int]:
         urls = {host.url for host in self._hosts}
         is_one_machine = self._own in urls and all(url.startswith(LOCAL) for url in urls)
 
         def dials(host: Host) -> bool:
+            if host in self._failures and time.monotonic() < self._failures[host].retry_at:
+                return False
             if is_one_machine:
                 return host.url < self._own
             if host.url == self._own:
@@ -239,16 +286,27 @@ class Carrier:
         self._dialling.add(host)
         try:
             begun = Sealed.from_fields((await self._enclave.ask(Frame(frames.LINK_DIAL))).unwrap())
-            with contextlib.suppress(GrailError, TimeoutError):
+            try:
                 frame = Frame(frames.LINK_ANSWER, begun.messages[0])
                 answered = Sealed.from_fields(await self._asked(transport, place, frame))
                 # From now on, the enclave may hand out messages for this link at any tick.
                 line = self._lines[host] = Line(begun.number, answered.number, busy=True)
-                await self._bring(transport, place, line, answered.messages)
+                await self._carry(transport, place, line, answered.messages)
+            except (GrailError, TimeoutError) as exc:
+                self._failed(host, exc)
+            else:
+                self._failures.pop(host, None)
         finally:
             self._dialling.discard(host)
 
-    async def _bring(
+    async def _bring(self, transport: Transport, place: int, line: Line) -> None:
+        url = self._hosts[place].url
+        try:
+            await self._carry(transport, place, line)
+        except (GrailError, TimeoutError) as exc:
+            log.info("link to %s: %s", url, exc)
+
+    async def _carry(
         self, transport: Transport, place: int, line: Line, back: Sequence[bytes] = ()
     ) -> None:
         """Carry the waiting messages of a link, and the answers to them, until none is left."""
@@ -264,8 +322,6 @@ class Carrier:
                 answer = await self._asked(transport, place, frame)
                 await self._taken(line, read_messages(answer))
             whole = True
-        except (GrailError, TimeoutError) as exc:
-            log.info("link to %s: %s", host.url, exc)
         finally:
             line.busy = False
             if not whole:  # the other enclave cannot decrypt any later message

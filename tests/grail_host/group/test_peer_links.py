@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from itertools import count
+from itertools import count, pairwise
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from grail.errors import Unavailable
+from grail.errors import Refused, Unavailable
 from grail.native import NoiseSession
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame, Reply
@@ -288,3 +288,54 @@ def test_messages_go_over_in_the_order_in_which_they_were_sealed(
     asyncio.run(asyncio.wait_for(main(), 20))
     assert sorted(heard) == [b"give"] * 3 + [b"have"] * 3
     assert tuple(made._lines) == made._hosts[:1]
+
+
+@pytest.mark.parametrize("error", [Refused("NotMember", "no seat"), Unavailable("down")], ids=repr)
+def test_only_a_refused_link_is_tried_ever_less_often_and_each_error_is_logged_once(
+    monkeypatch, caplog, error
+) -> None:
+    """A former member stays a peer for the handover, but enclaves open no link to it."""
+    now, tried, roster = [0.0], [], Mock(keys=("old",))
+    monkeypatch.setattr("grail_host.group.peer_links.time", Mock(monotonic=lambda: now[0]))
+    caplog.set_level("INFO", "grail_host")
+
+    class Own:
+        async def status(self) -> Any:
+            return Mock(seats=[roster])
+
+        async def ask(self, frame: Frame) -> Reply:
+            if frame.kind == frames.LINK_CARRY:
+                raise error
+            made = ticked(4) if frame.kind == frames.TICK else Sealed(1, (b"hello",))
+            return Reply(made.fields())
+
+    class Former:
+        async def ask(self, *_: object) -> Reply:
+            tried.append(now[0])
+            return Reply(Sealed(1, (b"hello",)).fields())
+
+    made = linked(Own(), Former(), PEERS[:1])
+    made._lines.clear()
+
+    async def main() -> None:
+        for now[0] in range(300):
+            await made.look()
+        pauses = [later - earlier for earlier, later in pairwise(tried)]
+        assert pauses[:4] == [1] * 4
+        assert max(pauses) == pauses[-1] == (30 if isinstance(error, Refused) else 1)
+        assert sum("link to http" in record.message for record in caplog.records) == 1
+        tried.clear()
+        roster.keys = ("new",)
+        await made.look()
+        assert tried
+
+    asyncio.run(main())
+
+
+def test_R8_a_host_dials_by_the_new_key_of_its_restarted_enclave() -> None:
+    before, peer, after = (XOnlyKey(bytes([n]) * 32) for n in (1, 2, 3))
+    own = Mock(status=AsyncMock(side_effect=[Mock(key=before), Mock(key=after)]))
+    made = Carrier(own, Peers([Host("https://bob.invalid", "", peer)]), "https://127.0.0.1:1")
+    for dialled in ([], [0]):
+        asyncio.run(made._connected())
+        assert made._undialled() == dialled
