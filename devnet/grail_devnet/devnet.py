@@ -119,6 +119,7 @@ class Devnet(Renderable):
         block_time: float | None = None,
         node: str | None = None,
         cookie: Path | str | None = None,
+        wallet: Path | str | None = None,
     ) -> None:
         """Start a network, and return when it can sign.
 
@@ -132,6 +133,7 @@ class Devnet(Renderable):
         - `block_time`: mine a block at this interval in seconds.
         - `node`, `cookie`: the URL of your own regtest node, and the file with its cookie or with
           USER:PASSWORD. The devnet mines blocks there, but never stops or rewinds the node.
+        - `wallet`: with `node`, the file of a key that pays. The devnet then waits for your blocks.
         - `daemon`: this process only runs the network, so `down()` may end the process, too.
         - `successor_vk`: has no effect any more.
 
@@ -150,8 +152,8 @@ class Devnet(Renderable):
             clear_unnamed(networks_folder())
         name = name or f"py-{os.getpid()}-{secrets.token_hex(3)}"
         path = folder or folder_of(name)
-        theirs = UsersNode.of(
-            node, cookie, path, node_port=node_port, bitcoind=bitcoind, containers=containers
+        theirs = UsersNode(node, cookie, wallet).checked(
+            path, block_time, node_port=node_port, bitcoind=bitcoind, containers=containers
         )
         plan = Plan(operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, theirs)
         if kept := saved_states.set_aside(path):

@@ -430,9 +430,10 @@ class RosterChange:
 
     async def _fund(self, payer: Account, coins: int) -> None:
         """Pay the account a confirmed coin for each transaction that it will send."""
-        reserved = self.configuration.network.grail_outpoint
-        faucet = Faucet.open(self.node, self.folder.path, reserved)
-        await faucet.pay([(payer.address, COIN)] * coins)
+        await self._faucet().pay([(payer.address, COIN)] * coins)
+
+    def _faucet(self) -> Faucet:
+        return Faucet.open(self.node, self.folder.path, self.configuration.network.grail_outpoint)
 
     async def has_key(self) -> None:
         """Return when the members of the newest roster on the chain have their shares of the key.
@@ -521,7 +522,8 @@ class RosterChange:
         self.progress(f"roster of epoch {roster.epoch}")
         await self._fund(payer, 1)
         spell = await publish_roster(session, payer, roster)
-        await session.mine(session.network.k)
+        await self._faucet().confirm(spell.txid, session.network.k)
+        await session.refresh()
         self.progress(f"the spell is {session.network.k} blocks deep")
         both = self._up({*ruling.keys, *roster.keys})
         await self._on_record(both, roster.epoch, [ruling, roster])

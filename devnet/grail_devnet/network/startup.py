@@ -159,7 +159,7 @@ class Started:
     async def _start_node(self, node: Node, port: int) -> Path | None:
         """Start bitcoind, and return its path. The user's node is only examined."""
         if self.plan.node is not None:
-            await users_node.check(node)
+            await self.plan.node.check(node)
             return None
         binary = self.plan.bitcoind
         if binary is None:
@@ -202,6 +202,9 @@ class Started:
             await bitcoind_process.wait_until_up(node, self.backend)
             await bitcoind_process.check_fit(node, binary)
         self.progress("coins")
+        if self.plan.node is not None and self.plan.node.wallet is not None:
+            self.progress("waiting for your node's miner: the start takes 7 blocks")
+            return users_node.paying_faucet(node, self.folder.path, self.plan.node.wallet)
         return await users_node.new_faucet(node, self.folder.path, self.progress)
 
     async def _operators(self, node: Node, ports: list[int], launcher: Launcher) -> list[Status]:

@@ -13,7 +13,7 @@ from grail.bitcoin.network import REGTEST, SIGNET, Chain
 from grail.bitcoin.script import dust_limit, op_return
 from grail.bitcoin.spv import Header, PinnedHeader
 from grail.bitcoin.tx import Tx, TxIn
-from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit, Unavailable
+from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit, Refused, Unavailable
 from grail.node.node import NOT_FOUND, WARMING_UP, Node
 from grail.node.rpc_answer import Fields
 from grail.storage.private_files import write_private
@@ -24,6 +24,11 @@ CHAINS = {chain.name: chain for chain in (REGTEST, SIGNET)}
 
 MARKER = "own-node"
 """An empty file in a network's folder. It says that the node is the user's, and no devnet's."""
+
+NO_MINING = "no-mining"
+"""An empty file in a devnet's folder. It says that a wallet pays, and that others mine."""
+
+MINE_YOURSELF = "mine on your node: bitcoin-cli -regtest generatetoaddress 1 ADDRESS"
 
 OLDEST = 30
 """Oldest suitable version of Bitcoin Core. Older ones relay no OP_RETURN above 83 bytes."""
@@ -219,6 +224,16 @@ async def _is_refused(node: Node, *outputs: TxOut) -> bool:
 def is_on_own_node(folder: Path) -> bool:
     """Whether the network of this folder uses a node that must not be stopped or rewound."""
     return (folder / MARKER).exists()
+
+
+def check_may_mine(folder: Path) -> None:
+    """Raise `Refused` MiningOff if the devnet of this folder leaves the blocks to others."""
+    if (folder / NO_MINING).exists():
+        raise Refused(
+            "MiningOff",
+            "this devnet was started with --wallet, so it mines no blocks",
+            hint=MINE_YOURSELF,
+        )
 
 
 def keep_login(url: str, cookie: Path | str | None, file: Path) -> tuple[str, Path]:

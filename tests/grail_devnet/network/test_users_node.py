@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import threading
 from collections.abc import Iterator
 
 import psutil
@@ -10,9 +11,11 @@ import pytest
 from own_bitcoind import OwnBitcoind
 from shell import grail, told
 
+from grail.bitcoin.network import REGTEST
 from grail.connection.connection import connect
-from grail.errors import InvalidInput, NodeUnfit, NotOnThisNetwork
+from grail.errors import InvalidInput, NodeUnfit, NotOnThisNetwork, Refused
 from grail.storage.network_file import folder_of, networks_folder
+from grail.wallet.account import Account
 from grail_devnet.devnet import Devnet
 from grail_devnet.network import users_node
 
@@ -95,6 +98,40 @@ def test_a_devnet_continues_on_the_same_chain_only(theirs) -> None:
         Devnet(operators=2, quorum=2, node=theirs.url, cookie=theirs.cookie)
 
 
+@pytest.mark.nightly
+def test_with_a_wallet_the_devnet_mines_no_block(theirs, tmp_path) -> None:
+    file, ended = tmp_path / "payer.json", threading.Event()
+    options = {"node": theirs.url, "cookie": theirs.cookie, "wallet": file}
+    with pytest.raises(InvalidInput) as caught:
+        Devnet(**options)
+    payer = Account.load(file, REGTEST)
+    assert payer.address in caught.value.hint
+    theirs.node.generatetoaddress(1, payer.address)
+    mined = theirs.node.generatetodescriptor(100, b"\x6a")
+
+    def mine() -> None:
+        while not ended.wait(1):
+            mined.extend(theirs.node.generatetodescriptor(1, b"\x6a"))
+
+    (miner := threading.Thread(target=mine)).start()
+    try:
+        with Devnet(operators=4, quorum=3, **options) as devnet, connect(devnet.file) as net:
+            for call in (net.mine, devnet.mine):
+                with pytest.raises(Refused, match="--wallet"):
+                    call()
+            alice = net.wallet("alice")
+            net.wait(net.faucet(alice, 2_000_000))
+            deposit = alice.deposit(1_000_000)
+            net.wait(deposit.txid, 6)
+            alice.peg_in(deposit)
+            assert devnet.change_roster(add=1, remove=["operator-01"]).epoch == 1
+    finally:
+        ended.set()
+        miner.join()
+    assert theirs.node.hashes(322, theirs.node.getblockcount()) == mined
+    assert Account.load(file, REGTEST).address == payer.address
+
+
 def test_an_unfit_node_is_refused_with_every_option_that_it_lacks(tmp_path) -> None:
     options = ["-txindex=0", "-prune=1", "-blocksonly", "-datacarriersize=83", "-dustrelayfee=0.01"]
     with OwnBitcoind(tmp_path / "theirs", options=options) as theirs:
@@ -108,7 +145,13 @@ def test_an_unfit_node_is_refused_with_every_option_that_it_lacks(tmp_path) -> N
 
 @pytest.mark.parametrize(
     "options",
-    [{"node": None}, {"node_port": 1}, {"containers": True}, {"cookie": None}],
+    [
+        {"node": None},
+        {"node_port": 1},
+        {"containers": True},
+        {"cookie": None},
+        {"wallet": "w", "block_time": 2},
+    ],
     ids=str,
 )
 def test_options_that_do_not_go_with_a_node_are_refused(options, tmp_path) -> None:
