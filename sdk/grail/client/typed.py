@@ -8,6 +8,7 @@ app. `grail/__init__.py` exports these names to type checkers only. No program r
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from os import PathLike
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -81,6 +82,8 @@ if TYPE_CHECKING:
         height: Any
         network: Any
         history: Any
+        proving_keys: Any
+        send_keys: Any
         actions: Any
         positions: Any
         fields: Any
@@ -129,6 +132,7 @@ if TYPE_CHECKING:
             name: str | None = None,
             fee_limit: int | None = None,
             once: str | None = None,
+            keys: str | PathLike[str] | None = None,
             **parameters: object,
         ) -> A: ...
         @overload
@@ -139,6 +143,8 @@ if TYPE_CHECKING:
         def __call__(self, app: type[A], /, *, fee_limit: int | None, **more: object) -> A: ...
         @overload
         def __call__(self, app: type[A], /, *, once: str | None, **more: object) -> A: ...
+        @overload
+        def __call__(self, app: type[A], /, *, keys: str | PathLike[str], **more: object) -> A: ...
         @overload
         def __call__(self, app: type[S], /, **more: object) -> S: ...
         @overload

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from pathlib import Path
 from typing import Annotated, Any
 
 import typer
@@ -44,6 +45,11 @@ PreviewFirst = Annotated[
     ),
 ]
 
+Keys = Annotated[
+    Path | None,
+    typer.Option(metavar="FOLDER", help="The app's keys from a ceremony, made by `grail keys`."),
+]
+
 verbs = typer.Typer(name="app", help="Apps that are written as one class.", no_args_is_help=True)
 
 
@@ -59,6 +65,7 @@ def deploy(
             metavar="NAME", help="A name for the app, and for its token, on this machine."
         ),
     ] = None,
+    keys: Keys = None,
     fee_limit: FeeLimit = None,
     once: Once = None,
     network: Network = None,
@@ -78,7 +85,7 @@ def deploy(
                 named[shape.name] = entries(shape, str(named[shape.name]))
         app: Any = found
         deployed = net.existing(wallet).deploy(
-            app(**named), name=name, fee_limit=fee_limit, once=once
+            app(**named), name=name, fee_limit=fee_limit, once=once, keys=keys
         )
         said = {"app": deployed.name, "contract": str(deployed.contract)}
     emit(said, as_json=as_json, text=f"{said['app']}: {said['contract']}")
@@ -197,3 +204,25 @@ def show_app(which: AppName, *, network: Network = None, as_json: Json = False) 
     maps = [str(state.fields[shape.name]) for shape in found.inner.description.maps]
     parts = [str(state), *maps, *([str(positions)] if positions else []), "\n".join(about)]
     emit(value, as_json=as_json, text="\n\n".join(parts))
+
+
+@verbs.command("keys", epilog=example("app keys JAR", READING))
+def show_keys(
+    which: AppName,
+    *,
+    send: Annotated[
+        bool, typer.Option("--send", help="Give the keys to the operators' hosts that lack them.")
+    ] = False,
+    keys: Keys = None,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Who made an app's proving keys; or send them to the hosts again."""
+    from grail.client.keys.deployed import proving_keys, send_keys
+
+    if keys is not None and not send:
+        raise InvalidInput("--keys names the files for --send", hint="add --send")
+    with opened(network) as net:
+        app, call = net.app(which).inner, net.portal.call
+        found = call(send_keys, app, keys) if send else call(proving_keys, app)
+    emit(found.as_dict(), as_json=as_json, text=str(found))

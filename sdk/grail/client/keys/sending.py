@@ -36,6 +36,11 @@ class SentKeys(Table):
         """The number of hosts that have all keys."""
         return sum(said == HAS_THEM for said in self.hosts.values())
 
+    @property
+    def faults(self) -> str:
+        """The hosts that lack a key, each with the reason, as one line."""
+        return "; ".join(f"{name}: {said}" for name, said in self.hosts.items() if said != HAS_THEM)
+
     def as_dict(self) -> dict[str, object]:
         """Plain values, ready for JSON."""
         return {"app": self.app, "kept": self.kept, "hosts": dict(self.hosts)}

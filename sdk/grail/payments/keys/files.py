@@ -7,15 +7,18 @@ from collections.abc import Iterable
 import anyio
 
 from grail.contract.compiler import CompiledApp
+from grail.display import notebook
 from grail.draft.assembled import Act
-from grail.errors import Unavailable
+from grail.errors import DecodeError, Unavailable, one_line
 from grail.payments.send_context import SendContext
 from grail.protocol.requests.files import MAX_FILE
 from grail.quorum import files
+from grail.zk import phase2
 
 DROPPED_HINT = (
-    "if hosts are down, try again later. If they have dropped the key, the app's author or any "
-    "user who has it can send it again: `grail app keys APP --send`"
+    "if hosts are down, try again later. If they have dropped the key, anybody who has it can send "
+    "it again: app.send_keys(), or `grail app keys APP --send`. The keys of zkBTC, tokens and "
+    "pools are the operators' to serve"
 )
 
 
@@ -34,7 +37,15 @@ async def load_one(
     """Load one action's proving key. See `load`."""
     circuit = app.circuits[action]
     if circuit.key_file is not None and not circuit.is_loaded:
-        raw = await read(session, app, action, shown=shown)
+        raw = await anyio.to_thread.run_sync(circuit.key_file.find)
+        if raw is None:
+            raw = await _fetch(session, app, action, shown=shown)
+            if shown:
+                names = ", ".join(await anyio.to_thread.run_sync(contributors, raw))[:300]
+                notebook.note(
+                    f"{app.name}.{action}: its proving key lists these contributors, who together "
+                    f"could forge proofs: {names or 'none'}"
+                )
         await anyio.to_thread.run_sync(circuit.load, raw)
 
 
@@ -44,6 +55,24 @@ async def read(session: SendContext, app: CompiledApp, action: str, *, shown: bo
     assert circuit.key_file is not None  # keys from the seed have no file
     if (raw := await anyio.to_thread.run_sync(circuit.key_file.find)) is not None:
         return raw
+    return await _fetch(session, app, action, shown=shown)
+
+
+def contributors(zkey: bytes) -> tuple[str, ...]:
+    """Return the names that a `.zkey` lists, as printable text. Nothing vouches for them."""
+    try:
+        listed = phase2.contributions(zkey)
+    except DecodeError:
+        return ()
+    return tuple(
+        one_line(each.name or "(no name)") + " (a public beacon)" * (each.beacon is not None)
+        for each in listed
+    )
+
+
+async def _fetch(session: SendContext, app: CompiledApp, action: str, *, shown: bool) -> bytes:
+    circuit = app.circuits[action]
+    assert circuit.key_file is not None
     # A key has 320 bytes for each wire, 64 for each row of a domain that is less than twice the
     # constraints, 44 for each term (36 in the constraint system), and its list of contributions.
     most = 320 * circuit.wires + 128 * circuit.constraints + 2 * len(circuit.r1cs) + 4_000_000

@@ -1,0 +1,69 @@
+"""Gives an app the keys in a ceremony's folder, after it has verified them."""
+
+from __future__ import annotations
+
+from os import PathLike
+from pathlib import Path
+
+from grail.contract.ceremony.folder import verify
+from grail.contract.compiler import CompiledApp
+from grail.contract.keys.zkeys import with_zkeys, zkey_hashes
+from grail.display import notebook
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput, TooLarge, WrongArguments
+from grail.protocol.requests.files import MAX_FILE
+from grail.storage.hashed_files import HashedFiles
+
+
+def path_of(keys: object) -> Path:
+    """Return the path of a folder as the user gave it. Raises `WrongArguments`."""
+    if not isinstance(keys, str | PathLike) or not str(keys).strip():
+        raise WrongArguments(
+            f"keys: got {as_given(keys, 60)}, expected the path of a folder",
+            hint='give the folder that `grail keys new` made: keys="keys/"',
+        )
+    return Path(keys).expanduser()
+
+
+def with_folder(app: CompiledApp, folder: Path, *, shown: bool) -> CompiledApp:
+    """Verify a folder, and return the app with its keys.
+
+    The bundle is marked `single_party` unless each key has two private contributions. Raises
+    `CeremonyInvalid`, `InvalidInput`, and `TooLarge` for a key that no host would take.
+    """
+    verified = verify(folder, [app], progress=shown)
+    keys = verified.of(app.name)
+    zkeys = {action: key.read() for action, key in keys.items()}
+    for action, raw in zkeys.items():
+        if len(raw) > MAX_FILE:
+            raise TooLarge(
+                f"{keys[action].path}: got {len(raw):,} bytes, expected at most {MAX_FILE:,}",
+                hint="hosts do not serve larger keys: split the action into smaller ones",
+            )
+    parties = min(sum(each.beacon is None for each in key.contributions) for key in keys.values())
+    if shown:
+        notebook.note(str(verified))
+    return with_zkeys(app, zkeys, verified.ptau_sha256, single_party=parties < 2)
+
+
+def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
+    """Return the files in a folder that a deployed app's bundle names, by action.
+
+    Their hashes show that they are the right ones. Raises `InvalidInput` if one is missing.
+    """
+    hashes, found = zkey_hashes(app.bundle), HashedFiles()
+    for path in (*folder.glob("*.zkey"), *folder.glob("*/*.zkey")):
+        try:
+            if path.is_file() and path.stat().st_size <= MAX_FILE:
+                digest = found.put(path.read_bytes())
+                if digest not in hashes.values():
+                    found.remove(digest)
+        except OSError as exc:
+            raise InvalidInput(f"{path}: cannot be read: {exc.strerror}") from exc
+    zkeys = {action: raw for action, digest in hashes.items() if (raw := found.get(digest))}
+    if missing := sorted(hashes.keys() - zkeys.keys()):
+        raise InvalidInput(
+            f"{folder}: it lacks the keys of {', '.join(missing)} that {app.name} was deployed with",
+            hint="give the folder as it was at the deploy: a later contribution changes its keys",
+        )
+    return zkeys
