@@ -84,8 +84,9 @@ def deploy(
             if shape.name in named:
                 named[shape.name] = entries(shape, str(named[shape.name]))
         app: Any = found
+        options = {} if keys is None else {"keys": keys}
         deployed = net.existing(wallet).deploy(
-            app(**named), name=name, fee_limit=fee_limit, once=once, keys=keys
+            app(**named), name=name, fee_limit=fee_limit, once=once, **options
         )
         said = {"app": deployed.name, "contract": str(deployed.contract)}
     emit(said, as_json=as_json, text=f"{said['app']}: {said['contract']}")

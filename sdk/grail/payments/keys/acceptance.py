@@ -51,12 +51,15 @@ def hides_public_seed(app: CompiledApp) -> bool:
 
 
 def check_app(session: SendContext, app: CompiledApp, tokens: Iterable[Contract] = ()) -> None:
-    """Raise `KeysRefused` unless the network accepts the keys of an app and of its `tokens`."""
+    """Raise `KeysRefused` unless the network accepts the keys of an app and of its `tokens`.
+
+    Operators also look at zkBTC's keys in every transaction.
+    """
     if accepts_single_party(session.configuration):
         return
     if rule := PUBLIC_SEED if hides_public_seed(app) else _rule(app.bundle):
         raise _refusal(rule, app.name)
-    _check_contracts(session, tokens)
+    _check_contracts(session, (*tokens, session.ledger.record.zkbtc))
 
 
 def check_transaction(session: SendContext, built: Assembled) -> None:
