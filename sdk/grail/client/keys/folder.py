@@ -63,7 +63,7 @@ def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
     zkeys = {action: raw for action, digest in hashes.items() if (raw := found.get(digest))}
     if missing := sorted(hashes.keys() - zkeys.keys()):
         raise InvalidInput(
-            f"{folder}: it lacks the keys of {', '.join(missing)} that {app.name} was deployed with",
+            f"{folder}: it lacks the keys of {', '.join(missing)} that {app.name} has on chain",
             hint="give the folder as it was at the deploy: a later contribution changes its keys",
         )
     return zkeys
