@@ -17,7 +17,7 @@ TREES = {
             *("../README", "quickstart", "wallets", "containers"),
             *("apps", "from-solidity", "../examples/apps/README"),
             *("calls", "maps", "privacy", "together"),
-            *("testing", "networks", "audit", "safe-apps", "batch"),
+            *("testing", "networks", "own-node", "audit", "safe-apps", "batch"),
             *("page", "api"),
             "notebooks",
             "keystore",
