@@ -10,7 +10,6 @@ from typing import Any, Final
 
 from grail.calls.sync_calls import StaysHere
 from grail.errors import NotOnThisNetwork
-from grail.payments.joined import fit_hint as fit_hint  # noqa: PLC0414
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
