@@ -18,6 +18,7 @@ from grail.client.wallet import AsyncWallet
 from grail.compat.first_pool import ADD, CREATE, POOL, REMOVE, SWAP, FirstPool
 from grail.contract.call import DEPLOY
 from grail.contract.compiler import CompiledApp, Private, compile_app
+from grail.contract.keys.zkeys import rekeyed
 from grail.contract.pooled_compiler import describe
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
@@ -206,7 +207,9 @@ def compiled(app: CompiledApp | Bundle) -> CompiledApp:
     """The circuits of `session.apps.pool` or `first_pool`, which are only bundles today."""
     if isinstance(app, CompiledApp):
         return app
-    return compile_app(FirstPool) if app.vk == quotes.first_pool().vk else describe(Pool).compiled
+    if app.vk == quotes.first_pool().vk:
+        return compile_app(FirstPool)
+    return rekeyed(describe(Pool).compiled, app)
 
 
 def draft_create(

@@ -9,6 +9,7 @@ from unittest.mock import patch
 
 import pytest
 from ceremony_keys import Till, held, strict
+from shell import grail as shell
 from shell import told
 
 import grail
@@ -37,8 +38,6 @@ from grail.protocol.charms.bundle import Bundle, Setup
 from grail.storage import hashed_files
 from grail.storage.hashed_files import user_files
 
-pytestmark = pytest.mark.devnet
-
 
 @pytest.fixture(scope="module")
 def home(tmp_path_factory):
@@ -65,7 +64,8 @@ def deployed(keys):
 
 
 @pytest.fixture
-def net(deployed):
+def net(deployed, monkeypatch):
+    monkeypatch.setattr(joining, "named", lambda _name: nullcontext(deployed))
     with deployed.undo():
         yield deployed
 
@@ -107,8 +107,7 @@ def test_a_stranger_fetches_only_the_key_that_he_needs(net, home, written_as):
     assert list(user_files().sizes()) == [zkey_hashes(bundle)["put"]]
 
 
-def test_a_key_that_hosts_have_dropped_is_sent_again(net, home, keys, monkeypatch):
-    monkeypatch.setattr(joining, "named", lambda _name: nullcontext(net))
+def test_a_key_that_hosts_have_dropped_is_sent_again(net, home, keys):
     store = net.network.operators.files.keys
     for digest in store.sizes():
         store.remove(digest)
@@ -132,6 +131,8 @@ def test_Z9_a_folder_is_verified_before_the_deploy(net, keys, tmp_path):
     first.write_bytes(second.read_bytes())
     with pytest.raises(CeremonyInvalid):
         net.wallet("alice").deploy(Till, keys=copy)
+    assert shell("app", "deploy", "ceremony_keys:Till", "--keys", str(copy), "-w", "bob").returncode
+    assert told("app", "deploy", "ceremony_keys:Till", "--keys", str(keys), "-w", "bob")["contract"]
     with pytest.raises(WrongArguments):
         net.wallet("alice").deploy(Till, keys=True)
 
@@ -269,6 +270,27 @@ class Locksmith(grail.PooledApp):
 def test_an_app_s_own_field_called_keys_stays_its_own():
     with grail.local(1, 1, proofs=False) as net:
         assert net.wallet("alice").deploy(Locksmith, keys=3).state.keys == 3
+
+
+class Guests(grail.PooledApp):
+    invited: grail.Set[grail.Owner]
+    came: U64 = 0
+
+    @action
+    def come(self, tx):
+        tx.require(tx.sender in self.invited, "not invited")
+        self.came += 1
+
+
+@pytest.mark.nightly
+def test_an_app_with_first_entries_opens_with_its_class(net, home, tmp_path):
+    keys, bob = held([describe(Guests).compiled], tmp_path, "ann", "bob"), net.wallet("bob")
+    contract = net.wallet("alice").deploy(Guests, invited=[bob], keys=keys).contract
+    net.mine()
+    as_a_stranger(home)
+    app = net.app(str(contract), Guests)
+    bob.use(app.come())
+    assert app.state.came == 1
 
 
 @pytest.mark.nightly
