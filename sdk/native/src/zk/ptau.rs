@@ -11,8 +11,7 @@ use ark_ec::AffineRepr;
 use ark_ff::{AdditiveGroup, Field};
 use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
 
-use super::field;
-use super::montgomery::{g1, g2, g2_in_subgroup, list, modulus, reduced, G1_SIZE, G2_SIZE};
+use super::montgomery::{g1, g2, g2_in_subgroup, list, modulus, written, G1_SIZE, G2_SIZE};
 use super::r1cs::MAX_CONSTRAINTS;
 use super::reader::{required, Reader};
 use super::scalars::Endomorphism;
@@ -48,8 +47,8 @@ pub struct Ptau {
     beta_g1: Vec<G1Affine>,
     beta_g2: G2Affine,
     lagrange: Option<Lagrange>,
-    /// The bytes after the last power that was read, as a point. It may be on no curve.
-    after_powers: G1Affine,
+    /// The 64 bytes after the last power that was read.
+    after_powers: Vec<u8>,
 }
 
 /// The points for a domain of n rows.
@@ -66,9 +65,8 @@ pub struct Basis<'a> {
     pub twice: &'a [G1Affine],
     /// The first 2 n - 1 powers of tau.
     pub powers: &'a [G1Affine],
-    /// What follows these powers in the file. snarkjs hashes it as a point, even where the section
-    /// has ended.
-    pub next_power: G1Affine,
+    /// The 64 bytes that follow these powers in the file, even where their section has ended.
+    pub after_powers: Vec<u8>,
     /// Alpha in G1.
     pub alpha: G1Affine,
     /// Beta in G1.
@@ -130,7 +128,7 @@ impl Ptau {
             g2s(part(3, sizes, G2_SIZE)?)?,
         );
         let end = powers.as_ptr_range().end.addr() - raw.as_ptr().addr();
-        let [x, y] = [end, end + field::SIZE].map(|at| reduced(raw.get(at..).unwrap_or_default()));
+        let after_powers = raw.iter().skip(end).take(G1_SIZE).copied().collect();
         let mut beta = required(NAME, &mut sections, 6)?;
         let beta_g2 = g2_in_subgroup(&mut beta)?;
         beta.end()?;
@@ -164,7 +162,7 @@ impl Ptau {
             beta_g1,
             beta_g2,
             lagrange,
-            after_powers: G1Affine::new_unchecked(x, y),
+            after_powers,
         })
     }
 
@@ -172,6 +170,7 @@ impl Ptau {
     pub fn basis(&self, size: usize) -> Outcome<Basis<'_>> {
         let basis = || {
             let found = self.lagrange.as_ref()?;
+            let next = self.tau_g1.get(2 * size - 1..2 * size);
             Some(Basis {
                 tau_g1: block(&found.tau_g1, size)?,
                 tau_g2: block(&found.tau_g2, size)?,
@@ -179,7 +178,7 @@ impl Ptau {
                 beta_g1: block(&found.beta_g1, size)?,
                 twice: block(&found.tau_g1, 2 * size)?,
                 powers: self.tau_g1.get(..2 * size - 1)?,
-                next_power: *self.tau_g1.get(2 * size - 1).unwrap_or(&self.after_powers),
+                after_powers: next.map_or_else(|| self.after_powers.clone(), written),
                 alpha: *self.alpha_g1.first()?,
                 beta: *self.beta_g1.first()?,
                 beta_in_g2: self.beta_g2,

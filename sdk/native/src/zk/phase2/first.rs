@@ -5,6 +5,7 @@ use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{BigInteger, Field, PrimeField};
 
 use super::file::{count, Key};
+use super::overrun;
 use super::transcript::Transcript;
 use super::wire_sums::wire_sums;
 use crate::edge::Outcome;
@@ -117,12 +118,13 @@ impl<'a> Start<'a> {
         hash.points(&written(&[one]), G1_SIZE);
         hash.points(&written(&[two]), G2_SIZE);
         let size = basis.tau_g1.len();
-        let high = basis.powers.iter().skip(size).chain([&basis.next_power]);
-        let pairs = high
-            .zip(basis.powers)
-            .take(size - usize::from(size <= PIECE));
+        let pairs = basis.powers.iter().skip(size).zip(basis.powers);
         let h: Vec<G1Projective> = pairs.map(|(high, low)| *high - low).collect();
-        let h = written(&G1Projective::normalize_batch(&h));
+        let mut h = G1Projective::normalize_batch(&h);
+        if let Some(low) = basis.powers.get(size - 1).filter(|_| size > PIECE) {
+            h.push(overrun::difference(&basis.after_powers, low).unwrap_or_default());
+        }
+        let h = written(&h);
         let wires = self.system.wires;
         for (raw, points, each) in [
             (key.ic, self.system.instance(), G1_SIZE),

@@ -20,6 +20,7 @@ use crate::edge::{outside, Fault, Outcome};
 mod contribute;
 pub(crate) mod file;
 mod first;
+mod overrun;
 mod scaling;
 #[cfg(target_arch = "x86_64")]
 mod simd_scaling;
