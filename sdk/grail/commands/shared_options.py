@@ -52,10 +52,11 @@ def opened(network: str | None) -> Iterator[Connection]:
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
-    from grail.connection.joining import named  # imported only now, so that `--help` is quick
+    from grail import connect  # imported only now, so that `--help` starts quickly
+    from grail.connection.joining import last_class
     from grail.payments.joined import fit_hint
 
-    with named(network) as connection:
+    with last_class(network) or connect(network) as connection:
         try:
             yield connection
         except GrailError as exc:

@@ -31,7 +31,11 @@ _ON_A_DEVNET = re.compile(r"; on a devnet[:,] .*?(?=\. [A-Z]|$)")
 
 def fit_hint(hint: str, file: NetworkFile) -> str:
     """Return a hint, on a joined network without its part that begins with "on a devnet"."""
-    return hint if file.charter is None else _ON_A_DEVNET.sub("", hint)
+
+    def instead(found: re.Match[str]) -> str:
+        return ": pay the wallet's address from another wallet" if "faucet" in found[0] else ""
+
+    return hint if file.charter is None else _ON_A_DEVNET.sub(instead, hint)
 
 
 def read_charter(file: NetworkFile) -> Charter:

@@ -18,7 +18,14 @@ import anyio
 from anyio.abc import TaskGroup
 
 from grail.bitcoin.addresses import Roster
-from grail.errors import AttestationInvalid, GrailError, QuorumNotReached, RuleBroken, one_line
+from grail.errors import (
+    AttestationInvalid,
+    GrailError,
+    QuorumNotReached,
+    RuleBroken,
+    Unavailable,
+    one_line,
+)
 from grail.protocol.attestation import challenge, pcr
 from grail.protocol.attestation.attested import MEASURED
 from grail.protocol.attestation.root import Root
@@ -95,10 +102,15 @@ class Survey:
         """Return the roster's text, if a quorum is attested.
 
         Raises `FoundingInvalid` with the name of the check that most members failed, or
-        `QuorumNotReached` if the others are only silent.
+        `QuorumNotReached` if the others are only silent, or `Unavailable` if no host answers.
         """
         if self.state is not None and self.attested >= self.roster.quorum:
             return self.state
+        if not self.has_notices:
+            raise Unavailable(
+                "no host of this network answers with a notice",
+                hint="check your connection, or ask an operator for a newer invite",
+            )
         count = f"{self.attested} of {len(self.members)} operators are attested"
         count += f", and {self.roster.quorum} are needed"
         faulty = [each for each in self.members if each.verdict not in (ATTESTED, SILENT)]
@@ -114,7 +126,7 @@ class Survey:
                 if rule == "CharterDiffers"
                 else "do not use this network until its operators have mended this",
             )
-        if self.has_notices and not any(each.card for each in self.members):
+        if not any(each.card for each in self.members):
             raise FoundingInvalid(
                 "CharterDiffers",
                 "the hosts' notices are not those of the operators that the chain names",
@@ -237,7 +249,8 @@ class _Findings:
             return Member(key, name, card, answer.rule, one_line(answer.detail[:200]))
         if (key, card) in self._documents:
             return Member(key, name, card, SILENT, "no host showed the text of the chain's roster")
-        return Member(key, name, card, SILENT, one_line(str(answer or "no answer in time")[:200]))
+        said = str(answer or "no answer in time").removeprefix(f"host {card.url}: ")
+        return Member(key, name, card, SILENT, one_line(said[:200]))
 
 
 class _Asking:

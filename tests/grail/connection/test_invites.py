@@ -114,6 +114,7 @@ def test_too_many_silent_operators_are_named(world) -> None:
     assert [replies[seat.name][:6] for seat in world.seats] == ["silent"] * 2 + ["attest"] * 2
     world.seats[2].up = world.seats[3].up = False
     refused(world, world.invite(replace(world.charter, challenge=b"1")), Unavailable)
+    refused(world, kind=Unavailable)  # the charter is in the cache by now
 
 
 def test_D22_a_cut_or_mistyped_invite_is_refused_before_any_host_is_asked(world) -> None:
