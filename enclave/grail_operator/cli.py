@@ -210,10 +210,14 @@ def run(
     from grail_host.process import log_to_stderr
     from grail_operator import chartering, running, texts
 
-    folder, given = _folder(home), None
+    folder = _folder(home)
+    given: Charter | Invite | None = None
     if network is not None:
         text = texts.text_of(network)
-        given = texts.read(Invite if kind_of(text) == "invite" else Charter, network, text)
+        if kind_of(text) == "invite":
+            given = texts.read(Invite, network, text)
+        else:
+            given = texts.read(Charter, network, text)
     evidence = chartering.Evidence(
         _cards(cards), keys, builds or (), trust_keys, sys.stderr.isatty()
     )

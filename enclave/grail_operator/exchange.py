@@ -24,11 +24,14 @@ from grail.protocol.requests.frames import NOTICE_SIGN, Status
 from grail.quorum import files, notices
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.hashed_files import HashedFiles
+from grail.types import XOnlyKey
 from grail.wire import read
-from grail_host.founding import first_roster, next_roster
+from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import StartAfresh, StatementInvalid, ask, for_key
 from grail_host.runtime.card_peers import CardPeers, Peer
 from grail_host.runtime.enclave_client import EnclaveClient, level_of
+from grail_host.runtime.peers import Peers
+from grail_host.runtime.periodic import run_periodically
 from grail_operator.board import Board
 from grail_operator.folder import Folder, Report, Trouble
 
@@ -40,7 +43,7 @@ BUSY_PAUSE, QUIET_PAUSE = 2.0, 15.0
 """Seconds between two requests to another host, while something is missing and otherwise."""
 
 ANSWER_SECONDS: Final = 15.0
-FILES_PAUSE: Final = 10.0
+FILES_PAUSE, SETTLE_PAUSE = 10.0, 1.0
 
 STUCK: Final = (InvalidInput, StartAfresh, StatementInvalid)
 """The errors that do not end by waiting."""
@@ -49,7 +52,7 @@ log = logging.getLogger("grail_host")
 
 
 class Exchange:
-    """Keeps an operator's board up to date. `run` and `fetch_keys` are loops of the host."""
+    """Keeps an operator's board up to date. `run`, `settle` and `fetch_keys` are loops of the host."""
 
     def __init__(self, folder: Folder) -> None:
         self._folder, self._key = folder, folder.key()
@@ -61,6 +64,7 @@ class Exchange:
         self._news = asyncio.Event()
         self._contacts: dict[Card, tuple[asyncio.Task[None], asyncio.Event]] = {}
         self._read_proposal: int | None = None
+        self._settled: dict[XOnlyKey, int] = {}
 
     async def answer(self, body: bytes) -> bytes:
         """Take the caller's notice, and return all notices. Raises `DecodeError`."""
@@ -104,6 +108,7 @@ class Exchange:
             own = self.board.known.own
             said = Statement(self.board.card.seat(status.key)) if own is None else own.statement
             said = for_key(said, status.key)
+            said = replace(said, settled=self._settled.get(status.key, said.settled))
             await self._publish(enclave, said)
             await self._publish(enclave, await self._step(enclave, node, status, said))
             if self.board.known != self._stored:
@@ -216,6 +221,17 @@ class Exchange:
             log.info("%s: %s", card.name, trouble or "no trouble any more")
             others = {n: text for n, text in (others | {card.name: trouble}).items() if text}
             self._report = Report(self._report.own, others, self._report.proposal)
+
+    async def settle(self, enclave: EnclaveClient, peers: Peers) -> None:
+        """Note when this member has taken over from the last roster. That may take long."""
+
+        async def look() -> None:
+            own = self.board.known.own
+            if own is not None and own.statement.settled < (self.board.known.epoch or 0):
+                said = await handover.settle(enclave, peers, own.statement)
+                self._settled = {said.seat.key: said.settled}
+
+        await run_periodically("taking over", look, SETTLE_PAUSE)
 
     async def fetch_keys(self) -> None:
         """Fetch the network's proving keys that this host lacks, so that it can serve them."""

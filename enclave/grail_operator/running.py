@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import signal
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
@@ -19,7 +20,7 @@ from grail.protocol.founding.charter import Charter, Invite
 from grail.protocol.founding.notice import MAX_NOTICE
 from grail.quorum import notices
 from grail.storage.private_files import private_folder, write_private
-from grail_host.process import HostProcess
+from grail_host.process import HostProcess, Loop
 from grail_host.runtime.settings import NodeSettings
 from grail_host.serving.access_checks import Callers
 from grail_operator import chartering, emulated
@@ -136,7 +137,7 @@ def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
     with folder.running(), contextlib.ExitStack() as stack:
         charter = asyncio.run(_checked(folder, start, say))
         settings, exchange = _settings(folder, charter), Exchange(folder)
-        loops = [exchange.fetch_keys]
+        loops: list[Loop] = [exchange.fetch_keys]
         if is_emulated:
             hardware = emulated.Hardware(folder, charter)
             settings |= stack.enter_context(hardware.installed())
@@ -154,7 +155,11 @@ def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
             most=2 * MAX_NOTICE,
         )
         say(f"{folder.card().name} starts. To see what is missing, run: grail operator status")
-        if host.serve([route], [*loops, partial(exchange.run, host.enclave, host.node)]):
+        loops.append(partial(exchange.run, host.enclave, host.node))
+        loops.append(partial(exchange.settle, host.enclave, host.peers))
+        # The server raises the signal that stopped it again. The enclave must be stopped first.
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        if host.serve([route], loops):
             raise Unavailable(
                 f"the host could not start at {used.address}, port {used.port}",
                 hint="the log above says why. For another port: grail operator init --listen",

@@ -130,7 +130,7 @@ async def _node(folder: Folder, wishes: Wishes) -> tuple[NodeSettings | None, Ch
     if wishes.node is None:
         return None, None
     charter, trial = folder.charter(), folder / f"{LOGIN}.new"
-    expected = charter and NodeChain(charter.policy.network.chain, charter.challenge)
+    expected = NodeChain(charter.policy.network.chain, charter.challenge) if charter else None
     try:
         async with Node(*keep_login(wishes.node, wishes.cookie, trial)) as node:
             found = await examine(node, expected)

@@ -15,7 +15,7 @@ from grail.protocol.requests.key_frames import KeyTerms, read_words
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.private_files import read_private
 from grail.types import OutPoint
-from grail_host.founding import first_roster, next_roster
+from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import Missing, ask
 from grail_operator import wallet
 from grail_operator.board import Board
@@ -114,10 +114,13 @@ def _unseated(facts: Facts) -> Stage:
     if not any(seat.index is not None for seat in facts.enclave.seats):
         hint = "give a member your card. He proposes, and you agree first"
         return Stage("outside", "the enclave has no seat", hint, waits=False)
-    if facts.has_share:
-        hint = "keep it running: the next roster may need its share of the key"
-        return Stage("leaving", "the enclave has left the roster, and hands over", hint)
-    text = "the enclave has left the roster, and has deleted its share of the key"
+    board, enclave = facts.board, facts.enclave
+    late = handover.late(enclave.epoch or 0, enclave.keys, enclave.quorum, board.statements)
+    if late and enclave.key in board.known.former:
+        names = sorted(notice.card.name for notice in board.notices if notice.enclave in late)
+        text = f"the enclave has left the roster, but {handover.LACKING}: {', '.join(names)}"
+        return Stage("leaving", text, "keep it running")
+    text = "the enclave has left the roster, and the members need nothing more from it"
     return Stage("left", text, "you can stop it", waits=False)
 
 
@@ -217,8 +220,8 @@ async def _facts(folder: Folder, board: Board, script: bytes) -> Facts:
         status = await enclave.status()
         shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
         facts = Facts(board, folder.report(), status, shown)
-        if seats := [seat for seat in status.seats if seat.index is not None]:
-            terms = KeyTerms(seats[-1].keys, seats[-1].quorum)
+        if status.epoch is not None and status.index is not None:
+            terms = KeyTerms(status.keys, status.quorum)
             words = read_words(await ask(enclave, KEY_GROUP, terms.fields()))
             facts = replace(facts, has_share=bool(words))
     async with folder.node() as node:
@@ -236,9 +239,9 @@ async def look(folder: Folder) -> OperatorStatus:
     name = folder.card().name
     if folder.charter() is None:
         hint = "grail operator run CHARTER CARD..., or grail operator run INVITE"
-        if folder.is_locked():
-            return OperatorStatus(name, Stage("starting", "he checks the network"))
-        return OperatorStatus(name, Stage("new", "he has no network yet", hint, waits=False))
+        stage = Stage("new", "he has no network yet", hint, waits=False)
+        stage = Stage("starting", "he checks the network") if folder.is_locked() else stage
+        return OperatorStatus(name, stage, address=wallet.address_of(folder))
     board = Board.load(folder)
     account = wallet.account_of(folder, board.charter.policy.network.chain)
     stage = Stage("stopped", "he is not running", "grail operator run", waits=False)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import Final
 
 from grail.bitcoin.network import Chain
 from grail.connection.invites import CHARTER, CONFIGURATION
-from grail.errors import InsufficientFunds
+from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
+from grail.node.own_node import CHAINS
 from grail.storage.network_file import FILE as FILE_NAME
 from grail.storage.private_files import private_folder
 from grail.storage.store import WALLETS, DiskStore
@@ -31,6 +33,15 @@ def account_of(folder: Folder, chain: Chain) -> Account:
     """Return the wallet's account, which is made at the first call."""
     store = store_of(folder)
     return Account.find(store, FILE, chain) or Account.create_in(store, FILE, chain)
+
+
+def address_of(folder: Folder) -> str:
+    """Return the wallet's address, or "" if the operator has never had a node."""
+    for chain in CHAINS.values():
+        with contextlib.suppress(InvalidInput):  # it was made for the other chain
+            if account := Account.find(store_of(folder), FILE, chain):
+                return account.address
+    return ""
 
 
 def funding_hint(account: Account) -> str:

@@ -30,7 +30,7 @@ class Person:
     url: str = ""
     prefix: Sequence[str] = ()
     environment: dict[str, str] = field(default_factory=dict)
-    python: str = sys.executable
+    uid: int | None = None
     process: subprocess.Popen | None = None
     typed: list[str] = field(default_factory=list)
 
@@ -38,7 +38,7 @@ class Person:
         self.typed.append(" ".join(["grail", *map(str, words)]))
         main = "import sys, grail.cli; sys.exit(grail.cli.main())"
         return {
-            "args": [*self.prefix, self.python, "-c", main, *map(str, words)],
+            "args": [*self.prefix, sys.executable, "-c", main, *map(str, words)],
             "cwd": self.home,
             "env": os.environ | {"XDG_STATE_HOME": str(self.home / "s")} | self.environment,
         }
@@ -71,6 +71,11 @@ class Person:
         self.types(
             "operator", "init", "--name", self.name, "--url", self.url, *self.login, into=self.card
         )
+
+    def owns(self, path: Path) -> None:
+        """Make a file, or a folder with all in it, this person's."""
+        for each in (path, *path.rglob("*")) if self.uid is not None else ():
+            os.chown(each, self.uid, self.uid)
 
     def sends(self, name: str, others: Iterable[Person]) -> None:
         """Give others a copy of a public file."""

@@ -11,10 +11,13 @@ from dataclasses import replace
 
 from grail.protocol.founding.statement import Statement
 from grail.protocol.roster.state import RosterState
+from grail.types import XOnlyKey
 from grail_host.founding.progress import Missing, for_key
 from grail_host.group.keystore_copier import EntryCopier
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
+
+LACKING = "members still fetch their share of the key, or users' stored secrets"
 
 
 async def settle(enclave: EnclaveClient, peers: Peers, own: Statement) -> Statement:
@@ -33,14 +36,16 @@ async def settle(enclave: EnclaveClient, peers: Peers, own: Statement) -> Statem
     return replace(own, settled=status.epoch)
 
 
+def late(
+    epoch: int, keys: Collection[XOnlyKey], quorum: int, statements: Collection[Statement]
+) -> set[XOnlyKey]:
+    """Return the members of a roster that have not taken over, or none once a quorum has."""
+    found = set(keys) - {each.seat.key for each in statements if each.settled >= epoch}
+    return found if epoch and len(keys) - len(found) < quorum else set()
+
+
 def missing(newest: RosterState, statements: Collection[Statement]) -> Missing | None:
-    """Return the members that have not taken over, or None once a quorum has."""
-    settled = {each.seat.key for each in statements if each.settled >= newest.epoch}
-    late = [seat for seat in newest.seats if seat.key not in settled]
-    if not newest.epoch or len(newest.seats) - len(late) >= newest.quorum:
-        return None
-    return Missing(
-        "members still fetch their share of the key, or users' stored secrets",
-        tuple(sorted({seat.owner for seat in late})),
-        "keep the operators that left running",
-    )
+    """Like `late()`, but name the members' owners."""
+    keys = late(newest.epoch, newest.keys, newest.quorum, statements)
+    owners = tuple(sorted({seat.owner for seat in newest.seats if seat.key in keys}))
+    return Missing(LACKING, owners, "keep the operators that left running") if owners else None

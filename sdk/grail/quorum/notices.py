@@ -31,7 +31,7 @@ def packed(notices: Iterable[Notice]) -> bytes:
 def unpacked(body: bytes) -> list[Notice]:
     """Read a body, and leave out what is no notice. Nothing is checked. Raises `DecodeError`."""
     found = []
-    for raw in read(Listed, decode(body), "notices"):  # type: ignore[arg-type,var-annotated]
+    for raw in read(Listed, decode(body), "notices"):
         with contextlib.suppress(GrailError):
             found.append(Notice.parse(raw))
     return found
