@@ -41,4 +41,3 @@ def test_strangers_found_a_network_use_it_and_replace_a_member(tmp_path_factory)
             story.agree([ann, bob])
             story.replace_the_last()
             story.peg_out()  # both ann and eve must sign
-            print(story.seconds)

@@ -129,7 +129,8 @@ class Story:
         self.chain.grows()
 
     def tokens(self) -> dict[str, int]:
-        return self.user.asks("balance", "--wallet", "uma")["tokens"]
+        found = self.user.asks("balance", "--wallet", "uma")
+        return {found["names"][token]: units for token, units in found["tokens"].items()}
 
     def propose(self) -> None:
         first, newcomer = self.founders[0], self.newcomer
