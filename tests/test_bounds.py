@@ -92,6 +92,8 @@ NOT_MADE = {
     "Tree": "its file has a round trip and damaged forms in contract/maps/test_tree.py",
     "Coverage": "it goes only from pytest's workers to their parent",
     "ClassNames": "its file has round trips in grail_devnet/test_class_register.py",
+    "Manifest": "its file has a round trip and damaged forms in the ceremony's tests",
+    "TimedLines": "it writes a program's lines to a log",
     "Program": "the crate alone reads it, whose provers run it",
 }
 """Classes with such a method that have no place in MADE, and why."""

@@ -52,7 +52,7 @@ log = logging.getLogger("grail_host")
 
 
 class Exchange:
-    """Keeps an operator's board up to date. `run`, `settle` and `fetch_keys` are loops of the host."""
+    """Keeps an operator's board current. The host runs `run`, `settle` and `fetch_keys`."""
 
     def __init__(self, folder: Folder) -> None:
         self._folder, self._key = folder, folder.key()

@@ -26,7 +26,6 @@ from waiting import until
 from grail.crypto.schnorr import KeyPair
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter, Invite
-from grail_devnet.bitcoin_core import bitcoind_binary
 
 ROOT = Path(__file__).resolve().parents[2]
 NAMES = ("ann", "bob", "cat", "dan", "eve", "uma")
@@ -54,11 +53,13 @@ def machine(name: str, address: str) -> Iterator[tuple[str, ...]]:
 
 def as_user(uid: int) -> list[str]:
     """The words that run a command as a user who sees the programs, wherever they are installed."""
-    needed = [ROOT, Path(sys.base_prefix), Path(sys.prefix), bitcoind_binary.find().parent]
+    needed = [ROOT, Path(sys.base_prefix), Path(sys.prefix)]
     mounts: list[str] = []
     for path in map(Path.resolve, needed):
         closed = [each for each in (*reversed(path.parents), path) if not each.stat().st_mode & 1]
         if closed:
+            below = [each for each in reversed(path.parents) if closed[0] in each.parents]
+            mounts += [word for each in below for word in ("--dir", str(each))]
             mounts = ["--tmpfs", str(closed[0]), *mounts, "--ro-bind", str(path), str(path)]
     user = "setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"
     return ["bwrap", "--dev-bind", "/", "/", *mounts, "--cap-add", "ALL", *user]

@@ -43,6 +43,11 @@ from grail.protocol.charms.fact_list import AppRef, Fact, FieldRef, Name, automa
 from grail.protocol.charms.public_inputs import Inputs, Row
 from grail.protocol.charms.spell import PROOF_SIZE, ContractProof, Spell
 from grail.protocol.charms.state import FIELD_TYPES
+from grail.protocol.founding.card import Card
+from grail.protocol.founding.charter import Charter, Invite
+from grail.protocol.founding.notice import Notice
+from grail.protocol.founding.proposal import Proposal
+from grail.protocol.founding.statement import Statement
 from grail.protocol.keystore import entry as kept
 from grail.protocol.keystore.passkey import Answer, Passkey
 from grail.protocol.requests import frames, link_frames
@@ -568,6 +573,45 @@ NETWORK_FILES = st.builds(
 )
 
 
+URLS = st.sampled_from(["https://a", "https://a.example.org:8443", "https://[::1]:1"])
+CARDS = st.builds(
+    Card.signed,
+    SECRETS.map(KeyPair),
+    st.text("ab0", min_size=1, max_size=32),
+    URLS,
+    certificate=st.binary(max_size=40),
+    build=IMAGES.map(min),
+    zones=some(NAMES, 1),
+)
+STATEMENTS = st.builds(
+    Statement,
+    st.builds(Seat, KEYS, NAMES, NAMES, NAMES),
+    keys=some(KEYS),
+    attempt=U32,
+    parts=some(HASHES),
+    founded=st.booleans(),
+)
+
+
+@st.composite
+def charters(draw: st.DrawFn) -> Charter:
+    """With one founder."""
+    card, bundle = draw(CARDS), draw(bundles())
+    attesting = Attesting(draw(HASHES), (card.build,))
+    policy = replace(
+        draw(configurations()), operators=1, quorum=1, zkbtc_vk=bundle.vk, attesting=attesting
+    )
+    return Charter(policy.to_json(), (card,), (bundle.serialize(),) * 3, draw(HASHES))
+
+
+@st.composite
+def proposals(draw: st.DrawFn) -> Proposal:
+    """A newcomer takes the place of all members."""
+    last, card = draw(states()), draw(CARDS)
+    seat = card.seat(KeyPair(b"\x7f" * 32).public)
+    return Proposal(draw(HASHES), last, replace(last, seats=(seat,), quorum=1), (card,))
+
+
 def written_file(name: str, write: Callable[[Path], object]) -> bytes:
     """The file of this name, once it is written into a private folder."""
     with TemporaryDirectory() as folder:
@@ -738,6 +782,12 @@ MADE: dict[str, Codec] = {
     ),
     "one-time key": body(st.builds(kept.OneTimeKey, HASHES, SIGNATURES), kept.OneTimeKey),
     "roster": Codec(states(), RosterState.parse),
+    "charter": Codec(charters(), Charter.parse),
+    "invite": Codec(st.builds(Invite, HASHES, some(URLS, 1)), Invite.parse),
+    "proposal": Codec(proposals(), Proposal.parse),
+    "notice": Codec(
+        st.builds(Notice, HASHES, CARDS, U64, STATEMENTS, SIGNATURES, SIGNATURES), Notice.parse
+    ),
     "gossip": Codec(TALKS, Talk.parse),
     "roster shown": body(SHOWN, RosterShown),
     "configuration": Codec(
