@@ -172,6 +172,7 @@ def test_R6_nobody_is_called_guilty_on_a_hosts_word() -> None:
     operators = [SimpleNamespace(key=pair.public, name=NAMES[pair.public]) for pair in MEMBERS]
     session = SimpleNamespace(
         refresh=refresh,
+        find_operators=lambda: asyncio.sleep(0),
         file=SimpleNamespace(operators=operators),
         ranked=lambda _keys: Hosts(),
         network=SimpleNamespace(id=GROUND.network),
