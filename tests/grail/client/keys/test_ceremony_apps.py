@@ -18,7 +18,6 @@ from grail.apps.shipped import network_apps, shipped
 from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import SIGNET
 from grail.client.keys import folder as key_folder
-from grail.connection import joining
 from grail.contract import pooled_compiler, shipped_cache
 from grail.contract.ceremony import folder
 from grail.contract.compiler import Files
@@ -65,7 +64,7 @@ def deployed(keys):
 
 @pytest.fixture
 def net(deployed, monkeypatch):
-    monkeypatch.setattr(joining, "named", lambda _name: nullcontext(deployed))
+    monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(deployed))
     with deployed.undo():
         yield deployed
 
@@ -241,7 +240,7 @@ def test_Z8_a_good_app_is_not_funded_with_a_token_whose_keys_are_refused(net):
         alice.create_pool("A", 100_000, "B", 100_000)
 
 
-@pytest.mark.parametrize("ptau", [None, bytes(32)])
+@pytest.mark.parametrize("ptau", [None, bytes(32)], ids=["the seed", "another"])
 def test_Z8_the_seed_s_keys_are_recognised_without_their_mark(net, ptau):
     honest = describe(Till)
     setup = honest.compiled.bundle.setup
