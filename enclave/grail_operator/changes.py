@@ -13,12 +13,11 @@ from grail.client.founding import publish_deploy
 from grail.client.rosters import publish_roster
 from grail.connection import invites
 from grail.display import Cell, Renderable
-from grail.errors import InsufficientFunds, InvalidInput, Unavailable
+from grail.errors import FoundingInvalid, InsufficientFunds, InvalidInput, Unavailable
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
 from grail.protocol.founding.notice import Notice
 from grail.protocol.founding.proposal import Proposal
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.frames import ROSTER_SAY, ROSTER_VIEW
 from grail.protocol.roster.shown import RosterShown

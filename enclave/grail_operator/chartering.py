@@ -19,13 +19,12 @@ from grail.contract.ceremony import folder as ceremony
 from grail.contract.ceremony.keys import Keys
 from grail.contract.keys.zkeys import with_zkeys
 from grail.display import Cell, Renderable
-from grail.errors import InvalidInput, NodeUnfit
+from grail.errors import FoundingInvalid, InvalidInput, NodeUnfit
 from grail.node.node import Node
 from grail.node.own_node import NodeChain, examine
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter, Invite, check_distinct
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import check_quorum
 from grail.storage.hashed_files import HashedFiles

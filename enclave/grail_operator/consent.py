@@ -7,12 +7,11 @@ from dataclasses import fields
 from typing import Final
 
 from grail.bitcoin.network import REGTEST, Network
-from grail.errors import InvalidInput
+from grail.errors import FoundingInvalid, InvalidInput
 from grail.node.own_node import CHAINS
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.attesting import Attesting, Image
 from grail.protocol.requests.configuration import Configuration
 

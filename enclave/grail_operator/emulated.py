@@ -14,10 +14,9 @@ import os
 from collections.abc import Iterator
 from typing import Any, Final
 
-from grail.errors import InvalidInput
+from grail.errors import FoundingInvalid, InvalidInput
 from grail.protocol.attestation.root import Root
 from grail.protocol.founding.charter import Charter
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.attesting import Image
 from grail.storage.private_files import private_folder, write_private
 from grail_devnet.aws import kms_service

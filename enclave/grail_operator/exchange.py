@@ -14,12 +14,11 @@ from dataclasses import replace
 from typing import Final
 
 from grail.contract.keys.key_file import zkey_hashes
-from grail.errors import DecodeError, GrailError, InvalidInput, Unavailable
+from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, Unavailable
 from grail.node.node import Node
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.notice import Notice, digest_of
 from grail.protocol.founding.statement import Statement
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.frames import NOTICE_SIGN, Status
 from grail.quorum import files, notices
 from grail.quorum.transport import Host, HttpTransport

@@ -202,6 +202,10 @@ class CeremonyInvalid(RuleBroken):
         self.contributor = contributor
 
 
+class FoundingInvalid(RuleBroken):
+    """A card, charter, invite, notice or proposal is false. `rule` names the failed check."""
+
+
 class SpellIncorrect(RuleBroken):
     """A spell, the part of a transaction that says where its charms go, breaks a protocol rule."""
 

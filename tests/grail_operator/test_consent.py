@@ -6,10 +6,9 @@ import anyio
 import pytest
 from charter_world import OTHER_BUILD, card_of, charter_of, folder_of
 
-from grail.errors import DecodeError, InvalidInput, TooNew
+from grail.errors import DecodeError, FoundingInvalid, InvalidInput, TooNew
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
-from grail.protocol.founding.text import FoundingInvalid
 from grail_operator import consent, emulated, running, texts
 from grail_operator.chartering import Evidence
 from grail_operator.folder import Folder

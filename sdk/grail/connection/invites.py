@@ -19,14 +19,14 @@ from grail.apps.shipped import shipped
 from grail.bitcoin.addresses import Roster
 from grail.display import Cell, Renderable
 from grail.display.progress import showing
-from grail.errors import DecodeError, GrailError, InvalidInput, TooNew, Unavailable
+from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import NodeChain, examine, keep_login
 from grail.payments.joined import hosts_of, relisted
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
 from grail.protocol.founding.charter import APPS, Charter, Invite
-from grail.protocol.founding.text import MAX_BYTES, FoundingInvalid
+from grail.protocol.founding.text import MAX_BYTES
 from grail.protocol.roster.state import RosterState
 from grail.quorum import files
 from grail.quorum.members import FALSE_INVITE, Member, survey

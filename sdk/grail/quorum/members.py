@@ -20,6 +20,7 @@ from anyio.abc import TaskGroup
 from grail.bitcoin.addresses import Roster
 from grail.errors import (
     AttestationInvalid,
+    FoundingInvalid,
     GrailError,
     QuorumNotReached,
     RuleBroken,
@@ -34,7 +35,6 @@ from grail.protocol.attestation.verifier import NONCE_BYTES, Measurement, Policy
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
 from grail.protocol.founding.notice import Notice
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.frames import ATTEST, ROSTER_VIEW, Frame
 from grail.protocol.roster.shown import RosterShown

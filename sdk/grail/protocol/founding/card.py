@@ -13,8 +13,8 @@ from typing import Annotated, Final, Self
 
 from grail.codec import encode
 from grail.crypto import schnorr
-from grail.errors import InvalidInput, SignatureInvalid
-from grail.protocol.founding.text import Document, FoundingInvalid
+from grail.errors import FoundingInvalid, InvalidInput, SignatureInvalid
+from grail.protocol.founding.text import Document
 from grail.protocol.requests.attesting import Image, check_images
 from grail.protocol.roster.state import Name, Seat, zone_text
 from grail.protocol.rounds.messages import Signature

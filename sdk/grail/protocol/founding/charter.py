@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Annotated, Final
 
-from grail.errors import InvalidInput
+from grail.errors import FoundingInvalid, InvalidInput
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.founding.card import Card, Url, port_of
-from grail.protocol.founding.text import Document, FoundingInvalid
+from grail.protocol.founding.text import Document
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import MAX_FILE, Configuration
 from grail.protocol.rounds.messages import MAX_OPERATORS, Digest

@@ -16,10 +16,9 @@ from typing import Final, Self
 
 from grail.codec import decode, encode
 from grail.crypto import schnorr
-from grail.errors import SignatureInvalid
+from grail.errors import FoundingInvalid, SignatureInvalid
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.statement import Statement
-from grail.protocol.founding.text import FoundingInvalid
 from grail.protocol.requests.roster import notice_digest
 from grail.protocol.rounds.messages import Digest, Signature
 from grail.types import XOnlyKey

@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Annotated
 
+from grail.errors import FoundingInvalid
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import check_distinct
-from grail.protocol.founding.text import Document, FoundingInvalid
+from grail.protocol.founding.text import Document
 from grail.protocol.roster.state import RosterState, Seat
 from grail.protocol.rounds.messages import MAX_OPERATORS, Digest
 from grail.wire import Max

@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import ClassVar, Final, Self
 
 from grail.codec import decode, encode
-from grail.errors import DecodeError, RuleBroken, TooLarge, TooNew
+from grail.errors import DecodeError, TooLarge, TooNew
 from grail.wire import Serializable
 
 MAX_BYTES: Final = 1_000_000
@@ -26,10 +26,6 @@ CHECKSUM: Final = 4
 
 _TEXT = re.compile(r"grail-([a-z]{1,16}):(.*)")
 _AROUND = "\ufeff\"'`<>"
-
-
-class FoundingInvalid(RuleBroken):
-    """A card, charter, invite, notice or proposal is false. `rule` names the failed check."""
 
 
 class Document(Serializable):

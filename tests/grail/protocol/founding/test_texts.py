@@ -9,11 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from grail.codec import encode
-from grail.errors import DecodeError, GrailError, InvalidInput, TooLarge, TooNew
+from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooLarge, TooNew
 from grail.protocol.founding.card import Card, port_of
 from grail.protocol.founding.charter import Invite
 from grail.protocol.founding.proposal import Proposal
-from grail.protocol.founding.text import MAX_TEXT, FoundingInvalid
+from grail.protocol.founding.text import MAX_TEXT
 from grail.protocol.roster.state import RosterState
 
 ANN, BOB = card_of("ann"), card_of("bob")
