@@ -18,7 +18,7 @@ from hypothesis import HealthCheck, Phase, settings
 from tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
 
 from grail import native
-from grail.contract import app_cache
+from grail.contract import app_cache, compression
 
 if TYPE_CHECKING:
     from grail_devnet.devnet import Devnet
@@ -95,6 +95,8 @@ def _verdicts_once() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for name in ("groth16_verify", "poseidon"):
             patch.setattr(native, name, once(getattr(native, name)))
+        # Their hosts all unpack the same description of an app, of up to 128 MB, to hash it.
+        patch.setattr(compression, "digest", lru_cache(maxsize=2)(compression.digest))
         yield
 
 

@@ -272,14 +272,21 @@ class CompiledApp(Table, Immutable):
         return "\n".join(lines)
 
     def prove(
-        self, action: str, digest: bytes, facts: Sequence[int], private: Private | None = None
+        self,
+        action: str,
+        digest: bytes,
+        facts: Sequence[int],
+        private: Private | None = None,
+        *,
+        explain: bool = True,
     ) -> bytes:
         """Return a proof (128 bytes) that the action's rule holds for these facts.
 
         The proof is valid only with this `digest`, a hash that ties it to one transaction.
 
         Raises: Unsatisfied with file and line of the app's code, and the values there, when a
-        constraint fails; InvalidInput when inputs are missing, unknown or out of range.
+        constraint fails; InvalidInput when inputs are missing, unknown or out of range. Finding
+        the line can take seconds; with `explain=False`, the error does not have it.
         """
         circuit = self._circuit(action)
         inputs = circuit.inputs(digest, facts, private or {})
@@ -290,8 +297,9 @@ class CompiledApp(Table, Immutable):
             failed = exc
         else:
             return proved.proof
-        circuit.explain(inputs)
-        raise failed  # the app's code accepts these inputs, so the cached circuit is wrong
+        if explain:
+            circuit.explain(inputs)  # if it accepts these inputs, the cached circuit is wrong
+        raise failed
 
     def check(
         self, action: str, digest: bytes, facts: Sequence[int], private: Private | None = None

@@ -183,7 +183,7 @@ def proven_unchecked(built: Assembled) -> Assembled:
     for act in built.acts:
         found = checked.contract(act.contract)
         try:
-            proof = act.app.prove(act.action, found.digest, found.facts, act.private)
+            proof = act.app.prove(act.action, found.digest, found.facts, act.private, explain=False)
         except Unsatisfied:
             proof = bytes(PROOF_SIZE)
         number = act.app.bundle.action(act.action).number

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import re
 from collections.abc import Iterator
@@ -54,6 +55,7 @@ def shell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     network = made.user_ns.get("net")
     if network is not None:
         network.close()
+    monkeypatch.setattr(gc, "collect", lambda: 0)  # IPython's reset would search the whole heap
     made.reset()
     InteractiveShell.clear_instance()
 
