@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 import grail
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.tx import Tx, TxIn
 from grail.connection.connection import Connection
-from grail.errors import InsufficientFunds, InvalidInput, NodeUnfit
+from grail.errors import InsufficientFunds, InvalidInput, NodeUnfit, NotOnThisNetwork, Refused
+from grail.node.own_node import MARKER, NO_MINING
 from grail.storage.store import FAUCET
 from grail.types import TxOut
 from grail.wallet import ledger as ledgers
@@ -137,6 +140,18 @@ def test_a_node_below_the_first_block_is_refused(net) -> None:
     ledger = Ledger(session.node, session.network, session.zkbtc, pinned=100_000)
     with pytest.raises(NodeUnfit):
         net.portal.call(ledger.follow)
+
+
+def test_the_users_node_is_not_rewound_and_may_forbid_mining(net, monkeypatch, tmp_path) -> None:
+    monkeypatch.setattr(net.session, "file", replace(net.session.file, folder=tmp_path))
+    (tmp_path / MARKER).touch()
+    height = net.mine()
+    with pytest.raises(NotOnThisNetwork):
+        net.reorg()
+    (tmp_path / NO_MINING).touch()
+    with pytest.raises(Refused):
+        net.portal.call(net.session.mine)
+    assert net.height == height
 
 
 def test_a_network_without_a_faucet_says_what_to_do(net) -> None:

@@ -17,7 +17,8 @@ from grail.errors import InvalidInput, NodeUnfit, NotOnThisNetwork, Refused
 from grail.storage.network_file import folder_of, networks_folder
 from grail.wallet.account import Account
 from grail_devnet.devnet import Devnet
-from grail_devnet.network import users_node
+from grail_devnet.network import reverting, users_node
+from grail_devnet.network.state import StateFolder
 
 pytestmark = pytest.mark.devnet
 
@@ -39,6 +40,7 @@ def theirs(tmp_path) -> Iterator[OwnBitcoind]:
         yield bitcoind
 
 
+@pytest.mark.nightly
 def test_a_devnet_leaves_the_users_node_and_its_chain_alone(theirs) -> None:
     before = theirs.node.getbestblockhash()
     with (
@@ -165,6 +167,13 @@ def test_a_folder_with_the_users_node_is_not_emptied(tmp_path) -> None:
     with pytest.raises(InvalidInput, match="empties"):
         Devnet(folder=tmp_path, node="http://127.0.0.1:1", cookie=cookie)
     assert cookie.exists()
+
+
+def test_a_marked_devnet_cannot_return_to_a_state(tmp_path) -> None:
+    reverting.check(StateFolder(tmp_path))
+    users_node.UsersNode("http://127.0.0.1:1", "cookie", None).keep(tmp_path)
+    with pytest.raises(NotOnThisNetwork):
+        reverting.check(StateFolder(tmp_path))
 
 
 def test_the_faucets_rewards_follow_the_halvings() -> None:
