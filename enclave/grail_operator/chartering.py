@@ -14,10 +14,10 @@ from grail.apps.shipped import network_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
 from grail.client.founding import configure
+from grail.client.keys.folder import with_verified
 from grail.connection import invites
 from grail.contract.ceremony import folder as ceremony
 from grail.contract.ceremony.keys import Keys
-from grail.contract.keys.zkeys import with_zkeys
 from grail.display import Cell, Renderable
 from grail.errors import FoundingInvalid, InvalidInput, NodeUnfit
 from grail.node.node import Node
@@ -99,11 +99,13 @@ def _bundles(evidence: Evidence) -> tuple[tuple[bytes, ...], Keys | None]:
     if evidence.keys is None:
         return tuple(app.bundle.serialize() for app in apps), None
     keys = ceremony.verify(evidence.keys, apps, progress=evidence.progress)
-    made = (
-        with_zkeys(app, {n: key.read() for n, key in keys.of(app.name).items()}, keys.ptau_sha256)
-        for app in apps
-    )
-    return tuple(app.bundle.serialize() for app in made), keys
+    made = [with_verified(app, keys).bundle for app in apps]
+    if any(bundle.setup.single_party for bundle in made):
+        raise InvalidInput(
+            f"{evidence.keys}: a key has only one contribution, whose maker can forge proofs",
+            hint="each founder runs `grail keys contribute` on the folder, in turn",
+        )
+    return tuple(bundle.serialize() for bundle in made), keys
 
 
 async def found(

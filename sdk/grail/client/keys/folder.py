@@ -6,6 +6,7 @@ from os import PathLike
 from pathlib import Path
 
 from grail.contract.ceremony.folder import verify
+from grail.contract.ceremony.keys import Keys
 from grail.contract.compiler import CompiledApp
 from grail.contract.keys.zkeys import with_zkeys, zkey_hashes
 from grail.display import notebook
@@ -32,6 +33,14 @@ def with_folder(app: CompiledApp, folder: Path, *, shown: bool) -> CompiledApp:
     `CeremonyInvalid`, `InvalidInput`, and `TooLarge` for a key that no host would take.
     """
     verified = verify(folder, [app], progress=shown)
+    made = with_verified(app, verified)
+    if shown:
+        notebook.note(str(verified))
+    return made
+
+
+def with_verified(app: CompiledApp, verified: Keys) -> CompiledApp:
+    """Like `with_folder`, for one of the apps of a folder that is verified already."""
     keys = verified.of(app.name)
     zkeys = {action: key.read() for action, key in keys.items()}
     for action, raw in zkeys.items():
@@ -41,8 +50,6 @@ def with_folder(app: CompiledApp, folder: Path, *, shown: bool) -> CompiledApp:
                 hint="hosts do not serve larger keys: split the action into smaller ones",
             )
     parties = min(sum(each.beacon is None for each in key.contributions) for key in keys.values())
-    if shown:
-        notebook.note(str(verified))
     return with_zkeys(app, zkeys, verified.ptau_sha256, single_party=parties < 2)
 
 
