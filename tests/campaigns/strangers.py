@@ -122,7 +122,7 @@ def cheats_before_the_founding(story: Story) -> None:
     raw = key.read_bytes()
     at = raw.rindex(b"\x01\x03cat") - 200  # into cat's proof that he knew his secret
     key.write_bytes(raw[: at - 128] + raw[at - 64 : at] + raw[at - 128 : at - 64] + raw[at:])
-    refused(bob, "Proof", "operator", "run", "charter", *story.cards, "--keys", "keys")
+    refused(bob, "Transcript", "operator", "run", "charter", *story.cards, "--keys", "keys")
     pass_keys(ann, bob)
 
 
