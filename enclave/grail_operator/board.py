@@ -19,6 +19,7 @@ from grail.protocol.founding.notice import Notice
 from grail.protocol.founding.proposal import Proposal
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.frames import Keys, Status
+from grail.protocol.roster.state import RosterState, Seat
 from grail.quorum.notices import valid
 from grail.storage.private_files import read_private, write_private
 from grail.wire import U32, Serializable
@@ -36,6 +37,7 @@ class Known(Serializable):
       members hand over the group key. `epoch` is None until the deploy
     - `own`, `others`: the newest notices
     - `seeds`: the cards that a newcomer found by his invite
+    - `seats`: those of `members` and `former`, as far as the enclave has had their rosters' texts
     """
 
     epoch: U32 | None = None
@@ -44,6 +46,7 @@ class Known(Serializable):
     own: Notice | None = None
     others: tuple[Notice, ...] = ()
     seeds: tuple[Card, ...] = ()
+    seats: tuple[Seat, ...] = ()
 
     @classmethod
     def load(cls, folder: Folder) -> Self:
@@ -104,12 +107,35 @@ class Board:
         return [notice.statement for notice in self.notices]
 
     def admits(self, notice: Notice) -> bool:
-        """Whether there is a reason to know this notice's operator."""
-        known = self.known
+        """Whether there is a reason to know this notice's operator.
+
+        An enclave vouches for whatever its host writes. So the card of a proposed seat must be the
+        proposal's, and any other seat's card must have the name that the roster gives it.
+        """
+        known, pending, card, key = self.known, self.pending, notice.card, notice.enclave
         if known.epoch is None:
-            return notice.card in self.charter.cards
-        is_invited = self.pending is not None and notice.card in self.pending.cards
-        return is_invited or notice.enclave in (*known.members, *known.former)
+            return card in self.charter.cards
+        if pending is not None:
+            for seat, agreed in zip(pending.joining, pending.cards, strict=True):
+                if seat.key == key:
+                    return card == agreed
+        if any(seat.key == key and seat.owner != card.name for seat in known.seats):
+            return False
+        is_invited = pending is not None and card in pending.cards
+        return is_invited or key in (*known.members, *known.former)
+
+    @property
+    def lacks_names(self) -> bool:
+        """Whether `named` has yet to be called with the newest roster."""
+        return not {seat.key for seat in self.known.seats}.issuperset(self.known.members)
+
+    def named(self, state: RosterState | None) -> Self:
+        """Return the board with the seats of this roster's text, if it is the newest one."""
+        known = self.known
+        if state is None or state.epoch != known.epoch:
+            return self
+        left = (s for s in known.seats if s.key in known.former and s.key not in state.keys)
+        return replace(self, known=replace(known, seats=(*state.seats, *left))).heard(())
 
     def after(self, status: Status) -> Self:
         """Return the board with the rosters that the enclave has on record.
@@ -133,6 +159,7 @@ class Board:
             rivals = [n for n in kept if n.card.key == new.card.key or n.enclave == new.enclave]
             if new.card.key != self.card.key and all(n.serial < new.serial for n in rivals):
                 kept = [*(each for each in kept if each not in rivals), new]
+        kept.sort(key=lambda each: each.card.key)  # another order would reopen all connections
         return replace(self, known=replace(self.known, others=tuple(kept)))
 
     def contacts(self) -> list[Card]:

@@ -19,7 +19,8 @@ from grail.node.node import Node
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.notice import Notice, digest_of
 from grail.protocol.founding.statement import Statement
-from grail.protocol.requests.frames import NOTICE_SIGN, Status
+from grail.protocol.requests.frames import NOTICE_SIGN, ROSTER_VIEW, Status
+from grail.protocol.roster.shown import RosterShown
 from grail.quorum import files, notices
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.hashed_files import HashedFiles
@@ -104,6 +105,9 @@ class Exchange:
             self._load_proposal()
             status = await enclave.status()
             self._set(self.board.after(status))
+            if self.board.lacks_names:
+                shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
+                self._set(self.board.named(shown.state))
             own = self.board.known.own
             said = Statement(self.board.card.seat(status.key)) if own is None else own.statement
             said = for_key(said, status.key)

@@ -96,6 +96,39 @@ def test_a_newcomer_is_a_peer_by_agreement_or_by_the_chain_and_who_left_for_one_
     assert peers(board.after(status(FOUNDERS, second, second))) == [*second]
 
 
+def roster(charter, *names, epoch=0):
+    seats = sorted(card_of(name).seat(enclave(name).public) for name in names)
+    return RosterState(epoch, tuple(seats), 3, key_of("g").public, charter.attesting.images)
+
+
+def test_R19_a_new_seat_goes_only_to_the_enclave_for_which_its_card_has_signed(charter):
+    """Dan has left. He proposes eve's card with his own enclave, and signs a card in her name."""
+    board = first_board(charter).after(status((*FOUNDERS, "dan"), FOUNDERS))
+    false = notice(charter, "eve", inside="dan", key="dan")
+    last = roster(charter, *FOUNDERS, epoch=1)
+    proposed = replace(last, epoch=2, seats=tuple(sorted([*last.seats, false.statement.seat])))
+    board = replace(board, proposal=Proposal(charter.digest, last, proposed, (card_of("eve"),)))
+    board = board.heard([false, notice(charter, "eve")])
+    assert [each.enclave for each in board.known.others] == [enclave("eve").public]
+
+
+def test_R20_neither_a_member_nor_one_who_left_takes_the_name_of_another(charter):
+    first, second = (*FOUNDERS, "dan"), FOUNDERS
+    false = [notice(charter, "cat", 9, inside=name, key=name) for name in ("bob", "dan")]
+    board = first_board(charter).after(status(first)).heard(false)
+    board = board.named(roster(charter, *first)).after(status(first, second))
+    board = board.named(roster(charter, *second, epoch=1))
+    assert peers(board.heard(false)) == ["ann"]
+    assert peers(board.heard(notice(charter, name) for name in first)) == [*first]
+
+
+def test_a_new_notice_does_not_reorder_the_peers(charter):
+    """A host opens all its connections again when the list of peers changes."""
+    board = first_board(charter).heard([notice(charter, "bob"), notice(charter, "cat")])
+    for name in ("bob", "cat"):
+        assert board.heard([notice(charter, name, 2)]).peers() == board.peers()
+
+
 def test_a_damaged_board_is_named(charter, tmp_path):
     folder = folder_of(tmp_path, "ann", charter)
     first_board(charter).known.keep(folder)

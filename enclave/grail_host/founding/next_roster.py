@@ -112,6 +112,16 @@ def newcomers(last: RosterState, proposed: RosterState) -> tuple[Seat, ...]:
     return tuple(seat for seat in proposed.seats if seat.key not in last.keys)
 
 
+def check_seat(proposed: RosterState, own: Seat) -> None:
+    """Raise `InvalidInput` if the proposed roster has this newcomer's key in another's seat."""
+    for seat in proposed.seats:
+        if seat.key == own.key and seat.owner != own.owner:
+            raise InvalidInput(
+                f"the proposal gives {own.owner}'s enclave the seat of {seat.owner}",
+                hint="tell the members not to agree to it, and ask for a new proposal",
+            )
+
+
 def missing(
     last: RosterState, proposed: RosterState, statements: Collection[Statement]
 ) -> Missing | None:
@@ -177,6 +187,7 @@ async def agree(
         )
     new, seen = [seat.key for seat in newcomers(last, proposed)], await sights(enclave)
     if key in new:
+        check_seat(proposed, own.seat)
         if own.next_signature and key not in seen and not own.restarted:
             return replace(own, restarted=True)  # to be stored before the enclave is asked again
         await unlinked(enclave, key, [key], seen)

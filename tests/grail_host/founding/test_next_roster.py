@@ -78,6 +78,17 @@ def test_the_newcomer_agrees_first_and_then_a_quorum():
     change.check_votable(0, 1, 2)
 
 
+def test_R19_a_newcomer_does_not_take_a_seat_with_another_name():
+    change = Change()
+    false = replace(change.said[EVE].seat, owner="fay")
+    change.proposed = next_roster.propose(
+        change.last, change.towns.configuration, add=[false], remove=change.keys(3)
+    )
+    with pytest.raises(InvalidInput):
+        change.agree(EVE)
+    assert frames.NEXT_ROSTER_SIGN not in change.lines[EVE].asked
+
+
 def test_the_newcomer_and_a_member_restart_after_they_have_agreed():
     change = Change()
     change.agree(EVE, 0, 1, 2)
