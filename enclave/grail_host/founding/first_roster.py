@@ -277,6 +277,11 @@ async def _advance(enclave: EnclaveClient, founders: _Founders, own: Statement) 
 async def _begin(
     enclave: EnclaveClient, founders: _Founders, own: Statement, attempt: int
 ) -> Statement:
+    if attempt > MAX_ATTEMPT:  # the others would blame this founder for such a number
+        raise InvalidInput(
+            "the key generation has no attempt left: one of the founders has skipped numbers",
+            hint="find out who, and make a new charter without that founder",
+        )
     answer = await _unless_fixed(enclave, own, frames.KEY_BEGIN, founders.terms.fields())
     said = SignedFirst.from_fields(answer)
     return Statement(

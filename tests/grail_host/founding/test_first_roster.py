@@ -9,7 +9,7 @@ from founders import Founders, HostDied
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.errors import GrailError
+from grail.errors import GrailError, InvalidInput
 from grail.protocol.founding.statement import MAX_STATEMENT, Statement
 from grail.protocol.requests import frames
 from grail.protocol.requests.key_frames import KeyTerms
@@ -191,6 +191,17 @@ def test_a_copied_key_and_an_endless_attempt_name_their_owners():
         with pytest.raises(StatementInvalid) as caught:
             founders.step(0)
         assert caught.value.owners == owners
+
+
+def test_F13_a_founder_who_skips_to_the_last_attempt_gets_no_other_one_blamed():
+    founders = Founders.of(attested=False)
+    founders.until(1, "first")
+    founders.said[1] = replace(founders.said[1], attempt=first_roster.MAX_ATTEMPT)
+    founders.until(0, "parts")
+    founders.said[0] = replace(founders.said[0], parts=())  # ann's host died before it stored them
+    with pytest.raises(InvalidInput):
+        founders.step(0)
+    assert founders.said[0].attempt == first_roster.MAX_ATTEMPT
 
 
 @pytest.fixture(scope="module")
