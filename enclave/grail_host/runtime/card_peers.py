@@ -58,11 +58,14 @@ class CardPeers:
         return found
 
     def caller(self, token: bytes) -> str:
-        """The name of the peer who calls with this token, or "" if it is no current peer's."""
+        """The name of the peer who calls with this token, or "" if it is no current peer's.
+
+        Quotas go by this name. It is the enclave's key, since a member can change its card key.
+        """
         for peer in self._current():
             with contextlib.suppress(InvalidInput):
                 if hmac.compare_digest(token, self._token(peer.card_key, self._own).encode()):
-                    return f"peer {peer.card_key}"
+                    return f"peer {peer.card_key if peer.key is None else peer.key}"
         return ""
 
     def _own_host(self, own: Peer, url: str) -> Host:

@@ -257,6 +257,9 @@ class Api:
             service = self._service_for(request)
             if kind in RATIONED and _is_stranger(request):
                 self.rations.take(f"{_requester(request)} {kind}", 0)
+            elif kind == frames.ATTEST and ADDRESS in request.scope:
+                # One peer must not use up the documents that wallets need to join.
+                self.rations.take(f"{request.scope[KNOWN]} {kind}", 0)
             if kind == frames.KEYSTORE_PUT and _is_stranger(request):
                 await self.keystore.take_public(_requester(request), frame, service.enclave)
             elif kind == frames.KEYSTORE_PUT:
@@ -309,10 +312,12 @@ class Api:
         because a malicious web page in a user's browser has the same address as the user.
 
         A public host has a quota for each IP address of strangers, apart from those of its peers.
+        A peer has the same quota at all of its addresses.
         """
         known = request.scope.get(KNOWN)
         if known:
-            self.quota.take(f"{known} {_requester(request)} {_share(request.scope['path'])}", size)
+            place = "" if ADDRESS in request.scope else _requester(request)
+            self.quota.take(f"{known} {place} {_share(request.scope['path'])}", size)
         elif _is_stranger(request):
             self.strangers.take(_account(request), size)
         else:

@@ -140,6 +140,33 @@ def test_D23_a_token_serves_one_network_one_pair_of_hosts_and_one_direction(worl
         assert ann.caller(wrong.encode()) == ""
 
 
+def test_D25_a_member_gets_no_new_quota_by_a_new_card_key(world):
+    def name(card):
+        peers = [Peer(card.public, "https://x", b"", world.keys[0].public)]
+        ann = CardPeers(ANN, world.network.id, lambda: peers)
+        return ann.caller(token(world.network.id, card).encode())
+
+    assert name(BOB) == name(EVE) != ""
+
+
+def test_D25_a_peer_has_one_quota_at_all_addresses_and_a_ration_of_documents(world, tmp_path):
+    host, attest = Called(world, tmp_path), Frame(frames.ATTEST, bytes(32))
+
+    async def main():
+        async with host.enclave():
+            said = [await host.ask(attest, at=f"192.0.2.{n}", bearer=host.bob) for n in range(3)]
+            assert said == [200, 200, 429]
+            assert await host.ask(attest) == 200  # a wallet still gets one
+            said = [await host.ask(at=f"192.0.2.{n}", bearer=host.bob) for n in range(3, 5)]
+            assert said == [200, 429]
+
+    process = host._process
+    quotas = {"quota": Quota(4, 10**9, lambda: 0.0), "rations": Quota(2, 1, lambda: 0.0)}
+    process.api = replace(process.api, **quotas)
+    host.app = process.application(())
+    asyncio.run(main())
+
+
 def test_a_host_calls_itself_at_loopback_and_a_bad_card_hides_no_other_peer(world):
     peers = [
         Peer(EVE.public, "http://eve.invalid", b"pinned, but without TLS"),
