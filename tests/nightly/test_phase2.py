@@ -9,9 +9,10 @@ import pytest
 import reference
 from shell import grail, told
 
-from grail import starter
 from grail.zk import phase2
 from grail.zk.r1cs import R1cs
+
+FUND = Path(__file__).resolve().parents[2] / "sdk/grail/starter/fund.py"
 
 pytestmark = pytest.mark.nightly
 
@@ -53,7 +54,7 @@ def test_above_2_to_the_14_rows_the_circuits_hash_is_still_that_of_snarkjs(node,
 
 
 def test_an_app_of_ones_own_is_named_in_each_command(node):
-    app = ("--app", f"{Path(starter.__file__).with_name('fund.py')}:Fund")
+    app = ("--app", f"{FUND}:Fund")
     told("keys", "new", "--ptau", str(node.path("quick.ptau", ptau_file.quick(14))), "keys", *app)
     told("keys", "contribute", "keys", "--name", "ann", *app)
     assert {key["app"] for key in told("keys", "verify", "keys", *app)["keys"]} == {"Fund"}

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -11,7 +13,7 @@ import typer
 
 from grail.commands.class_file import loaded, prints_apart
 from grail.commands.shared_options import example, show
-from grail.commands.terminal import LOCAL, READING, Json, emit
+from grail.commands.terminal import LOCAL, READING, STOPPED, Json, emit, note
 
 if TYPE_CHECKING:
     from grail.contract.compiler import CompiledApp
@@ -47,6 +49,16 @@ def _compiled(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
         return [describe(loaded(which)).compiled for which in classes]
 
 
+@contextmanager
+def _stoppable() -> Iterator[None]:
+    """Say what Ctrl-C means here. The command's usual hint is about payments."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        note("grail: stopped\n  hint: no key is half written; run the same command again")
+        sys.exit(STOPPED)
+
+
 def _command(verb: str, folder: Path, classes: Sequence[str] | None) -> str:
     apps = [word for which in classes or () for word in ("--app", which)]
     return shlex.join(["grail", "keys", verb, str(folder), *apps])
@@ -60,7 +72,8 @@ def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = 
     """
     from grail.contract.ceremony import folder as ceremony
 
-    found = ceremony.new(folder, ptau, _compiled(classes), progress=True)
+    with _stoppable():
+        found = ceremony.new(folder, ptau, _compiled(classes), progress=True)
     then = f"Each party in turn runs: {_command('contribute', folder, classes)} --name NAME"
     emit(found.as_dict(), as_json=as_json, text=f"{found}\n{then}")
 
@@ -76,7 +89,8 @@ def contribute(
     """
     from grail.contract.ceremony import folder as ceremony
 
-    found = ceremony.contribute(folder, _compiled(classes), name, progress=True)
+    with _stoppable():
+        found = ceremony.contribute(folder, _compiled(classes), name, progress=True)
     own = found.contributors[-1].hash.hex()
     then = (
         f"Your hash: {own}\nPublish it, and pass the folder on. "
@@ -93,4 +107,6 @@ def verify(folder: Folder, *, classes: Classes = None, as_json: Json = False) ->
     """
     from grail.contract.ceremony import folder as ceremony
 
-    show(ceremony.verify(folder, _compiled(classes), progress=True), as_json=as_json)
+    with _stoppable():
+        found = ceremony.verify(folder, _compiled(classes), progress=True)
+    show(found, as_json=as_json)

@@ -203,14 +203,15 @@ def test_ctrl_c_during_a_call_of_the_crate_changes_nothing(monkeypatch):
         return real(zkey, name)
 
     monkeypatch.setattr(native, "zkey_contribute", second_is_long)
+    monkeypatch.setattr(shipped, "network_apps", lambda: APPS)
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        with pytest.raises(KeyboardInterrupt):
-            folder.contribute(KEYS, APPS, "ben")
+        stopped = grail("keys", "contribute", "keys", "--name", "ben")
     finally:
         signal.signal(signal.SIGINT, previous)
         ended.set()
-    assert files() == before
+    assert (stopped.returncode, files()) == (130, before)
+    assert "give-up" not in stopped.stderr
 
 
 def test_a_kill_between_two_renames_leaves_a_usable_folder(be):
