@@ -52,24 +52,32 @@ async def from_passkey(session: Session, name: str, passkey: Authenticator | Non
     return found
 
 
+async def follow_seed(session: Session, words: str, passphrase: str = "") -> None:
+    """Refresh the session, so that its ledger has the payments to all addresses of a seed."""
+    ledger = session.ledger
+    while ledger.selective and ledger.watch(_searched(ledger, words, passphrase)):
+        await session.refresh()
+    await session.refresh()
+
+
 def coins_elsewhere(ledger: Ledger, account: Account, words: str, passphrase: str = "") -> str:
     """A warning about coins at other addresses derived from the seed words; empty if none exist.
 
     Other wallet programs use a new address for each payment. This wallet has only one address. If
     the seed was never used, a note says so: a wrong passphrase opens an empty wallet.
     """
-    used = _used_scripts(ledger, words, passphrase)
-    if not used and ledger.is_partial:
-        notebook.note(
-            f"nothing was paid to {account.address} from block {ledger.first:,} on; if these "
-            "words have older coins, or coins at other addresses, pay them there with another "
-            "wallet program"
-        )
-    elif not used:
+    used = {script for script, paid in _searched(ledger, words, passphrase).items() if paid}
+    if not used:
         cause = "check the passphrase" if passphrase else "they may need a passphrase"
+        ever, where = ("", f"from block {ledger.first:,} on") if ledger.first else ("ever ", "")
         notebook.note(
-            f"nothing was ever paid to the taproot addresses of these words on this chain; "
-            f"if you expected coins, {cause}"
+            f"nothing was {ever}paid to the taproot addresses of these words "
+            f"{where or 'on this chain'}; if you expected coins, {cause}"
+        )
+    if ledger.first:
+        notebook.note(
+            f"this wallet does not see coins from before block {ledger.first:,}. If these words "
+            f"have some, pay them to {account.address} with another wallet program"
         )
     coins = ledger.at(used - {account.script})
     if not coins:
@@ -83,10 +91,10 @@ def coins_elsewhere(ledger: Ledger, account: Account, words: str, passphrase: st
     )
 
 
-def _used_scripts(ledger: Ledger, words: str, passphrase: str) -> set[bytes]:
-    """The seed's scripts that were ever paid. An address whose coins are spent counts as used."""
+def _searched(ledger: Ledger, words: str, passphrase: str) -> dict[bytes, bool]:
+    """The seed's scripts up to the gap limit, each with whether it was ever paid."""
     paid = {output.script for tx in ledger.newest() for output in tx.outputs}
-    used = set()
+    used = dict[bytes, bool]()
     for branch in (RECEIVE, CHANGE):
         searched, needed = 0, GAP_LIMIT
         while searched < needed:
@@ -94,8 +102,8 @@ def _used_scripts(ledger: Ledger, words: str, passphrase: str) -> set[bytes]:
             secrets = secrets_of(words, ledger.network.chain, branch, count, passphrase)
             for index in range(searched, count):
                 script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
-                if script in paid or ledger.at([script]):  # `paid` lacks the coinbases
-                    used.add(script)
+                used[script] = script in paid or bool(ledger.at([script]))  # no coinbase in `paid`
+                if used[script]:
                     needed = index + 1 + GAP_LIMIT
             searched = count
     return used

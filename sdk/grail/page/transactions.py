@@ -96,6 +96,11 @@ async def transaction(visit: PageRequest) -> PageResponse:
             "this is not a txid", hint="give 64 hexadecimal digits, 0 to 9 and a to f"
         ) from exc
     tx = ledger.ever_seen(txid)
+    if ledger.is_skipped(txid) and (depth := await ledger.skipped_depth(txid)):
+        raise InvalidInput(
+            f"transaction {txid} has {depth:,} confirmations, but this page does not show it",
+            hint="the page skips strangers' plain payments, and blocks from before the network",
+        )
     if tx is None:
         raise InvalidInput(
             f"no transaction {txid} is on this network",
@@ -157,7 +162,8 @@ def _coins(session: Session, flow: Flow | None) -> Html:
         rows.append(("in", part.whose, part.held, source))
     for part in (flow.made if flow else ())[:COINS]:
         by = session.ledger.spender(part.outpoint)
-        gone = tx_link(by) if by else "unspent"
+        left = "unspent" if session.ledger.is_followed(part.outpoint) else "not followed"
+        gone = tx_link(by) if by else left
         which = f"out\N{NO-BREAK SPACE}{part.outpoint.vout}"
         rows.append((which, part.whose, part.held, gone if part.plain else ""))
     return html_table(("", "owner", "holds", "from, or spent in"), rows)

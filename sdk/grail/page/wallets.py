@@ -140,8 +140,12 @@ async def address(visit: PageRequest) -> PageResponse:
 
 def _held(visit: PageRequest, script: bytes) -> Iterator[Html]:
     """The coins at a script, and the transactions that paid it or spent from it."""
-    coins = visit.session.ledger.coins(script)
-    yield coin_table(visit.session, coins, "Coins", "None now.")
+    coins, none = visit.session.ledger.coins(script), "None now."
+    if not visit.session.ledger.is_watched(script):
+        none = "None with tokens."
+        said = "This address may have more: the page skips strangers' plain payments in blocks."
+        yield section("skipped", tag("p", said))
+    yield coin_table(visit.session, coins, "Coins", none)
     used = (tx for tx in visit.session.ledger.newest() if _touches(visit.session, tx, script))
     yield cards(visit, used, "history", "Transactions")
 

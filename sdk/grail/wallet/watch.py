@@ -21,24 +21,34 @@ def is_marked(tx: Tx) -> bool:
     return bool(spell_outputs(tx)) or any(out.script.startswith(_NOTE_SCRIPT) for out in tx.outputs)
 
 
-def select(txs: Sequence[Tx], scripts: Collection[bytes], kept: Mapping[Txid, Tx]) -> list[int]:
+def is_followed(tx: Tx, vout: int, scripts: Collection[bytes]) -> bool:
+    """Whether `select` keeps the transaction that spends this output of a kept transaction."""
+    return tx.outputs[vout].script in scripts or is_marked(tx)
+
+
+def select(
+    txs: Sequence[Tx],
+    scripts: Collection[bytes],
+    kept: Mapping[Txid, Tx],
+    contested: Collection[OutPoint] = (),
+) -> list[int]:
     """Return the indexes of the transactions of a block that a wallet needs.
 
     These are the coinbase, the marked transactions, those that pay to `scripts`, and those that
-    spend such a payment or an output of a marked transaction. `kept` has the transactions that
-    were selected from earlier blocks.
+    spend such a payment, an output of a marked transaction, or one of `contested`. `kept` has the
+    transactions that were selected from earlier blocks.
     """
     chosen: dict[Txid, Tx] = {}
     known = ChainMap(chosen, kept)  # type: ignore[arg-type]  # only `chosen` is written
 
-    def is_followed(at: OutPoint) -> bool:
+    def matters(at: OutPoint) -> bool:
         made = known.get(at.txid)
-        return made is not None and (made.outputs[at.vout].script in scripts or is_marked(made))
+        return at in contested or (made is not None and is_followed(made, at.vout, scripts))
 
     indexes = [0]
     for index, tx in enumerate(txs[1:], 1):
         pays = any(output.script in scripts for output in tx.outputs)
-        if pays or is_marked(tx) or any(is_followed(txin.outpoint) for txin in tx.inputs):
+        if pays or is_marked(tx) or any(matters(txin.outpoint) for txin in tx.inputs):
             chosen[tx.txid] = tx
             indexes.append(index)
     return indexes

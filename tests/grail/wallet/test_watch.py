@@ -7,16 +7,23 @@ from dataclasses import replace
 import pytest
 
 import grail
+from grail.bitcoin import taproot
+from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.tx import Tx, TxIn
+from grail.client import restoring
 from grail.connection.connection import Connection
+from grail.crypto.schnorr import KeyPair
+from grail.display import notebook
 from grail.errors import InsufficientFunds, InvalidInput, NodeUnfit, NotOnThisNetwork, Refused
 from grail.node.own_node import MARKER, NO_MINING
+from grail.payments.status import LOST
 from grail.storage.store import FAUCET
 from grail.types import TxOut
 from grail.wallet import ledger as ledgers
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
+from grail.wallet.seed_words import RECEIVE, secrets_of
 
 
 @pytest.fixture(scope="module")
@@ -162,3 +169,53 @@ def test_a_network_without_a_faucet_says_what_to_do(net) -> None:
     with pytest.raises(InvalidInput) as caught:
         net.portal.call(net.session.mine)
     assert "generatetoaddress" in caught.value.hint
+
+
+def swept(net, wallet, coins) -> Tx:
+    """Publish a transaction that pays these coins of a wallet to somebody else."""
+    away = TxOut(sum(c.sats for c in coins) - 20_000, Account.generate("x", REGTEST).script)
+    tx = Tx(2, tuple(TxIn(coin.outpoint) for coin in coins), (away,))
+    tx = wallet.inner.account.sign_all(tx, [coin.output for coin in coins])
+    net.portal.call(net.session.publish, tx)
+    return tx
+
+
+def test_a_coin_whose_spend_is_skipped_is_not_shown_as_unspent(net, monkeypatch) -> None:
+    other, eve, alice = selective(net, monkeypatch), stranger(net, "eve"), net.wallet("alice")
+    eve.pay(10_000, alice)
+    net.mine()
+    (change,) = eve.coins()
+    gone = swept(net, eve, [change])
+    net.mine(2)
+    assert other.height == net.height
+    assert other.session.ledger.coins(eve.script) == []
+    assert not other.session.ledger.is_followed(change.outpoint)
+    assert other.wait(gone.txid, 2, seconds=0) == 2  # the ledger has skipped it
+
+
+def test_a_payment_is_lost_if_a_skipped_rival_takes_its_parents_coin(net, monkeypatch) -> None:
+    other, eve = selective(net, monkeypatch), stranger(net, "eve")
+    alice, coins = other.wallet("alice"), eve.coins()
+    gift = Tx(2, (TxIn(coins[0].outpoint),), (TxOut(coins[0].sats - 1_000, alice.script),))
+    net.portal.call(net.session.publish, eve.inner.account.sign_all(gift, [coins[0].output]))
+    paid = alice.pay(alice.balance().sats - 10_000, eve.address, unconfirmed=True)
+    rival = swept(net, eve, coins)
+    net.portal.call(net.session.node.generatetodescriptor, 1, net.session.faucet().script)
+    found = other.fate(paid)
+    assert (found.state, found.by) == (LOST, rival.txid)
+
+
+def test_restored_words_show_the_coins_at_their_other_addresses(net, monkeypatch) -> None:
+    words, other = "abandon " * 11 + "about", selective(net, monkeypatch)
+    monkeypatch.setattr(restoring, "GAP_LIMIT", 3)
+    secrets = secrets_of(words, REGTEST, RECEIVE, 6, "")
+    for index in (2, 5):  # the second is beyond the first gap limit
+        script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
+        net.faucet(to_address(script, REGTEST.hrp), 40_000)
+    notes = []
+    monkeypatch.setattr(notebook, "note", notes.append)
+    with pytest.warns(UserWarning, match="80,000 sats"):
+        other.restore("carol", words=words)
+    assert any(f"before block {other.session.ledger.first}" in note for note in notes)
+    other.restore("dave", words=words, passphrase="mistyped")
+    assert any("check the passphrase" in note for note in notes)
