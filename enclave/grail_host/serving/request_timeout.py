@@ -40,6 +40,8 @@ class Deadline(H11Protocol):
     def _make_room(self) -> None:
         others = [each for each in self.connections if isinstance(each, Deadline)]
         idle = [each for each in others if each is not self and each._is_idle]  # noqa: SLF001
+        # In a burst, the connections that were just aborted are still listed.
+        idle = [each for each in idle if not each.transport.is_closing()]
         if idle:
             min(idle, key=lambda each: each._heard).transport.abort()  # noqa: SLF001
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import socket
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 
 import httpx
@@ -181,6 +181,17 @@ def test_a_host_on_standby_reports_that(world, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(host_process, "stand_by", stand_by)
     asyncio.run(run())
     assert seen == [0, 1]
+
+
+def test_a_burst_of_silent_connections_keeps_no_scrape_out(world, tmp_path) -> None:
+    async def run() -> None:
+        async with Watched(world, tmp_path).running() as host:
+            with ExitStack() as stack:
+                for _ in range(3 * metrics.MAX_CONNECTIONS):  # the host accepts them all at once
+                    stack.enter_context(socket.create_connection(("127.0.0.1", host.port)))
+                assert (await host.get()).status_code == 200
+
+    asyncio.run(run())
 
 
 def test_a_port_that_is_taken_is_named(world, tmp_path) -> None:
