@@ -28,6 +28,9 @@ from grail_host.storage.app_store import AppStore
 APP_SHARE = 4
 """One app's keys may fill the room divided by this number, so that it cannot evict all others."""
 
+MAX_KEYS = 4_096
+"""Maximum number of apps' keys. The smallest go first, so a flood of small keys evicts no other."""
+
 MAX_UPLOADS = 16
 """Maximum number of unfinished uploads. The one that has paused for longest is dropped first."""
 
@@ -130,11 +133,14 @@ class FileStore:
         return None
 
     def _all_named(self) -> set[bytes]:
-        bundles = self._apps.bundles.values()
+        bundles = list(self._apps.bundles.values())  # another thread may add one
         return {digest for bundle in bundles for digest in zkey_hashes(bundle).values()}
 
     def _keep(self, file: IO[bytes], upload: Upload, vk: bytes, named: set[bytes]) -> None:
-        """Check a whole key, and store it. Keys of deleted apps go first, then the unused."""
+        """Check and store a whole key. For room, keys of deleted apps go first, then the unused.
+
+        While there is room, a deleted app keeps its keys: a stranger's bundles can displace it.
+        """
         file.seek(0)
         raw = file.read()
         if hashlib.sha256(raw).digest() != upload.digest:
@@ -143,9 +149,12 @@ class FileStore:
             raise InvalidInput("files: the file is not the proving key of its action")
         sizes = self.keys.sizes()
         sizes.pop(upload.digest, None)
+        for digest in sorted(sizes, key=sizes.__getitem__, reverse=True)[MAX_KEYS - 1 :]:
+            self.keys.remove(digest)
+            del sizes[digest]
         used = len(raw) + sum(sizes.values())
         for digest in sorted(sizes, key=named.__contains__):
-            if used > self.room or digest not in named:
+            if used > self.room:
                 self.keys.remove(digest)
                 used -= sizes[digest]
         self.keys.put(raw)

@@ -86,10 +86,23 @@ def test_keys_stay_within_their_room_and_the_operator_s_files_stay(monkeypatch):
     monkeypatch.setattr(app_store, "MAX_APPS", 1)
     apps.take([])
     upload(store, naming(raws[5]), raws[5])
-    assert set(store.keys.sizes()) == {sha(raws[5])}, "the keys of deleted apps are deleted"
+    assert set(store.keys.sizes()) == {sha(raws[n]) for n in (0, 3, 4, 5)}
     assert store.piece(charter, 0).data == b"charter"
     with pytest.raises(TooLarge):
         wire.read_keep(wire.keep(Upload(bytes(16), charter, charter, MAX_FILE + 1, 0, b"")))
+
+
+@pytest.mark.usefixtures("any_file_is_a_key")
+def test_a_flood_of_bundles_and_small_keys_deletes_no_other_key(monkeypatch):
+    monkeypatch.setattr(app_store, "MAX_APPS", 1)
+    monkeypatch.setattr(file_store, "MAX_KEYS", 3)
+    apps, key = AppStore(), bytes(1_000)
+    store = FileStore(apps)
+    for raw in (key, *(bytes([n]) for n in range(5))):
+        apps.take([naming(raw).serialize()])
+        upload(store, naming(raw), raw)
+    assert store.keys.get(sha(key)) == key
+    assert len(store.keys.sizes()) == 3
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
