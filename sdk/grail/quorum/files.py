@@ -12,6 +12,7 @@ import secrets
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import SystemRandom
+from time import monotonic
 
 import anyio
 
@@ -23,8 +24,11 @@ from grail.quorum.transport import HostTransport
 from grail.storage.hashed_files import HashedFiles, user_files
 
 SECONDS = (3.0, 30.0)
-"""Timeout for a piece in the first and in the second pass over the hosts. The second pass serves a
-user whose own connection is slow."""
+"""Timeout for a host's piece, at first and after it has timed out once. The second serves a user
+whose own connection is slow."""
+
+GUESSED_PIECES = 3
+"""A host that has sent nothing yet is expected to take this many timeouts for the whole file."""
 
 
 @dataclass
@@ -34,6 +38,15 @@ class _Download:
     host: int
     size: int | None = None
     data: bytearray = field(default_factory=bytearray)
+    seconds: float = 0.0
+    timeouts: int = 0
+
+    @property
+    def seconds_left(self) -> float:
+        """The time that the rest of the file is expected to take, at this host's speed so far."""
+        if self.size is None:
+            return GUESSED_PIECES * SECONDS[self.timeouts]
+        return self.seconds * (self.size - len(self.data)) / len(self.data)
 
 
 async def fetch(
@@ -58,20 +71,21 @@ async def fetch(
     SystemRandom().shuffle(left)  # spreads the load
     faults: dict[int, str] = {}
     with transferring(what, shown=shown) as progress:
-        for seconds in SECONDS:
-            now, left = left, []
-            for download in now:
-                try:
-                    raw = await _download(
-                        download, digest, hosts, most=most, seconds=seconds, progress=progress
-                    )
-                except TimeoutError:
-                    faults[download.host] = f"no piece within {seconds:g} s"
-                    left.append(download)
-                except GrailError as exc:
-                    faults[download.host] = str(exc)
-                    download.data.clear()
-                else:
+        while left:
+            # Chosen anew for each piece, since a host may send every piece just in time.
+            download = min(left, key=lambda each: each.seconds_left)
+            try:
+                raw = await _next_piece(download, digest, hosts, most=most, progress=progress)
+            except TimeoutError:
+                faults[download.host] = f"no piece within {SECONDS[download.timeouts]:g} s"
+                download.timeouts += 1
+                if download.timeouts == len(SECONDS):
+                    left.remove(download)
+            except GrailError as exc:
+                faults[download.host] = str(exc)
+                left.remove(download)
+            else:
+                if raw is not None:
                     with contextlib.suppress(GrailError):
                         await anyio.to_thread.run_sync(cache.put, raw)
                     return raw
@@ -81,27 +95,28 @@ async def fetch(
     )
 
 
-async def _download(
-    download: _Download,
-    digest: bytes,
-    hosts: HostTransport,
-    *,
-    most: int,
-    seconds: float,
-    progress: Transferred,
-) -> bytes:
-    data = download.data
-    while download.size is None or len(data) < download.size:
-        with anyio.fail_after(seconds):
+async def _next_piece(
+    download: _Download, digest: bytes, hosts: HostTransport, *, most: int, progress: Transferred
+) -> bytes | None:
+    """Get one more piece from a host. Returns the checked file once it is complete."""
+    data, begun = download.data, monotonic()
+    try:
+        with anyio.fail_after(SECONDS[download.timeouts]):
             body = await hosts.post(download.host, files.ASK, files.ask(digest, len(data)))
-        piece = files.read_answer(body, len(data))
-        if piece is None:
-            raise Unavailable("it does not have the file")
-        if piece.size > most:
-            raise TooLarge(f"it announces {piece.size:,} bytes, expected at most {most:,}")
-        download.size = piece.size
-        data += piece.data
-        progress(len(data), piece.size)
+    finally:
+        download.seconds += monotonic() - begun
+    piece = files.read_answer(body, len(data))
+    if piece is None:
+        raise Unavailable("it does not have the file")
+    if piece.size > most:
+        raise TooLarge(f"it announces {piece.size:,} bytes, expected at most {most:,}")
+    if download.size not in (None, piece.size):
+        raise Incorrect(f"it announces {download.size:,} bytes, and then {piece.size:,}")
+    download.size = piece.size
+    data += piece.data
+    progress(len(data), piece.size)
+    if len(data) < piece.size:
+        return None
     if hashlib.sha256(data).digest() != digest:
         raise Incorrect("it sends a file with another hash")
     return bytes(data)

@@ -89,6 +89,25 @@ def test_a_slow_download_goes_on_where_it_stopped():
     assert hosts.asked == [0, PIECE, PIECE, 2 * PIECE]
 
 
+@pytest.mark.parametrize("grows", [False, True])
+def test_a_host_that_answers_just_in_time_does_not_hold_up_the_download(monkeypatch, grows):
+    hosts, clock = Hosts("liar", "honest"), [0.0]
+    honest = hosts.post
+
+    async def post(host, path, body):
+        if host:
+            return await honest(host, path, body)
+        clock[0] += files.SECONDS[0] - 0.1
+        size = wire.read_ask(body)[1] + PIECE + 1 if grows else 50 * PIECE
+        return wire.answer(Piece(size, bytes(PIECE)))
+
+    hosts.post = post
+    monkeypatch.setattr(files.SystemRandom, "shuffle", lambda *_: None)
+    monkeypatch.setattr(files, "monotonic", lambda: clock[0])
+    assert anyio.run(lambda: files.fetch(DIGEST, hosts, most=50 * PIECE, cache=HashedFiles()))
+    assert clock[0] < 2 * files.SECONDS[0]
+
+
 def test_the_cache_is_asked_first_and_mended_and_may_be_unwritable(tmp_path):
     cache = HashedFiles(tmp_path / "files")
     assert fetch(Hosts("honest"), cache) == fetch(Hosts("dead"), cache) == FILE
