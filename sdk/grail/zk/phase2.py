@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from grail import native
-from grail.errors import CeremonyInvalid, DecodeError, InvalidInput
+from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, one_line
 from grail.zk import hermez
 
 MAX_NAME = 64
@@ -23,7 +23,7 @@ MAX_NAME = 64
 class Contribution:
     """One contribution to a key.
 
-    - `name`: any text. No hash covers it, so only `hash` identifies a contribution.
+    - `name`: any printable line. No hash covers it, so only `hash` identifies a contribution.
     - `hash`: the 64 bytes that snarkjs prints.
     - `beacon`: the public value from which its secret follows, or None if the secret was private.
     """
@@ -109,7 +109,7 @@ def contributions(zkey: bytes) -> tuple[Contribution, ...]:
     except DecodeError as exc:
         raise CeremonyInvalid("Format", str(exc)) from exc
     return tuple(
-        Contribution(name.decode(errors="replace"), hash_, beacon[0] if beacon else None)
+        Contribution(one_line(name.decode(errors="replace")), hash_, beacon[0] if beacon else None)
         for name, hash_, beacon in listed
     )
 

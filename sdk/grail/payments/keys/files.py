@@ -9,11 +9,14 @@ import anyio
 from grail.contract.compiler import CompiledApp
 from grail.display import notebook
 from grail.draft.assembled import Act
-from grail.errors import DecodeError, Unavailable, one_line
+from grail.errors import CeremonyInvalid, Unavailable
 from grail.payments.send_context import SendContext
 from grail.protocol.requests.files import MAX_FILE
 from grail.quorum import files
 from grail.zk import phase2
+
+MAX_LIST = 10_000_000
+"""Maximum number of bytes in a key's list of contributions. One contributor can fill the list."""
 
 DROPPED_HINT = (
     "if hosts are down, try again later. If they have dropped the key, anybody who has it can send "
@@ -62,10 +65,10 @@ def contributors(zkey: bytes) -> tuple[str, ...]:
     """Return the names that a `.zkey` lists, as printable text. Nothing vouches for them."""
     try:
         listed = phase2.contributions(zkey)
-    except DecodeError:
+    except CeremonyInvalid:
         return ()
     return tuple(
-        one_line(each.name or "(no name)") + " (a public beacon)" * (each.beacon is not None)
+        (each.name or "(no name)") + " (a public beacon)" * (each.beacon is not None)
         for each in listed
     )
 
@@ -75,7 +78,7 @@ async def _fetch(session: SendContext, app: CompiledApp, action: str, *, shown: 
     assert circuit.key_file is not None
     # A key has 320 bytes for each wire, 64 for each row of a domain that is less than twice the
     # constraints, 44 for each term (36 in the constraint system), and its list of contributions.
-    most = 320 * circuit.wires + 128 * circuit.constraints + 2 * len(circuit.r1cs) + 4_000_000
+    most = 320 * circuit.wires + 128 * circuit.constraints + 2 * len(circuit.r1cs) + MAX_LIST
     hosts = session.ranked(session.context().roster.keys)
     what = f"the proving key of {app.name}.{action}"
     try:

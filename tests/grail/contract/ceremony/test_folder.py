@@ -239,7 +239,7 @@ def test_D21_a_contributors_name_stays_text(be):
     name = "<b>\x1b[2J\nYour contribution is in."
     PUT.write_bytes(native.zkey_contribute(PUT.read_bytes(), name.encode() + b"\xff"))
     found = folder.verify(KEYS, APPS)
-    assert found.contributors[-1].name == name + "\ufffd"
+    assert found.contributors[-1].name == "<b>?[2J?Your contribution is in.\ufffd"
     assert "<b>" not in found._repr_html_()
     assert "\x1b" not in str(found)
     assert not any(line.startswith("Your") for line in str(found).splitlines())
@@ -248,7 +248,7 @@ def test_D21_a_contributors_name_stays_text(be):
     )
     with pytest.raises(CeremonyInvalid) as caught:
         folder.verify(KEYS, APPS)
-    assert caught.value.contributor.startswith(name)
+    assert caught.value.contributor == found.contributors[-1].name
     assert str(caught.value).isprintable()
 
 
