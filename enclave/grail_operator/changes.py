@@ -38,12 +38,16 @@ from grail_operator.folder import Folder
 ENCLAVE_SECONDS = 10.0
 
 
-@contextlib.asynccontextmanager
-async def own_enclave(folder: Folder) -> AsyncIterator[EnclaveClient]:
-    """Connect to the operator's enclave. Raises `Unavailable` if the operator does not run."""
+def _check_running(folder: Folder) -> None:
     folder.accepted()
     if not folder.is_running():
         raise Unavailable(f"{folder.card().name} is not running", hint="grail operator run")
+
+
+@contextlib.asynccontextmanager
+async def own_enclave(folder: Folder) -> AsyncIterator[EnclaveClient]:
+    """Connect to the operator's enclave. Raises `Unavailable` if the operator does not run."""
+    _check_running(folder)
     client = SocketClient(address(folder.settings().socket), seconds=ENCLAVE_SECONDS)
     async with contextlib.aclosing(client):
         yield client
@@ -73,10 +77,12 @@ class ProposalShown(Renderable):
 
     def _title(self) -> str:
         proposed = self.proposal.proposed
+        warning = f"\n{invites.NO_SPARE}" if proposed.quorum == len(proposed.seats) else ""
         return (
             f"proposal {self.proposal.fingerprint}\n"
             f"roster of epoch {proposed.epoch}: any {proposed.quorum} of {len(proposed.seats)} "
             f"must sign (now {self.proposal.last.quorum} of {len(self.proposal.last.seats)})"
+            f"{warning}"
         )
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
@@ -246,6 +252,7 @@ def _too_early(missing: Missing | None) -> Unavailable:
 
 async def publish(folder: Folder) -> Txid:
     """Send the deploy, or the roster that a quorum has agreed to. Raises `GrailError`."""
+    _check_running(folder)  # otherwise the board may name keys that are lost by now
     board = Board.load(folder)
     charter, policy = board.charter, board.charter.policy
     account = wallet.account_of(folder, policy.network.chain)
@@ -260,7 +267,8 @@ async def publish(folder: Folder) -> Txid:
         return deployed.tx.txid
     if (proposal := board.pending) is None:
         raise InvalidInput(
-            "there is nothing to publish", hint="to change the roster: propose, and then agree"
+            "there is nothing to publish",
+            hint="to publish a proposal, agree to it yourself: grail operator agree PROPOSAL",
         )
     if missing := next_roster.missing(proposal.last, proposal.proposed, board.statements):
         raise _too_early(missing)
@@ -278,7 +286,7 @@ async def publish(folder: Folder) -> Txid:
             raise InvalidInput("the next roster is published already", hint="grail operator status")
         return (await publish_roster(session, account, proposal.proposed.roster)).txid
     except InsufficientFunds as exc:
-        exc.hint = wallet.funding_hint(account)
+        exc.hint = await wallet.shortage_hint(session.node, account)
         raise
     finally:
         await session.close()

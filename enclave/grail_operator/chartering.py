@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import hashlib
-import secrets
 import tempfile
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +28,6 @@ from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import check_quorum
 from grail.storage.hashed_files import HashedFiles
 from grail.storage.private_files import private_folder
-from grail.storage.store import MemoryStore
 from grail_operator import consent, emulated, wallet
 from grail_operator.board import Known
 from grail_operator.folder import Folder
@@ -67,6 +65,8 @@ class CharterShown(Renderable):
             f"charter {charter.fingerprint}",
             f"{chain}: {signs}, and {policy.network.k} blocks are final",
         ]
+        if policy.quorum == policy.operators:
+            lines.append(invites.NO_SPARE)
         if self.keys is not None:
             lines.append(f"keys by {', '.join(each.name for each in self.keys.contributors)}")
             if not self.keys.hermez:
@@ -212,41 +212,3 @@ async def check_invite(
     consent.check_policy(joined.charter)
     seeds = tuple(member.card for member in joined.members if member.card is not None)
     return CharterShown(joined.charter), Known(joined.state.epoch, joined.state.keys, seeds=seeds)
-
-
-async def start_afresh(folder: Folder, node: tuple[str, str]) -> Path | None:
-    """Move the enclave's store aside, so that it draws a new key. Returns where the files are now.
-
-    Raises `InvalidInput` if the enclave's key has a seat on the chain, or may be about to get one.
-    """
-    charter, known = folder.charter(), Known.load(folder)
-    if charter is None:
-        return None
-    if known.own is not None:
-        await _check_unseated(charter, known, node)
-    aside = private_folder(folder / f"earlier-{secrets.token_hex(4)}")
-    for name in (*emulated.STATE, "proposal", "proposed", "leaving", *wallet.NETWORK):
-        if (folder / name).exists():
-            (folder / name).rename(aside / name.rpartition("/")[2])
-    replace(known, own=None).keep(folder)
-    return aside
-
-
-async def _check_unseated(charter: Charter, known: Known, node: tuple[str, str]) -> None:
-    assert known.own is not None
-    async with Node(*node) as client:
-        await check_chain(client, charter)
-    session = await invites.bare_session(charter, node[0], Path(node[1]), MemoryStore())
-    await session.close()
-    ledger = session.ledger
-    holders = ledger.holders(session.zkbtc.nft)
-    is_changing = any(coin.height is None for coin in holders)
-    deciding = ledger.record.deciding(ledger.height + 1)
-    rosters = ledger.record.rosters[0 if deciding is None else deciding.number :]
-    if is_changing or any(known.own.enclave in roster.keys for roster in rosters):
-        raise InvalidInput(
-            "a roster is waiting for a block, and may have this enclave's key"
-            if is_changing
-            else "this enclave has a seat, and an empty store would lose its share of the key",
-            hint="start it without --afresh. If its store is lost, the others first remove it",
-        )

@@ -25,6 +25,7 @@ T = TypeVar("T")
 TASKS = {
     "Found a network, or join one": "init found run publish status",
     "Change its roster": "propose agree leave",
+    "Empty the operator's wallet": "withdraw",
 }
 
 PAUSE = 0.25
@@ -364,3 +365,22 @@ def leave(
         f"stop.\nA member proposes the change: grail operator propose --remove {name}"
     )
     emit({"name": name, "leaving": not stay}, as_json=as_json, text=text)
+
+
+@verbs.command(epilog=example("operator withdraw tb1p...", READING))
+def withdraw(
+    to: Annotated[str, typer.Argument(metavar="ADDRESS", help="Who gets the sats.")],
+    *,
+    abandon: Annotated[
+        bool,
+        typer.Option("--abandon", help="Spend the charter's coin too: it can never be deployed."),
+    ] = False,
+    home: Home = None,
+    as_json: Json = False,
+) -> None:
+    """Pay the confirmed sats in your operator's wallet to an address."""
+    from grail_operator import wallet
+
+    paid = _done(wallet.withdraw(_folder(home), to, abandon=abandon))
+    text = f"paid {paid.sats:,} sats in transaction {paid.txid}, for a fee of {paid.fee:,} sats"
+    emit({"txid": str(paid.txid), "sats": paid.sats, "fee": paid.fee}, as_json=as_json, text=text)

@@ -24,6 +24,7 @@ from grail_host.process import HostProcess, Loop
 from grail_host.runtime.settings import NodeSettings
 from grail_host.serving.access_checks import Callers
 from grail_operator import chartering, emulated
+from grail_operator.afresh import start_afresh
 from grail_operator.board import Known
 from grail_operator.chartering import Evidence
 from grail_operator.exchange import Exchange
@@ -90,7 +91,8 @@ async def prepare(folder: Folder, start: Start, say: Callable[[str], None]) -> C
         else:
             node, progress = _node(folder, start), start.evidence.progress
             shown, known = await chartering.check_invite(folder, given, node, progress=progress)
-    if start.afresh and (aside := await chartering.start_afresh(folder, _node(folder, start))):
+    stays = shown is None
+    if start.afresh and (aside := await start_afresh(folder, _node(folder, start), stays=stays)):
         say(f"the enclave's earlier store is now in {aside}")
     if shown is not None:
         known.keep(folder)

@@ -22,7 +22,7 @@ from grail.storage.private_files import create_private, private_folder, write_pr
 from grail_host.runtime.certificate import new_identity, read_certificate
 from grail_host.runtime.settings import NodeSettings
 from grail_operator import emulated
-from grail_operator.board import Board
+from grail_operator.board import Board, Known
 from grail_operator.folder import FORMAT, Choices, Folder
 
 EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
@@ -86,7 +86,7 @@ async def init(folder: Folder, wishes: Wishes) -> tuple[Card, Chain | None]:
     build = None if wishes.build is None else image_of(wishes.build)
     private_folder(folder.path)
     with folder.running():
-        last = folder.card() if (folder / "card").exists() else None
+        last = _last_card(folder)
         if last is not None and folder.charter() is not None:
             _check_change(folder, last, wishes, url, build)
             build = last.build
@@ -101,21 +101,50 @@ async def init(folder: Folder, wishes: Wishes) -> tuple[Card, Chain | None]:
         )
         if last is not None and card.fields()[:-1] == last.fields()[:-1]:
             card = last  # a new signature would make it another card
+        had = _last_choices(folder)
+        was_chosen = had and last and (had.address, had.port) != listening(last.url, None)
+        if had and was_chosen and wishes.listen is None:
+            address, port = had.address, had.port
         choices = Choices(FORMAT, address, port, emulated=wishes.build is None, node=node)
         folder.keep_json("operator.json", choices)
         folder.keep(card)  # last: a folder without it has no operator
     return card, chain
 
 
+def _last_choices(folder: Folder) -> Choices | None:
+    return folder.choices() if (folder / "operator.json").exists() else None
+
+
+def _last_card(folder: Folder) -> Card | None:
+    """Return the operator's card, even if its file is lost. None if there is no operator yet.
+
+    Raises `InvalidInput` if he has a charter and no copy of his card is left.
+    """
+    if (folder / "card").exists():
+        return folder.card()
+    if (charter := folder.charter()) is None:
+        return None
+    own, key = Known.load(folder).own, folder.key().public
+    for card in (*([own.card] if own else ()), *charter.cards):
+        if card.key == key:
+            return card
+    raise InvalidInput(
+        f"{folder / 'card'} is missing, and this operator has accepted a charter",
+        hint="copy the card that he gave to the others to that file",
+    )
+
+
 def _check_change(
     folder: Folder, last: Card, wishes: Wishes, url: str, build: Image | None
 ) -> None:
     """Raise `InvalidInput` if the operator's network would no longer know him after this change."""
+    had = _last_choices(folder)
+    is_emulated = had.emulated if had else bool(folder.accepted().authority)
     changes = {
         "name": wishes.name != last.name,
         "zones": bool(wishes.zones) and tuple(wishes.zones) != last.zones,
-        "build": build not in (None, last.build) or folder.choices().emulated != (build is None),
-        "URL": url != last.url and Board.load(folder).is_founding,
+        "build": build not in (None, last.build) or is_emulated != (build is None),
+        "URL": url != last.url and Board(folder.accepted(), last, Known.load(folder)).is_founding,
     }
     for what, changed in changes.items():
         if changed:

@@ -70,8 +70,32 @@ def _agreed(facts: Facts, what: str, maker: str) -> Stage:
 
 def stage_of(facts: Facts) -> Stage:
     """Return where a running operator stands. Raises `StatementInvalid`."""
+    stage, alarm = _stage_of(facts), facts.enclave.alarm
+    if alarm is None or facts.enclave.index is None:
+        return stage
+    text = f"a quorum signed the incorrect transaction {alarm}"
+    hint = "the enclave signs only roster changes"
+    if facts.board.pending is None:
+        return Stage("alarm", text, hint, waits=False)
+    return Stage("alarm", f"{text}; {stage.text}", stage.hint or hint, stage.waits)
+
+
+def _coin_taken(board: Board) -> Stage | None:
+    """Return a founder's stage if the charter's coin is spent, but seemingly not by its deploy."""
+    if not board.is_founding or any(each.founded for each in board.statements):
+        return None
+    text = "the charter's coin is spent, but no founder here has accepted a first roster"
+    hint = "ask who made the charter for a new one, and run that with --afresh"
+    if len(board.statements) == len(board.charter.cards):
+        return Stage("stuck", text, hint, waits=False)
+    return Stage("reading", text, f"if this lasts, {hint}")
+
+
+def _stage_of(facts: Facts) -> Stage:
     board, enclave, trouble = facts.board, facts.enclave, facts.report.own
     k = board.charter.policy.network.k
+    if facts.depth is not None and (taken := _coin_taken(board)):
+        return taken
     if facts.depth is not None and facts.depth < k:
         what = "deploy" if board.known.epoch is None else "next roster"
         return Stage("published", f"the {what} has {facts.depth} of {k} confirmations")
@@ -98,9 +122,6 @@ def stage_of(facts: Facts) -> Stage:
 
 def _seated(facts: Facts) -> Stage:
     enclave = facts.enclave
-    if enclave.alarm is not None:
-        text = f"a quorum signed the incorrect transaction {enclave.alarm}"
-        return Stage("alarm", text, "the enclave signs only roster changes", waits=False)
     if not (facts.has_share and enclave.seats[-1].begun):
         return Stage("handover", "the enclave waits for its share of the group key")
     alive = sum(facts.is_alive(sight) for sight in facts.shown.sights if sight.key in enclave.keys)

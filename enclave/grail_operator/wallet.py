@@ -3,25 +3,42 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Final
+from typing import Final, NamedTuple
 
+from grail.bitcoin import addresses
 from grail.bitcoin.network import Chain
+from grail.bitcoin.script import dust_limit
+from grail.bitcoin.tx import Tx, TxIn
 from grail.connection.invites import CHARTER, CONFIGURATION
+from grail.display import user_input
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
-from grail.node.own_node import CHAINS
+from grail.node.own_node import CHAINS, examine
+from grail.protocol.charms import spell
 from grail.storage.network_file import FILE as FILE_NAME
 from grail.storage.private_files import private_folder
 from grail.storage.store import WALLETS, DiskStore
-from grail.types import OutPoint
+from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.wallet.account import Account
-from grail_devnet.bootstrap.faucet import GRAIL_COIN, Faucet
+from grail.wallet.coins import Coin
+from grail_devnet.bootstrap.faucet import FEE_RATE, GRAIL_COIN, Faucet
 from grail_operator.folder import Folder
 
 FILE: Final = f"{WALLETS}/operator.json"
 
 NETWORK: Final = tuple(f"wallet/{name}" for name in (FILE_NAME, CONFIGURATION, CHARTER))
 """The files in an operator's folder that tie the wallet to one network."""
+
+MAX_INPUTS: Final = 500
+"""Number of coins in one withdrawal, the largest first."""
+
+
+class Paid(NamedTuple):
+    """A withdrawal. `sats` arrive at the address."""
+
+    txid: Txid
+    sats: int
+    fee: int
 
 
 def store_of(folder: Folder) -> DiskStore:
@@ -49,12 +66,75 @@ def funding_hint(account: Account) -> str:
     return f"send {GRAIL_COIN:,} sats to {account.address}, and wait for a block"
 
 
+async def _plain_coins(node: Node, account: Account) -> list[Coin]:
+    """Return the confirmed coins that are unspent and have no charms, the largest first."""
+    coins = []
+    for coin in (await Faucet(node, account).confirmed())[:MAX_INPUTS]:
+        if await node.gettxout(coin.outpoint) is not None:
+            found = spell.readable(Tx.parse(await node.getrawtransaction(coin.outpoint.txid)))
+            outs = () if found is None else found.outs
+            if coin.outpoint.vout >= len(outs) or not outs[coin.outpoint.vout]:
+                coins.append(coin)
+    return coins
+
+
+async def shortage_hint(node: Node, account: Account) -> str:
+    """Return what to do if a roster change finds too few sats. The node may know of more."""
+    sats = sum(coin.sats for coin in await _plain_coins(node, account))
+    if sats < GRAIL_COIN // 2:
+        return funding_hint(account)
+    return (
+        f"the wallet has {sats:,} sats, but operators cannot check coins from before the founding. "
+        f"Renew them, and wait for a block: grail operator withdraw {account.address}"
+    )
+
+
 async def grail_coin(node: Node, account: Account) -> OutPoint:
     """Return the wallet's largest coin, which the deploy will spend. Raises `InsufficientFunds`."""
-    for coin in await Faucet(node, account).confirmed():
-        if coin.sats >= GRAIL_COIN // 2 and await node.gettxout(coin.outpoint) is not None:
+    for coin in await _plain_coins(node, account):
+        if coin.sats >= GRAIL_COIN // 2:
             return coin.outpoint
     raise InsufficientFunds(
         f"the operator's wallet has no confirmed coin of {GRAIL_COIN // 2:,} sats for the deploy",
         hint=funding_hint(account),
     )
+
+
+async def withdraw(folder: Folder, to: str, *, abandon: bool = False) -> Paid:
+    """Pay the wallet's sats to an address. `abandon` also spends the coin that the charter names.
+
+    Raises `InvalidInput`, `InsufficientFunds`, `NodeUnfit` or `Unavailable`.
+    """
+    charter = folder.charter()
+    kept = None if charter is None or abandon else charter.policy.network.grail_outpoint
+    async with folder.node() as node:
+        chain = (await examine(node, calls=("scantxoutset",))).chain
+        return await pay_all(node, account_of(folder, chain), to, kept)
+
+
+async def pay_all(node: Node, account: Account, to: str, kept: OutPoint | None) -> Paid:
+    """Pay all plain coins but `kept` to an address. Raises `InvalidInput`, `InsufficientFunds`."""
+    if user_input.link_sats(to) is not None:
+        raise InvalidInput("got a link with an amount", hint="give the address: it gets all sats")
+    script = addresses.from_address(user_input.address(to), account.chain.hrp)
+    found = await _plain_coins(node, account)
+    coins = [coin for coin in found if coin.outpoint != kept]
+    if found and not coins:
+        raise InvalidInput(
+            "the wallet has only the charter's coin, which the deploy must spend",
+            hint="publish first. If this network will never be founded, add --abandon",
+        )
+    inputs, held = tuple(TxIn(coin.outpoint) for coin in coins), [coin.output for coin in coins]
+    total = sum(coin.sats for coin in coins)
+
+    def signed(sats: int) -> Tx:
+        return account.sign_all(Tx(2, inputs, (TxOut(Sats(sats), script),)), held)
+
+    rate = max(FEE_RATE, -(-(await node.getmempoolinfo()).least // 1_000))
+    fee = rate * signed(total).vsize if coins else 0
+    if total - fee < dust_limit(script):
+        raise InsufficientFunds(
+            f"the operator's wallet has {total:,} confirmed sats, too few for a payment",
+            hint="if a transaction of it is new, wait for a block",
+        )
+    return Paid(await node.sendrawtransaction(signed(total - fee).serialize()), total - fee, fee)

@@ -47,6 +47,10 @@ EMULATED: Final = (
     "The hardware is emulated: anybody can make its attestation documents, so they prove nothing, "
     "and each operator can read his enclave's keys. Use this network for tests only."
 )
+NO_SPARE: Final = (
+    "All operators must sign. If one of them loses his store or quits, nobody can replace him, and "
+    "the vault's coins are lost."
+)
 TRUST: Final = (
     "Anybody can make a charter, and run all of its operators. Use this network only if the invite "
     "came from somebody whom you trust."
@@ -77,7 +81,9 @@ class Joined(Renderable):
         setups = (bundle.setup for bundle in self.charter.parsed_bundles)
         alone = [app for app, setup in zip(APPS, setups, strict=True) if setup.single_party]
         keys = f"One party made the keys of {', '.join(alone)}, and can forge proofs."
-        return [*([EMULATED] if self.emulated else []), *([keys] if alone else []), TRUST]
+        has_no_spare = self.state.quorum == len(self.state.seats)
+        said = {EMULATED: self.emulated, keys: alone, NO_SPARE: has_no_spare, TRUST: True}
+        return [text for text, applies in said.items() if applies]
 
     def _title(self) -> str:
         about = f"{self.file.chain}, any {self.state.quorum} of {len(self.members)} must sign"

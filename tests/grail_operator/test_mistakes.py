@@ -1,0 +1,175 @@
+"""An operator's mistakes lose neither his share of the key nor his sats, and his status is true."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import anyio
+import pytest
+from charter_world import card_of, charter_of, folder_of, key_of, notice_of
+
+import grail
+from grail.bitcoin.addresses import Roster
+from grail.bitcoin.network import REGTEST
+from grail.connection.invites import NO_SPARE
+from grail.errors import InsufficientFunds, InvalidInput, Unavailable
+from grail.protocol.founding.proposal import Proposal
+from grail.protocol.roster.state import RosterState
+from grail.storage.private_files import private_folder
+from grail.wallet.account import Account
+from grail_operator import afresh, changes, emulated, setting_up, wallet
+from grail_operator.board import Board, Known
+from grail_operator.chartering import CharterShown
+from grail_operator.folder import Report
+from grail_operator.status import Facts, stage_of
+
+OLD, NEW = ("ann", "bob", "cat"), ("bob", "cat", "eve")
+NODE = "http://127.0.0.1:1", "cookie"
+
+
+@pytest.fixture(scope="module")
+def charter():
+    return replace(charter_of(*map(card_of, OLD)), authority=b"emulated")
+
+
+def enclave(name):
+    return key_of(f"enclave of {name}")
+
+
+def keys(names):
+    return tuple(sorted(enclave(name).public for name in names))
+
+
+def board_of(charter, names, epoch=None, **said):
+    """The first one's board, on which all have said the same."""
+    signed = (notice_of(charter, card_of(name), enclave(name)) for name in names)
+    own, *others = (replace(n, statement=replace(n.statement, **said)) for n in signed)
+    return Board(charter, own.card, Known(epoch, own=own, others=tuple(others)))
+
+
+def rosters(*members):
+    group = key_of("group").public
+    return [Roster(epoch, keys(names), 3, group) for epoch, names in enumerate(members)]
+
+
+def proposal_of(charter):
+    last, proposed = (
+        RosterState(
+            epoch,
+            tuple(sorted(card_of(name).seat(enclave(name).public) for name in names)),
+            3,
+            key_of("group").public,
+            charter.attesting.images,
+        )
+        for epoch, names in enumerate((OLD, NEW))
+    )
+    return Proposal(charter.digest, last, proposed, (card_of("eve"),))
+
+
+def test_afresh_is_refused_until_who_left_has_handed_over(charter):
+    both, everybody = rosters(OLD, NEW), (*OLD, "eve")
+    done = board_of(charter, everybody, 1, settled=1)
+    afresh.check_unseated(done, both, 2)
+    for board, final in ((board_of(charter, everybody, 1), 2), (done, 1)):
+        with pytest.raises(InvalidInput):
+            afresh.check_unseated(board, both, final)
+
+
+def test_afresh_does_not_believe_a_node_that_is_behind(charter):
+    afresh.check_unseated(board_of(charter, ["eve"], 0), rosters(OLD), 1)
+    with pytest.raises(InvalidInput):
+        afresh.check_unseated(board_of(charter, ["eve"], 1), rosters(OLD), 1)
+
+
+def test_afresh_leaves_the_store_of_an_operator_who_deleted_his_board(charter, tmp_path):
+    folder = folder_of(tmp_path, "ann", charter)
+    store = private_folder(folder / emulated.STATE[0])
+    with pytest.raises(InvalidInput):
+        anyio.run(lambda: afresh.start_afresh(folder, NODE, stays=True))
+    assert store.exists()
+
+
+def test_afresh_is_refused_while_a_roster_with_this_key_can_be_published(charter):
+    founder = board_of(charter, OLD, keys=keys(OLD), signature=bytes(64), founded=True)
+    proposal = proposal_of(charter)
+    newcomer = board_of(charter, ("eve", *OLD), 0, agreed=proposal.proposed.digest)
+    for board in (founder, replace(newcomer, proposal=proposal)):
+        with pytest.raises(InvalidInput):
+            afresh.check_unpromised(board)
+    lost = notice_of(charter, card_of("cat"), enclave("an empty store"), 2)
+    others = founder.known.others[0], lost
+    afresh.check_unpromised(replace(founder, known=replace(founder.known, others=others)))
+
+
+def test_a_stopped_operator_does_not_publish_what_he_last_heard(charter, tmp_path, monkeypatch):
+    monkeypatch.setattr(Board, "load", lambda _: pytest.fail("the board may be outdated"))
+    with pytest.raises(Unavailable):
+        anyio.run(changes.publish, folder_of(tmp_path, "ann", charter))
+
+
+@pytest.mark.parametrize("lost", ["card", "operator.json"])
+def test_init_restores_a_lost_file_and_replaces_no_key_or_image(tmp_path, monkeypatch, lost):
+    async def no_node(*_):
+        return None, None
+
+    images = [card_of("ann").build]  # a second image cannot be made
+    monkeypatch.setattr(setting_up, "_node", no_node)
+    monkeypatch.setattr(emulated, "make_image", lambda _: images.pop())
+    folder = folder_of(tmp_path, "ann")
+    (folder / "card").unlink()
+    wishes = setting_up.Wishes("ann", "https://ann.invalid", NODE[0], listen="9443")
+    card, _ = anyio.run(setting_up.init, folder, wishes)
+    folder.keep(replace(charter_of(card, card_of("bob")), authority=b"emulated"))
+    before = {path: path.read_bytes() for path in folder.path.iterdir()}
+    (folder / lost).unlink()
+    anyio.run(setting_up.init, folder, replace(wishes, listen=None) if lost == "card" else wishes)
+    assert {path: path.read_bytes() for path in folder.path.iterdir()} == before
+
+
+def facts_of(board, depth=None, **status):
+    told = {"key": board.known.own.enclave, "epoch": board.known.epoch, "index": 0, "alarm": None}
+    report = Report(proposal=board.proposal.digest.hex() if board.proposal else "")
+    return Facts(board, report, SimpleNamespace(**told | status), None, depth=depth)
+
+
+def test_an_open_proposal_does_not_hide_an_alarm(charter):
+    board = replace(board_of(charter, OLD, 0), proposal=proposal_of(charter))
+    assert stage_of(facts_of(board)).name == "agreeing"
+    assert stage_of(facts_of(board, alarm="a txid")).name == "alarm"
+
+
+def test_another_spend_of_the_charters_coin_is_not_called_the_deploy(charter):
+    assert stage_of(facts_of(board_of(charter, OLD, founded=True), 0)).name == "published"
+    assert stage_of(facts_of(board_of(charter, OLD), 0)).name == "stuck"
+    assert stage_of(facts_of(board_of(charter, ["ann"]), 0)).name == "reading"
+
+
+def test_founders_are_warned_if_none_of_them_can_be_replaced(charter):
+    assert NO_SPARE in str(CharterShown(charter))
+    assert NO_SPARE in str(changes.ProposalShown(proposal_of(charter)))
+    assert NO_SPARE not in str(CharterShown(charter_of(*map(card_of, (*OLD, "dan")))))
+
+
+def test_a_withdrawal_pays_all_but_the_charters_coin_and_burns_no_token():
+    account, payee = (Account.generate(name, REGTEST) for name in ("operator", "payee"))
+    with grail.local(1, 1, proofs=False) as net:
+        node, call = net.network.node, net.network.portal.call
+        alice = net.wallet("alice")
+        alice.issue(10, name="TOK")
+        alice.transfer("TOK", 5, account.address)
+        assert call(wallet.shortage_hint, node, account) == wallet.funding_hint(account)
+        for sats in (100_000, 30_000, 20_000):
+            net.faucet(account.address, sats)
+        assert "150,000" in call(wallet.shortage_hint, node, account)
+        kept = call(wallet.grail_coin, node, account)
+        paid = call(wallet.pay_all, node, account, payee.address, kept)
+        assert paid.sats + paid.fee == 50_000
+        assert 0 < paid.fee < 500
+        with pytest.raises(InvalidInput):
+            call(wallet.pay_all, node, account, payee.address, kept)
+        rest = call(wallet.pay_all, node, account, payee.address, None)
+        assert rest.sats + rest.fee == 100_000
+        with pytest.raises(InsufficientFunds):
+            call(wallet.pay_all, node, account, payee.address, None)
+        net.mine()
+        got = call(wallet.Faucet(node, payee).confirmed)
+        assert [coin.sats for coin in got] == [rest.sats, paid.sats]
