@@ -41,8 +41,8 @@ class Coins(Flag):
     """None: the operation has selected its coins already."""
 
     OLD = auto()
-    """Also coins from before the pinned header, for a transaction without a spell. Operators could
-    never check the history of a spell that spends one."""
+    """Also coins from before the pinned header, for a transaction without a spell. Operators sign
+    nothing that spends one."""
 
     @classmethod
     def of(cls, *, unconfirmed: bool, foreign: bool, preselected: bool = False) -> Coins:

@@ -11,7 +11,13 @@ from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx
 from grail.payments.known_apps import needed_bundles
 from grail.protocol.requests import evidence
-from grail.protocol.requests.evidence import HistoryPart, KnownChain, SigningRequest, named
+from grail.protocol.requests.evidence import (
+    HistoryPart,
+    KnownChain,
+    SigningRequest,
+    TxEvidence,
+    named,
+)
 from grail.protocol.requests.full_history import fitted
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
@@ -37,7 +43,24 @@ async def request_for(
     request = evidence.assemble(psbt, (), known)
     txs = [psbt.tx, *(item.tx for item in request.evidence)]
     needed = {*named(set(bundles), txs), *needed_bundles(ledger.bundles, txs)}
-    return fitted(replace(request, bundles=tuple(sorted(needed))), known, most)
+    items = tuple([await _as_checkable(item, psbt, ledger) for item in request.evidence])
+    return fitted(replace(request, bundles=tuple(sorted(needed)), evidence=items), known, most)
+
+
+async def _as_checkable(item: TxEvidence, psbt: Psbt, ledger: Ledger) -> TxEvidence:
+    """Leave out an ancestor's inclusion if its block is below the pinned header.
+
+    Enclaves would refuse that proof, and need none: the ancestor's child is in a block. So a sender
+    who pays his fee with an old coin cannot make the receiver's tokens useless.
+    """
+    if item.inclusion is None or not ledger.pinned:
+        return item
+    height = ledger.confirmed_at(item.tx.txid)
+    if height is None:
+        height = (await ledger.node.getblockheader_info(item.inclusion.block)).height
+    if height >= ledger.pinned or any(i.outpoint.txid == item.tx.txid for i in psbt.tx.inputs):
+        return item
+    return TxEvidence.of(item.tx)
 
 
 async def _known(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> KnownChain:

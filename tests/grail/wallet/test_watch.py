@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 import grail
+from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin import taproot
 from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import REGTEST
@@ -219,3 +220,21 @@ def test_restored_words_show_the_coins_at_their_other_addresses(net, monkeypatch
     assert any(f"before block {other.session.ledger.first}" in note for note in notes)
     other.restore("dave", words=words, passphrase="mistyped")
     assert any("check the passphrase" in note for note in notes)
+
+
+def test_zkbtc_stays_usable_if_its_sender_paid_the_fee_with_an_old_coin(net, monkeypatch) -> None:
+    session, alice = net.session, net.wallet("alice")
+    miner = net._opened(session.faucet())  # its first rewards are below the pinned header
+    deposit = miner.deposit(1_000_000)
+    net.mine(6)
+    miner.peg_in(deposit)
+    net.mine()
+    purse = session.purse(miner.script, unconfirmed=True)
+    purse = replace(purse, coins=[coin for coin in purse.coins if coin.old or coin.charms])
+    built = draft_transfer(session.context(), purse, session.zkbtc.token, 400_000, to=alice.script)
+    net.portal.call(session.complete, "transfer", built, miner.inner.account)
+    net.mine()
+    before = net.snapshot()
+    alice.peg_out(100_000)
+    net.revert(before)
+    selective(net, monkeypatch).wallet("alice").peg_out(200_000)  # the old block is not read

@@ -18,7 +18,8 @@ The evidence has the following transactions, each of them once and in any order:
   guarded or escrow address. An anchor comes with its `prevouts`, and needs no history. For any
   other transaction with a spell, the evidence also has the transactions that created its inputs.
   This continues back to anchors, to transactions without a spell, and to outputs after those that
-  a spell lists, such as the change.
+  a spell lists, such as the change. A transaction at which this ends needs no inclusion, unless
+  it is an anchor. So it may be older than the pinned header.
 - The parents of each unconfirmed transaction. An unconfirmed transaction must be an anchor. Each
   parent is either confirmed, and comes with its inclusion, or is an unconfirmed anchor, too.
 
