@@ -42,6 +42,10 @@ STEP_PAUSE: Final = 0.5
 BUSY_PAUSE, QUIET_PAUSE = 2.0, 15.0
 """Seconds between two requests to another host, while something is missing and otherwise."""
 
+MOVE_PAUSE = 15.0
+"""Least number of seconds between two changes of one member's card. Each change makes the host dial
+the card's URL, and open its connections to all peers again."""
+
 ANSWER_SECONDS: Final = 15.0
 FILES_PAUSE, SETTLE_PAUSE = 10.0, 1.0
 
@@ -65,6 +69,7 @@ class Exchange:
         self._contacts: dict[Card, tuple[asyncio.Task[None], asyncio.Event]] = {}
         self._read_proposal: int | None = None
         self._settled: dict[XOnlyKey, int] = {}
+        self._moved: dict[XOnlyKey, float] = {}
 
     async def answer(self, body: bytes) -> bytes:
         """Take the caller's notice, and return all notices. Raises `DecodeError`."""
@@ -75,8 +80,15 @@ class Exchange:
         return notices.packed(self.board.notices)
 
     def _hear(self, heard: list[Notice]) -> None:
-        before = self.board.known
-        self._set(self.board.heard(heard))
+        before, now = self.board.known, time.monotonic()
+        cards = {each.enclave: each.card for each in before.others}
+        resting = {key for key, since in self._moved.items() if now - since < MOVE_PAUSE}
+
+        def moves(notice: Notice) -> bool:
+            return cards.get(notice.enclave, notice.card) != notice.card
+
+        self._set(self.board.heard(n for n in heard if not (n.enclave in resting and moves(n))))
+        self._moved |= {each.enclave: now for each in self.board.known.others if moves(each)}
         if self.board.known != before:
             self._news.set()
 
