@@ -88,9 +88,7 @@ class Person:
         with (self.home / "log").open("ab") as log:
             size = log.tell()
             command = self._command(["operator", "run", *words])
-            self.process = subprocess.Popen(
-                **command, stdout=log, stderr=log, start_new_session=True
-            )
+            self.process = subprocess.Popen(**command, stdout=log, stderr=log)
         until(lambda: (self.home / "log").stat().st_size > size, seconds=SECONDS)
 
     def waits(self) -> dict[str, Any]:
@@ -101,8 +99,10 @@ class Person:
         if self.process is None:
             return None
         process, self.process = self.process, None
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, number)
+        with contextlib.suppress(OSError, ValueError):
+            child = Path(f"/proc/{process.pid}/task/{process.pid}/children")
+            # As another user, the command is the child of a wrapper that passes on its exit code.
+            os.kill(process.pid if self.uid is None else int(child.read_text()), number)
         return process.wait(30)
 
     def log(self) -> str:
