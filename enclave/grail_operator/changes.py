@@ -215,6 +215,8 @@ async def agree(
             hint="a newcomer's enclave draws a new key at each start until he has agreed: ask for "
             "a new proposal",
         )
+    if status.key not in last.keys:
+        next_roster.check_seat(proposal.proposed, own.seat(status.key))
     remade = next_roster.propose(
         last,
         charter.policy,
