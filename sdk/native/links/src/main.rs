@@ -10,9 +10,9 @@
 use std::error::Error;
 use std::io::stdin;
 
-use bitcoin::hex::{DisplayHex, FromHex};
 use chacha20poly1305::aead::AeadInPlace;
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce, Tag};
+use hex_conservative::{DisplayHex, FromHex};
 use snow::params::{DHChoice, HashChoice};
 use snow::resolvers::{CryptoResolver, DefaultResolver};
 
