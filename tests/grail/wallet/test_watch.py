@@ -18,6 +18,7 @@ from grail.crypto.schnorr import KeyPair
 from grail.display import notebook
 from grail.errors import InsufficientFunds, InvalidInput, NodeUnfit, NotOnThisNetwork, Refused
 from grail.node.own_node import MARKER, NO_MINING
+from grail.payments.session import Session
 from grail.payments.status import LOST
 from grail.storage.store import FAUCET
 from grail.types import TxOut
@@ -238,3 +239,19 @@ def test_zkbtc_stays_usable_if_its_sender_paid_the_fee_with_an_old_coin(net, mon
     alice.peg_out(100_000)
     net.revert(before)
     selective(net, monkeypatch).wallet("alice").peg_out(200_000)  # the old block is not read
+
+
+def test_a_wallet_does_not_destroy_the_tokens_of_another_network(net, tmp_path) -> None:
+    alice, ours = net.wallet("alice"), net.session
+    alice.issue(1_000, "USD")
+    net.mine()
+    network = replace(ours.network, grail_outpoint=alice.coins()[0].outpoint)
+    (tmp_path / MARKER).touch()
+    file, rules = replace(ours.file, folder=tmp_path), replace(ours.configuration, network=network)
+    theirs = Session(file, rules, ours.node, ours.apps, store=ours.store)
+    net.portal.call(theirs.ledger.follow)
+    (carrier,) = (coin for coin in alice.coins() if coin.charms)
+    assert carrier.outpoint not in [coin.outpoint for coin in theirs.held(alice.script)]
+    assert theirs.ledger.coin(carrier.outpoint) is None
+    assert sum(coin.sats for coin in theirs.held(alice.script)) == alice.balance().sats
+    assert theirs.ledger.unchecked(alice.script) == carrier.charms
