@@ -18,7 +18,10 @@ _NOTE_SCRIPT = op_return(NOTE)
 
 def is_marked(tx: Tx) -> bool:
     """Whether a transaction has a spell, or states the terms of an escrow."""
-    return bool(spell_outputs(tx)) or any(out.script.startswith(_NOTE_SCRIPT) for out in tx.outputs)
+    if "_marked" not in tx.__dict__:  # it is asked again for each output that is spent
+        noted = any(output.script.startswith(_NOTE_SCRIPT) for output in tx.outputs)
+        tx.__dict__["_marked"] = noted or bool(spell_outputs(tx))
+    return bool(tx.__dict__["_marked"])
 
 
 def is_followed(tx: Tx, vout: int, scripts: Collection[bytes]) -> bool:
