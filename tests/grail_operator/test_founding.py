@@ -2,7 +2,7 @@
 
 import pytest
 from founding_story import Chain, Story
-from operator_people import Person, stopped_at_the_end
+from operator_people import PersonHere, stopped_at_the_end
 from own_bitcoind import OwnBitcoind
 
 from grail.bitcoin.network import REGTEST
@@ -25,7 +25,9 @@ def test_strangers_found_a_network_use_it_and_replace_a_member(tmp_path_factory)
         )
         chain.grows(MATURITY + 2)
         ann, bob, eve, uma = people = [
-            Person(name, root / name, bitcoind.url, bitcoind.cookie, f"https://127.0.0.1:{port}")
+            PersonHere(
+                name, root / name, bitcoind.url, bitcoind.cookie, f"https://127.0.0.1:{port}"
+            )
             for name, port in zip(("ann", "bob", "eve", "uma"), ports, strict=True)
         ]
         for person in people:

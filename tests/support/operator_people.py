@@ -8,15 +8,19 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
+import shell
 from waiting import until
 
 SECONDS = 240
+_ONE_AT_A_TIME = threading.Lock()
 
 
 @dataclass
@@ -108,6 +112,15 @@ class Person:
     def log(self) -> str:
         path = self.home / "log"
         return path.read_text()[-3_000:] if path.exists() else ""
+
+
+class PersonHere(Person):
+    """The same, but only `run` gets a process of its own. That saves a second for each command."""
+
+    def tries(self, *words: object) -> subprocess.CompletedProcess[str]:
+        command = self._command(words)
+        with _ONE_AT_A_TIME, contextlib.chdir(self.home), patch.dict(os.environ, command["env"]):
+            return shell.grail(*map(str, words))
 
 
 def each(people: Sequence[Person], act: Callable[[Person], Any]) -> list[Any]:
