@@ -12,12 +12,15 @@ import httpx
 import pytest
 
 from grail.apps.token.transactions import draft_transfer
+from grail.bitcoin.network import REGTEST
 from grail.connection.connection import Connection
 from grail.page.transactions import LARGEST
 from grail.page.views import ACTIONS, VIEWS
 from grail.payments.request_log import LoggedRequest
 from grail.quorum.report import REFUSED
 from grail.thefts.attempt import NO_PROOF
+from grail.wallet.account import Account
+from grail.wallet.ledger import Ledger
 from grail.web.server import Page
 from grail.web.site import PageRequest, paged
 
@@ -206,3 +209,14 @@ def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page,
 def test_a_page_far_past_the_end_of_a_list_is_empty() -> None:
     visit = PageRequest(None, "/blocks", asked={"page": "9" * 30})
     assert paged(visit, range(100), 25)[0] == []
+
+
+def test_the_page_says_what_a_signets_ledger_has_skipped(net, page, monkeypatch) -> None:
+    eve = net._opened(Account.generate("eve", REGTEST))
+    paid = net.faucet(eve.address, 50_000)
+    ledger = net.session.ledger
+    skipping = Ledger(ledger.node, ledger.network, net.session.zkbtc, ledger.bundles.values())
+    skipping.selective = True
+    monkeypatch.setattr(net.session, "ledger", skipping)
+    assert "may have more" in get(page, f"addresses/{eve.address}").text
+    assert "1 confirmations" in get(page, f"transactions/{paid.txid}", 404).text

@@ -95,7 +95,7 @@ def test_operators_get_the_history_that_the_wallet_has_skipped(net, monkeypatch)
     alice = selective(net, monkeypatch).wallet("alice")  # it has not seen the address
     (deposit,) = alice.deposits()
     assert (deposit.address, deposit.sats) == (address, 1_000_000)
-    alice.peg_in(deposit)
+    selective(net, monkeypatch).wallet("alice").peg_in(deposit)  # nor has this program
     net.mine()
     alice.create_pool("zkBTC", 100_000, net.token("EVE"), 200_000, name="POOL")
     net.mine()
