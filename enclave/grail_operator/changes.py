@@ -19,9 +19,9 @@ from grail.protocol.founding.charter import Charter
 from grail.protocol.founding.notice import Notice
 from grail.protocol.founding.proposal import Proposal
 from grail.protocol.requests.attesting import Image
-from grail.protocol.requests.frames import ROSTER_SAY, ROSTER_VIEW
+from grail.protocol.requests.frames import ROSTER_SAY, ROSTER_VIEW, Status
 from grail.protocol.roster.shown import RosterShown
-from grail.protocol.roster.state import RosterState
+from grail.protocol.roster.state import RosterState, Seat
 from grail.quorum import notices
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.hashed_files import HashedFiles
@@ -157,10 +157,20 @@ def _check_names(state: RosterState) -> None:
             )
 
 
+def check_new_keys(status: Status, joining: Sequence[Seat]) -> None:
+    """Raise `InvalidInput` for a newcomer whose key had a seat: no enclave would agree."""
+    for seat in joining:
+        if any(seat.key in each.keys for each in status.seats):
+            raise InvalidInput(
+                f"{seat.owner}'s enclave has left the roster, and its key never gets a seat again",
+                hint=f"{seat.owner} starts once with `grail operator run --afresh`; then propose",
+            )
+
+
 async def propose(folder: Folder, change: Change) -> ProposalShown:
     """Make a proposal, to which nobody has agreed yet. Raises `GrailError`."""
     async with own_enclave(folder) as enclave:
-        last = await _newest(enclave)
+        last, status = await _newest(enclave), await enclave.status()
     charter, builds = folder.accepted(), _builds(last, change)
     heard = [await _notice_of(card, charter) for card in change.add]
     heard.sort(key=lambda notice: notice.enclave)
@@ -176,6 +186,7 @@ async def propose(folder: Folder, change: Change) -> ProposalShown:
         raise InvalidInput(
             "nothing would change", hint="give --add CARD, --remove NAME or --quorum"
         )
+    check_new_keys(status, next_roster.newcomers(last, proposed))
     _check_names(proposed)
     check_provable(len(proposed.seats), proposed.quorum)
     proposal = Proposal(charter.digest, last, proposed, tuple(notice.card for notice in heard))

@@ -125,7 +125,8 @@ def _last_card(folder: Folder) -> Card | None:
     if (charter := folder.charter()) is None:
         return None
     own, key = Known.load(folder).own, folder.key().public
-    for card in (*([own.card] if own else ()), *charter.cards):
+    cards = [own.card, *charter.cards] if own else list(charter.cards)
+    for card in cards:
         if card.key == key:
             return card
     raise InvalidInput(

@@ -70,7 +70,10 @@ def _agreed(facts: Facts, what: str, maker: str) -> Stage:
 
 def stage_of(facts: Facts) -> Stage:
     """Return where a running operator stands. Raises `StatementInvalid`."""
-    stage, alarm = _stage_of(facts), facts.enclave.alarm
+    stage, alarm, trouble = _stage_of(facts), facts.enclave.alarm, facts.report.own
+    if trouble is not None and not trouble.stuck:
+        text = f"{stage.text}; the host's last step failed: {trouble.text}"
+        stage = replace(stage, text=text, hint=trouble.hint or stage.hint)
     if alarm is None or facts.enclave.index is None:
         return stage
     text = f"a quorum signed the incorrect transaction {alarm}"
@@ -113,11 +116,12 @@ def _stage_of(facts: Facts) -> Stage:
         if missing := first_roster.missing(board.charter.policy, board.statements, owners):
             return _lacking("founding", missing)
         return _agreed(facts, "all founders have accepted the first roster", "charter")
-    if pending is not None:
-        if missing := next_roster.missing(pending.last, pending.proposed, board.statements):
-            return _lacking("agreeing", missing)
-        return _agreed(facts, "a quorum has agreed to the next roster", "proposal")
-    return _seated(facts) if enclave.index is not None else _unseated(facts)
+    now = _seated(facts) if enclave.index is not None else _unseated(facts)
+    if pending is None or now.waits:  # a proposal must not hide that the enclave cannot sign
+        return now
+    if missing := next_roster.missing(pending.last, pending.proposed, board.statements):
+        return _lacking("agreeing", missing)
+    return _agreed(facts, "a quorum has agreed to the next roster", "proposal")
 
 
 def _seated(facts: Facts) -> Stage:

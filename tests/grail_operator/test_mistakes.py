@@ -19,7 +19,7 @@ from grail.wallet.account import Account
 from grail_operator import afresh, changes, emulated, setting_up, wallet
 from grail_operator.board import Board, Known
 from grail_operator.chartering import CharterShown
-from grail_operator.folder import Report
+from grail_operator.folder import Report, Trouble
 from grail_operator.status import Facts, stage_of
 
 OLD, NEW = ("ann", "bob", "cat"), ("bob", "cat", "eve")
@@ -125,16 +125,34 @@ def test_init_restores_a_lost_file_and_replaces_no_key_or_image(tmp_path, monkey
     assert {path: path.read_bytes() for path in folder.path.iterdir()} == before
 
 
-def facts_of(board, depth=None, **status):
-    told = {"key": board.known.own.enclave, "epoch": board.known.epoch, "index": 0, "alarm": None}
-    report = Report(proposal=board.proposal.digest.hex() if board.proposal else "")
-    return Facts(board, report, SimpleNamespace(**told | status), None, depth=depth)
+def facts_of(board, depth=None, alive=OLD, trouble=None, alarm=None):
+    status = SimpleNamespace(
+        key=board.known.own.enclave,
+        epoch=board.known.epoch,
+        index=0,
+        keys=keys(OLD),
+        quorum=3,
+        seats=[SimpleNamespace(begun=True)],
+        alarm=alarm,
+    )
+    shown = SimpleNamespace(sights=[SimpleNamespace(key=key, alive=0) for key in keys(alive)])
+    report = Report(trouble, proposal=board.proposal.digest.hex() if board.proposal else "")
+    return Facts(board, report, status, shown, has_share=True, depth=depth)
 
 
-def test_an_open_proposal_does_not_hide_an_alarm(charter):
+def test_an_open_proposal_hides_no_alarm_no_lost_quorum_and_no_refusal(charter):
     board = replace(board_of(charter, OLD, 0), proposal=proposal_of(charter))
     assert stage_of(facts_of(board)).name == "agreeing"
     assert stage_of(facts_of(board, alarm="a txid")).name == "alarm"
+    assert stage_of(facts_of(board, alive=["ann"])).name == "alone"
+    assert "RosterInvalid" in stage_of(facts_of(board, trouble=Trouble("RosterInvalid"))).text
+
+
+def test_a_key_that_has_left_is_not_proposed_again():
+    status = SimpleNamespace(seats=rosters(OLD, NEW))
+    changes.check_new_keys(status, [card_of("ann").seat(enclave("an empty store").public)])
+    with pytest.raises(InvalidInput):
+        changes.check_new_keys(status, [card_of("ann").seat(enclave("ann").public)])
 
 
 def test_another_spend_of_the_charters_coin_is_not_called_the_deploy(charter):
