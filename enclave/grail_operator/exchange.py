@@ -13,10 +13,12 @@ import time
 from dataclasses import replace
 from typing import Final
 
+from grail.bitcoin.addresses import Roster
 from grail.contract.keys.key_file import zkey_hashes
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, Unavailable
 from grail.node.node import Node
 from grail.protocol.founding.card import Card
+from grail.protocol.founding.endorsements import Endorsements, endorse, gathered
 from grail.protocol.founding.notice import Notice, digest_of
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.frames import NOTICE_SIGN, ROSTER_VIEW, Status
@@ -124,8 +126,8 @@ class Exchange:
             said = Statement(self.board.card.seat(status.key)) if own is None else own.statement
             said = for_key(said, status.key)
             said = replace(said, settled=self._settled.get(status.key, said.settled))
-            await self._publish(enclave, said)
-            await self._publish(enclave, await self._step(enclave, node, status, said))
+            await self._publish(enclave, status, said)
+            await self._publish(enclave, status, await self._step(enclave, node, status, said))
             if self.board.known != self._stored:
                 self._stored = self.board.known
                 self._stored.keep(self._folder)
@@ -168,16 +170,33 @@ class Exchange:
             return await next_roster.agree(enclave, proposal.last, proposal.proposed, own, others)
         return own
 
-    async def _publish(self, enclave: EnclaveClient, statement: Statement) -> None:
+    async def _endorsements(
+        self, enclave: EnclaveClient, status: Status, statement: Statement
+    ) -> Endorsements:
+        """Return this founder's endorsement, and after the deploy those of all founders."""
+        charter, last = self.board.charter, self.board.known.own
+        had = last.endorsements if last and last.enclave == status.key else ()
+        if statement.founded and not any(had):
+            state = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW)).state
+            if state is not None and state.epoch == 0 and status.key in state.keys:
+                had = endorse(charter, state.roster, self._key)
+        if (had and all(had)) or not status.seats or status.seats[0].epoch:
+            return had
+        seat = status.seats[0]
+        first = Roster(0, seat.keys, seat.quorum, seat.internal_key)
+        return gathered(charter, first, [had, *(n.endorsements for n in self.board.known.others)])
+
+    async def _publish(self, enclave: EnclaveClient, status: Status, statement: Statement) -> None:
         """Sign a notice with this statement, store it, and send it to all contacts."""
+        endorsed = await self._endorsements(enclave, status, statement)
         charter, card, last = self.board.charter.digest, self.board.card, self.board.known.own
-        if last is not None and (last.card, last.statement) == (card, statement):
+        if last and (last.card, last.statement, last.endorsements) == (card, statement, endorsed):
             return
         # The time lets another machine of this operator go on without knowing the last number.
         serial = max(time.time_ns() // 1_000_000, 0 if last is None else last.serial + 1)
-        digest = digest_of(charter, card, serial, statement)
+        digest = digest_of(charter, card, serial, statement, endorsed)
         vouch = read(bytes, await ask(enclave, NOTICE_SIGN, digest), "signature")
-        own = Notice(charter, card, serial, statement, vouch, self._key.sign(digest))
+        own = Notice(charter, card, serial, statement, vouch, self._key.sign(digest), endorsed)
         known = replace(self.board.known, own=own)
         known.keep(self._folder)
         self._stored = known

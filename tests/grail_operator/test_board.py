@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from peers_world import Towns
 
 from grail.errors import DecodeError
+from grail.protocol.founding.endorsements import check_endorsed
 from grail.protocol.founding.proposal import Proposal
 from grail.protocol.requests.frames import ROSTER_VIEW
 from grail.protocol.roster.shown import RosterShown
@@ -179,6 +180,9 @@ def test_hosts_found_a_network_although_each_restarts_after_every_step(charter, 
         assert [(await hosts.stage(place)).name for place in range(3)] == ["agreed"] * 3
         state = first_roster.founded(charter.policy, Board.load(hosts.folders[0]).statements)
         assert sorted(seat.owner for seat in state.seats) == [*FOUNDERS]
+        check_endorsed(
+            charter, state.roster, [n.endorsements for n in hosts.hosts[0].board.notices]
+        )
         return hosts
 
     hosts = anyio.run(story)

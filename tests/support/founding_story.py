@@ -151,11 +151,12 @@ class Story:
         first, last = self.founders[0], self.founders[-1]
         with self.timed("from publish to the newcomer's share"):
             assert first.waits()["stage"] == "agreed"
-            first.types("operator", "publish")
+            until(lambda: first.tries("operator", "publish").returncode == 0)  # links come back
             self.chain.grows(DEPTH)
             assert self.newcomer.waits()["stage"] == "signing"
         until(lambda: last.waits()["stage"] == "left")  # he may not have agreed, nor seen the block
         assert last.stops() == 0
+        self.user.types("join", self.invite, *self.user.login)  # needs his endorsement from others
 
 
 def pass_keys(sender: Person, receiver: Person) -> None:

@@ -10,6 +10,7 @@ import anyio
 
 import grail
 from grail.apps.shipped import shipped
+from grail.bitcoin.addresses import Roster
 from grail.connection import invites
 from grail.crypto.schnorr import KeyPair
 from grail.errors import Unavailable
@@ -17,6 +18,7 @@ from grail.http import Response
 from grail.payments import session
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter, Invite
+from grail.protocol.founding.endorsements import endorse
 from grail.protocol.founding.notice import Notice, digest_of
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests import files, frames
@@ -36,6 +38,7 @@ class Seat:
     operator: object
     card_key: KeyPair
     card: Card
+    first: Roster
     notice: Notice = None
     up: bool = True
     attests: object = None
@@ -45,8 +48,10 @@ class Seat:
 
     def signed(self, charter: Charter, card: Card, serial: int) -> Notice:
         said = charter.digest, card, serial, Statement(card.seat(self.operator.key))
-        vouch = self.ask(Frame(frames.NOTICE_SIGN, digest_of(*said)))
-        return Notice(*said, vouch, self.card_key.sign(digest_of(*said)))
+        endorsed = endorse(charter, self.first, self.card_key)
+        digest = digest_of(*said, endorsed)
+        vouch = self.ask(Frame(frames.NOTICE_SIGN, digest))
+        return Notice(*said, vouch, self.card_key.sign(digest), endorsed)
 
 
 def card_of(key: KeyPair, name: str, url: str) -> Card:
@@ -59,12 +64,13 @@ class World:
     def __init__(self) -> None:
         self.net = grail.local(4, 3, attested=True, proofs=False)
         self.inner = self.net.network
-        owners = {seat.key: seat.owner for seat in self.net.roster.state.seats}
+        state = self.net.roster.state
+        owners = {seat.key: seat.owner for seat in state.seats}
         self.seats = []
         for number, operator in enumerate(self.inner.operators):
             key, name = KeyPair.generate(), owners[operator.key]
             card = card_of(key, name, f"https://host{number}.invalid")
-            self.seats.append(Seat(name, operator, key, card))
+            self.seats.append(Seat(name, operator, key, card, state.roster))
         apps = shipped()
         bundles = (apps.zkbtc.bundle, apps.token.bundle, apps.pool)
         self.charter = Charter(

@@ -26,6 +26,7 @@ from grail.payments.joined import hosts_of, relisted
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
 from grail.protocol.founding.charter import APPS, Charter, Invite
+from grail.protocol.founding.endorsements import check_endorsed
 from grail.protocol.founding.text import MAX_BYTES
 from grail.protocol.roster.state import RosterState
 from grail.quorum import files
@@ -345,6 +346,7 @@ async def enter(
         invited = _unpinned([*urls, *(given.urls if isinstance(given, Invite) else ())])
         found = await survey(charter, roster, [*invited, *hosts_of(before)], HttpTransport)
     state = found.accepted()
+    check_endorsed(charter, session.ledger.record.rosters[0], found.endorsements)
     # The network's file comes last: a folder without it is no network.
     file = _file(charter, private_folder(folder), *keep_login(node_url, cookie, folder / LOGIN))
     write_private(file.configuration, charter.policy.to_json().encode(), lasting=True)

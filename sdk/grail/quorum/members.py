@@ -34,6 +34,7 @@ from grail.protocol.attestation.user_data import Claim
 from grail.protocol.attestation.verifier import NONCE_BYTES, Measurement, Policy
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
+from grail.protocol.founding.endorsements import Endorsements
 from grail.protocol.founding.notice import Notice
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.frames import ATTEST, ROSTER_VIEW, Frame
@@ -85,13 +86,15 @@ class Member:
 class Survey:
     """The members of a roster, sorted by key. `state` is None if no host showed the roster's text.
 
-    `has_notices` says whether any host answered with a notice, valid or not.
+    `has_notices` says whether any host answered with a notice, valid or not. `endorsements` are
+    those in the members' notices, unchecked.
     """
 
     roster: Roster
     state: RosterState | None
     members: tuple[Member, ...]
     has_notices: bool
+    endorsements: tuple[Endorsements, ...] = ()
 
     @property
     def attested(self) -> int:
@@ -232,7 +235,8 @@ class _Findings:
     def survey(self) -> Survey:
         """Return the verdicts as of now."""
         members = tuple(map(self._member, self._roster.keys))
-        return Survey(self._roster, self.state, members, self._has_notices)
+        endorsements = tuple(notice.endorsements for notice in self.newest.values())
+        return Survey(self._roster, self.state, members, self._has_notices, endorsements)
 
     def _member(self, key: XOnlyKey) -> Member:
         owners = {} if self.state is None else {s.key: s.owner for s in self.state.seats}

@@ -4,7 +4,8 @@ The card key's signature shows a founder whose enclave this is. The enclave's si
 anybody who has the chain's roster which card and charter belong to a seat. So hosts can pass on
 each other's notices, and nobody has to trust the host that does so.
 
-    digest = H("grail/notice", canonical CBOR [charter's digest, card, serial, statement])
+    digest = H("grail/notice", canonical CBOR [charter's digest, card, serial, statement,
+                                               endorsements])
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from grail.codec import decode, encode
 from grail.crypto import schnorr
 from grail.errors import FoundingInvalid, SignatureInvalid
 from grail.protocol.founding.card import Card
+from grail.protocol.founding.endorsements import Endorsements
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.roster import notice_digest
 from grail.protocol.rounds.messages import Digest, Signature
@@ -25,12 +27,15 @@ from grail.types import XOnlyKey
 from grail.wire import U64, Serializable, written
 
 MAX_NOTICE: Final = 32_768
-"""Maximum number of bytes of a notice. A founder among 16 has about 4,000."""
+"""Maximum number of bytes of a notice. A founder among 16 has about 6,000."""
 
 
-def digest_of(charter: bytes, card: Card, serial: int, statement: Statement) -> bytes:
+def digest_of(
+    charter: bytes, card: Card, serial: int, statement: Statement, endorsements: Endorsements = ()
+) -> bytes:
     """Return the digest of the notice with this content."""
-    return schnorr.tagged_hash("grail/notice", encode(written((charter, card, serial, statement))))
+    content = charter, card, serial, statement, endorsements
+    return schnorr.tagged_hash("grail/notice", encode(written(content)))
 
 
 @dataclass(frozen=True)
@@ -43,6 +48,7 @@ class Notice(Serializable):
     statement: Statement
     vouch: Signature
     signature: Signature
+    endorsements: Endorsements = ()
 
     @property
     def enclave(self) -> XOnlyKey:
@@ -52,7 +58,7 @@ class Notice(Serializable):
     @cached_property
     def digest(self) -> bytes:
         """What the card key signs."""
-        return digest_of(self.charter, self.card, self.serial, self.statement)
+        return digest_of(self.charter, self.card, self.serial, self.statement, self.endorsements)
 
     def check(self, charter: bytes, network: bytes) -> None:
         """Raise `FoundingInvalid` unless both keys signed it, for this charter and network id."""
