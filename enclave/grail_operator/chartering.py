@@ -41,6 +41,7 @@ class Evidence:
     - `keys`: the folder of the ceremony. Without it, the keys come from the public seed
     - `builds`: the first digits of the builds that he accepts beside his own
     - `trusts_keys`: whether he accepts keys to which he has not contributed
+    - `trusts_ptau`: whether he accepts powers of tau that are not those of the Hermez ceremony
     """
 
     cards: Sequence[Card] = ()
@@ -48,6 +49,7 @@ class Evidence:
     builds: Sequence[str] = ()
     trusts_keys: bool = False
     progress: bool = False
+    trusts_ptau: bool = False
 
 
 @dataclass(frozen=True, repr=False)
@@ -163,14 +165,8 @@ def check_charter(folder: Folder, charter: Charter, evidence: Evidence) -> Chart
             f"the charter's keys are not those of {evidence.keys or 'this version and its seed'}",
             hint="use the same folder of keys, and the same version, as who made the charter",
         )
-    if keys is not None and not (keys.mine or evidence.trusts_keys):
-        names = ", ".join(each.name for each in keys.contributors)
-        raise FoundingInvalid(
-            "NotContributed",
-            f"this user has not contributed to the keys: together, {names} can forge proofs",
-            hint="run `grail keys contribute`, and ask for a new charter. If you contributed with "
-            "snarkjs or elsewhere, or trust one of them, add --trust-keys",
-        )
+    if keys is not None:
+        consent.check_ceremony(keys, others=evidence.trusts_keys, powers=evidence.trusts_ptau)
     return CharterShown(charter, keys)
 
 

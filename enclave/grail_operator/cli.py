@@ -188,6 +188,9 @@ def run(
     trust_keys: Annotated[
         bool, typer.Option("--trust-keys", help="Accept keys without a contribution of this user.")
     ] = False,
+    trust_ptau: Annotated[
+        bool, typer.Option("--trust-ptau", help="Accept powers of tau that are not Hermez's.")
+    ] = False,
     afresh: Annotated[
         bool,
         typer.Option("--afresh", help="Give an enclave without a seat an empty store, once."),
@@ -220,7 +223,7 @@ def run(
         else:
             given = texts.read(Charter, network, text)
     evidence = chartering.Evidence(
-        _cards(cards), keys, builds or (), trust_keys, sys.stderr.isatty()
+        _cards(cards), keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
     )
     start = running.Start(given, evidence, settings, afresh)
     if prepare:

@@ -7,6 +7,7 @@ from dataclasses import fields
 from typing import Final
 
 from grail.bitcoin.network import REGTEST, Network
+from grail.contract.ceremony.keys import Keys
 from grail.errors import FoundingInvalid, InvalidInput
 from grail.node.own_node import CHAINS
 from grail.protocol.attestation.root import AWS_ROOT
@@ -117,6 +118,27 @@ def check_policy(charter: Charter) -> None:
                     expected=str(getattr(expected, name))[:200],
                     hint="make the charter with the same version of Grail Pro",
                 )
+
+
+def check_ceremony(keys: Keys, *, others: bool, powers: bool) -> None:
+    """Raise `FoundingInvalid` if people whom the operator does not trust could forge proofs.
+
+    He may trust the `others` who have contributed, and the makers of unknown `powers` of tau.
+    """
+    if not (keys.mine or others):
+        names = ", ".join(each.name for each in keys.contributors)
+        raise FoundingInvalid(
+            "NotContributed",
+            f"this user has not contributed to the keys: together, {names} can forge proofs",
+            hint="run `grail keys contribute`, and ask for a new charter. If you contributed with "
+            "snarkjs or elsewhere, or trust one of them, add --trust-keys",
+        )
+    if not (keys.hermez or powers):
+        raise FoundingInvalid(
+            "PtauUnknown",
+            "the powers of tau are not those of the Hermez ceremony: their makers can forge proofs",
+            hint="begin the ceremony with a Hermez file. If you trust the makers, add --trust-ptau",
+        )
 
 
 def check_nitro(charter: Charter) -> None:

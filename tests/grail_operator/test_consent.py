@@ -1,6 +1,7 @@
 """What a founder checks before he runs a charter, and how his files are read."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import anyio
 import pytest
@@ -86,6 +87,15 @@ def test_R21_emulated_hardware_and_nitro_do_not_mix():
         with pytest.raises(FoundingInvalid) as caught:
             check(wrong)
         assert caught.value.rule == "RootWrong"
+
+
+@pytest.mark.parametrize(("lacks", "rule"), [("mine", "NotContributed"), ("hermez", "PtauUnknown")])
+def test_Z9_a_founder_accepts_keys_that_others_can_forge_only_if_he_says_so(lacks, rule):
+    keys = SimpleNamespace(contributors=(), **{"mine": True, "hermez": True, lacks: False})
+    consent.check_ceremony(keys, others=lacks == "mine", powers=lacks == "hermez")
+    with pytest.raises(FoundingInvalid) as caught:
+        consent.check_ceremony(keys, others=lacks != "mine", powers=lacks != "hermez")
+    assert caught.value.rule == rule
 
 
 def prepare(folder, charter=None, cards=CARDS, **more):

@@ -86,7 +86,7 @@ class Story:
         first.sends("charter", self.founders)
 
     def start(self, founder: Person) -> None:
-        founder.starts("charter", *self.cards, "--keys", "keys")
+        founder.starts("charter", *self.cards, "--keys", "keys", "--trust-ptau")
 
     def found(self) -> None:
         first = self.founders[0]

@@ -147,7 +147,7 @@ def missing(
         return Missing(
             "these newcomers have restarted, and too few members are linked with them",
             restarted,
-            "only members that had agreed before the restart link again: unless they are a quorum, "
+            "members that had agreed before the restart link again within a minute. If too few do, "
             "each of these newcomers starts with an empty store, and somebody proposes anew",
             stuck=len(agreed & set(last.keys)) < last.quorum,
         )

@@ -174,11 +174,30 @@ def test_D22_a_deploy_must_be_on_the_users_chain_and_final(world) -> None:
         assert refused(world, world.invite(charter, LIAR)).rule == rule
 
 
+def test_R22_a_deploy_of_other_operators_under_the_true_charter_is_refused(world) -> None:
+    """The seats are attested, and have the founders' names, but only one has a founder's card."""
+    for seat in world.seats[1:]:
+        seat.card_key = KeyPair.generate()
+        seat.card = card_of(seat.card_key, seat.name, seat.card.url)
+        seat.notice = seat.signed(world.charter, seat.card, 2)
+    world.board = []
+    error = refused(world, world.invite())
+    assert (error.rule, error.got) == ("DeployFalse", "1")
+
+
+@pytest.mark.parametrize("field", ["internal_key", "text"])
+def test_R22_endorsements_of_another_first_roster_do_not_count(world, field) -> None:
+    for seat in world.seats:
+        seat.first = replace(seat.first, **{field: world.seats[0].card.key})
+        seat.notice = seat.signed(world.charter, seat.card, 2)
+    assert refused(world, world.invite()).rule == "DeployFalse"
+
+
 def swapped(seat):
     """The seat's notice with the liar's card, signed by the liar's card key."""
     key = KeyPair.generate()
     false = replace(seat.notice, card=card_of(key, seat.name, LIAR), serial=99)
-    digest = digest_of(false.charter, false.card, false.serial, false.statement)
+    digest = digest_of(false.charter, false.card, false.serial, false.statement, false.endorsements)
     return replace(false, signature=key.sign(digest))
 
 
