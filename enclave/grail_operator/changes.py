@@ -13,7 +13,7 @@ from grail.client.founding import publish_deploy
 from grail.client.rosters import publish_roster
 from grail.connection import invites
 from grail.display import Cell, Renderable
-from grail.errors import FoundingInvalid, InsufficientFunds, InvalidInput, Unavailable
+from grail.errors import FoundingInvalid, InsufficientFunds, InvalidInput, Refused, Unavailable
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
 from grail.protocol.founding.notice import Notice
@@ -297,7 +297,10 @@ async def publish(folder: Folder) -> Txid:
     try:
         if session.ledger.record.rosters[-1].epoch > proposal.last.epoch:
             raise InvalidInput("the next roster is published already", hint="grail operator status")
-        return (await publish_roster(session, account, proposal.proposed.roster)).txid
+        return (await publish_roster(session, account, proposal.proposed.roster, give_up=True)).txid
+    except Refused as exc:
+        exc.hint = "see what is missing with `grail operator status`, and publish again"
+        raise
     except InsufficientFunds as exc:
         exc.hint = await wallet.shortage_hint(session.node, account)
         raise
