@@ -45,6 +45,7 @@ def main() -> int:
     parser.add_argument("--node", action="store_true", help="read a node's URL from stdin")
     parser.add_argument("--cookie")
     parser.add_argument("--wallet")
+    parser.add_argument("--keys")
     parser.add_argument("--block-time", type=float)
     parser.add_argument("--no-deploy", dest="deploy", action="store_false")
     parser.add_argument("--rogue", help="the operator that runs a faulty build")

@@ -23,6 +23,8 @@ from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal
 from grail.client.founding import Deployed
+from grail.client.keys.folder import path_of
+from grail.client.keys.network import NetworkKeys
 from grail.client.rosters import RosterChanged
 from grail.contract.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
@@ -79,7 +81,7 @@ from grail_devnet.network.state import (
 from grail_devnet.network.state_lock import locked
 from grail_devnet.network.status import Status
 from grail_devnet.network.upgrade import Upgrade, installed
-from grail_devnet.network.users_node import UsersNode, refuse
+from grail_devnet.network.users_node import UsersNode, check_outside, refuse
 
 LINE = b"# another build\n"
 """The line that `accept_build()` appends to a file, once more for each new build."""
@@ -120,6 +122,7 @@ class Devnet(Renderable):
         node: str | None = None,
         cookie: Path | str | None = None,
         wallet: Path | str | None = None,
+        keys: Path | str | None = None,
     ) -> None:
         """Start a network, and return when it can sign.
 
@@ -131,9 +134,10 @@ class Devnet(Renderable):
           operator works as long as one of them works.
         - `containers`: run the node, the hosts and the enclaves in containers on this machine.
         - `block_time`: mine a block at this interval in seconds.
-        - `node`, `cookie`: the URL of your own regtest node, and the file with its cookie or with
+        - `node`, `cookie`: the URL of your own node, and the file with its cookie or with
           USER:PASSWORD. The devnet mines blocks there, but never stops or rewinds the node.
         - `wallet`: with `node`, the file of a key that pays. The devnet then waits for your blocks.
+        - `keys`: a ceremony's folder for zkBTC, token and pool. A signet needs this and `wallet`.
         - `daemon`: this process only runs the network, so `down()` may end the process, too.
         - `successor_vk`: has no effect any more.
 
@@ -156,6 +160,9 @@ class Devnet(Renderable):
             path, block_time, node_port=node_port, bitcoind=bitcoind, containers=containers
         )
         plan = Plan(operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, theirs)
+        if keys is not None:
+            check_outside(path, "folder of keys", keys := path_of(keys))
+            plan = replace(plan, keys=NetworkKeys.verified(keys, shown=progress is None))
         if kept := saved_states.set_aside(path):
             notebook.note(kept)
         self._claim = claim = Claim.take(path, daemon=daemon)
@@ -373,8 +380,8 @@ class Devnet(Renderable):
         return self._portal.call(self._faucet().mine, whole(blocks, "blocks"))
 
     def _faucet(self) -> Faucet:
-        reserved = self.configuration.network.grail_outpoint
-        return Faucet.open(self.node.inner, self.file.folder, reserved)
+        network = self.configuration.network
+        return Faucet.open(self.node.inner, self.file.folder, network.grail_outpoint, network.chain)
 
     def kill(self, name: str) -> None:
         """End an operator without warning (`kill -9`).
@@ -488,7 +495,7 @@ class Devnet(Renderable):
 
     def deploy(self, app: CompiledApp | None = None) -> Deployed:
         """Deploy zkBTC on a network that was started with `deploy=False`. Raises `InvalidInput`."""
-        return self._portal.call(self._deploy, app or zkbtc())
+        return self._portal.call(self._deploy, app or zkbtc(self.folder, self.file.bundles))
 
     async def _deploy(self, app: CompiledApp) -> Deployed:
         sockets = clusters.sockets(self.file.operators)

@@ -13,9 +13,8 @@ from grail.apps.shipped import network_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
 from grail.client.founding import configure
-from grail.client.keys.folder import with_verified
+from grail.client.keys.network import NetworkKeys
 from grail.connection import invites
-from grail.contract.ceremony import folder as ceremony
 from grail.contract.ceremony.keys import Keys
 from grail.display import Cell, Renderable
 from grail.errors import FoundingInvalid, InvalidInput, NodeUnfit
@@ -97,17 +96,10 @@ class CharterShown(Renderable):
 
 def _bundles(evidence: Evidence) -> tuple[tuple[bytes, ...], Keys | None]:
     """Return the bundles of the network's apps, with the verified keys of the ceremony."""
-    apps = network_apps()
     if evidence.keys is None:
-        return tuple(app.bundle.serialize() for app in apps), None
-    keys = ceremony.verify(evidence.keys, apps, progress=evidence.progress)
-    made = [with_verified(app, keys).bundle for app in apps]
-    if any(bundle.setup.single_party for bundle in made):
-        raise InvalidInput(
-            f"{evidence.keys}: a key has only one contribution, whose maker can forge proofs",
-            hint="each founder runs `grail keys contribute` on the folder, in turn",
-        )
-    return tuple(bundle.serialize() for bundle in made), keys
+        return tuple(app.bundle.serialize() for app in network_apps()), None
+    made = NetworkKeys.verified(evidence.keys, shown=evidence.progress)
+    return made.bundles, made.ceremony
 
 
 async def found(

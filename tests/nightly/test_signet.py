@@ -19,7 +19,6 @@ from grail.node.own_node import NodeChain, examine, pinned_header
 from grail.protocol.charms.app import Contract
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
-from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.nightly
 
@@ -38,15 +37,12 @@ def signet(tmp_path_factory):
             yield SimpleNamespace(miner=miner, own=own, node=own.node, synced=synced)
 
 
-def test_a_node_names_its_challenge_and_a_devnet_is_refused(signet, tmp_path_factory) -> None:
+def test_a_node_names_its_challenge(signet) -> None:
     call, node = signet.node.portal.call, signet.node.inner
     assert call(examine, node) == NodeChain(SIGNET, CHALLENGE)
     assert signet.node.getblockhash(0) == SIGNET.genesis_hash
     with pytest.raises(NodeUnfit, match=CHALLENGE.hex()):
         call(examine, node, NodeChain(SIGNET, b"\x51"))
-    with pytest.raises(NodeUnfit) as caught:
-        Devnet(folder=tmp_path_factory.mktemp("d"), node=signet.own.url, cookie=signet.own.cookie)
-    assert "grail operator" in caught.value.hint
 
 
 def test_headers_prove_work_but_not_the_signets_signature(signet) -> None:

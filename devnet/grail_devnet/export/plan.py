@@ -299,6 +299,7 @@ def _host_files(folder: StateFolder, name: str, seed: Path, password: str, token
         (folder.store(name), "store.sqlite"),
         (folder.journal(name), "journal"),
         (folder.apps(name), "apps"),
+        (folder.files, "files"),
     ):
         if source.is_dir():
             shutil.copytree(source, seed / target)
@@ -313,6 +314,7 @@ def _host_files(folder: StateFolder, name: str, seed: Path, password: str, token
         "journal": f"{OWN}/journal",
         "bundles": [f"{OWN}/zkbtc.bundle"],
         "apps": f"{OWN}/apps",
+        "files": f"{OWN}/files",
         "store": f"{OWN}/store.sqlite",
         "cut": "",
         "metrics": {"address": "0.0.0.0", "token": token},  # noqa: S104 -- in a container

@@ -54,6 +54,7 @@ def write_settings(
             "bundles": [str(folder.bundle)],
             "cut": str(folder.cut(name)),
             "apps": str(folder.apps(machine)),
+            "files": str(folder.files),
             "calls": str(folder.calls(machine)),
             "store": str(folder.store(name)),
             "key": access(key),

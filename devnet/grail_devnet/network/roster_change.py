@@ -433,7 +433,8 @@ class RosterChange:
         await self._faucet().pay([(payer.address, COIN)] * coins)
 
     def _faucet(self) -> Faucet:
-        return Faucet.open(self.node, self.folder.path, self.configuration.network.grail_outpoint)
+        network = self.configuration.network
+        return Faucet.open(self.node, self.folder.path, network.grail_outpoint, network.chain)
 
     async def has_key(self) -> None:
         """Return when the members of the newest roster on the chain have their shares of the key.
@@ -442,6 +443,8 @@ class RosterChange:
         """
         session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
         try:
+            if not (faucet := self._faucet()).mines:  # the last change may still lack blocks
+                await faucet.confirm(session.nft_ports()[-1][0].txid, session.network.k)
             await self._has_key(session.scopes()[-1])
         finally:
             await session.close()
@@ -512,6 +515,7 @@ class RosterChange:
         images: Collection[Image] | None,
     ) -> RosterChanged:
         ruling, payer = session.context().roster, self._payer(session)
+        session.ledger.watch([payer.script])
         joined = [o for o in self.file.operators if o.name not in names]
         stay = [
             o for o in self.file.operators if o.key in ruling.keys and o.name not in set(remove)

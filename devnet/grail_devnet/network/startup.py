@@ -17,12 +17,16 @@ from pathlib import Path
 import anyio
 
 from grail.apps.zkbtc.rules import ZkBtc
-from grail.bitcoin.network import REGTEST
+from grail.bitcoin.network import REGTEST, Chain
+from grail.client.keys.network import NetworkKeys
 from grail.contract.compiler import CompiledApp, compile_app
+from grail.contract.keys.zkeys import with_bundle
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.node import Node
+from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests.frames import STATUS, Frame, Status
 from grail.quorum.transport import Host, HttpTransport, Transport
+from grail.storage.hashed_files import HashedFiles
 from grail.storage.network_file import NetworkFile, Operator
 from grail.storage.private_files import write_private
 from grail_devnet.backend import bitcoind_process
@@ -54,6 +58,7 @@ class Plan:
     - `rogue`: name of an operator that runs a faulty build. The network accepts this build too.
     - `replicas`, `zones`: each operator has `replicas` enclaves, in different data centres.
     - `node`: the user's Bitcoin node. Without it, the network starts its own.
+    - `keys`: the keys of a ceremony. Without them, the apps have the keys of the public seed.
 
     Raises `InvalidInput`.
     """
@@ -67,6 +72,7 @@ class Plan:
     replicas: int = 1
     zones: int = ZONES
     node: UsersNode | None = None
+    keys: NetworkKeys | None = None
 
     def __post_init__(self) -> None:
         """Check the number of zones, the port, and the name of the rogue. Raises `InvalidInput`."""
@@ -111,6 +117,12 @@ class Started:
     that wallets cannot use up the quota for those calls."""
     key_port: int = 0
     """The port of the emulated AWS KMS."""
+    chain: Chain = REGTEST
+
+    @property
+    def bundles(self) -> tuple[bytes, ...]:
+        """The bundles of the network's apps, if they have the keys of a ceremony."""
+        return self.plan.keys.bundles if self.plan.keys else ()
 
     async def run(self, name: str, manager: tuple[int, int]) -> NetworkFile:
         """Start the network. When this returns, clients can connect."""
@@ -127,6 +139,8 @@ class Started:
         place = f"http://127.0.0.1:{node_port}", bitcoind_process.cookie(self.folder.node)
         if self.plan.node is not None:
             place = self.plan.node.keep(self.folder.path)
+        for key in self.plan.keys.ceremony.keys if self.plan.keys else ():
+            HashedFiles(self.folder.files).put(key.read())
         async with Node(*place) as node:
             self.progress("bitcoind")
             binary = await self._start_node(node, node_port)
@@ -159,7 +173,7 @@ class Started:
     async def _start_node(self, node: Node, port: int) -> Path | None:
         """Start bitcoind, and return its path. The user's node is only examined."""
         if self.plan.node is not None:
-            await self.plan.node.check(node)
+            self.chain = await self.plan.node.check(node, has_keys=self.plan.keys is not None)
             return None
         binary = self.plan.bitcoind
         if binary is None:
@@ -178,7 +192,7 @@ class Started:
         preparing = asyncio.create_task(
             anyio.to_thread.run_sync(Launcher.prepare, self.folder, self.plan.rogue)
         )
-        compiling = asyncio.create_task(anyio.to_thread.run_sync(zkbtc))
+        compiling = asyncio.create_task(anyio.to_thread.run_sync(zkbtc, self.folder, self.bundles))
         try:
             faucet = await self._coins(node, binary)
             self.progress("circuits")
@@ -204,7 +218,8 @@ class Started:
         self.progress("coins")
         if self.plan.node is not None and self.plan.node.wallet is not None:
             self.progress("waiting for your node's miner: the start takes 7 blocks")
-            return users_node.paying_faucet(node, self.folder.path, self.plan.node.wallet)
+            wallet = self.plan.node.wallet
+            return users_node.paying_faucet(node, self.folder.path, wallet, self.chain)
         return await users_node.new_faucet(node, self.folder.path, self.progress)
 
     async def _operators(self, node: Node, ports: list[int], launcher: Launcher) -> list[Status]:
@@ -290,13 +305,14 @@ class Started:
         return NetworkFile(
             name=name,
             folder=self.folder.path,
-            chain=REGTEST.name,
+            chain=self.chain.name,
             node_url=node.url,
             node_cookie=node.cookie,
             configuration=self.folder.configuration,
             operators=tuple(sorted(operators, key=lambda operator: operator.key)),
             manager=manager,
             token=self.token,
+            bundles=self.bundles,
         )
 
 
@@ -317,6 +333,9 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
             await anyio.sleep(0.01)
 
 
-def zkbtc() -> CompiledApp:
-    """Return zkBTC, compiled. Its Groth16 keys are for devnets only, and are cached."""
-    return compile_app(ZkBtc)
+def zkbtc(folder: StateFolder | None = None, bundles: Sequence[bytes] = ()) -> CompiledApp:
+    """Return zkBTC with the keys of a devnet's `bundles`, or else with those of the public seed."""
+    app = compile_app(ZkBtc)
+    if folder is None or not bundles:
+        return app
+    return with_bundle(app, Bundle.parse(bundles[0]), HashedFiles(folder.files).get)

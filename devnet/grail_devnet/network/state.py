@@ -12,6 +12,7 @@
     containers.json      the containers' image, if operators are containers
     block-time           the seconds between two blocks, if the devnet mines by itself
     own-node             marks a devnet on the user's node; node.login may have its password
+    files/               the proving keys of a ceremony, which the hosts serve by hash
     image/               the files that enclaves run, read-only
     image-2/ ..          other builds that the operators accepted, and their PCRs in image-2.json
     rogue/               the files of a deliberately faulty build (`grail devnet up --rogue`)
@@ -100,6 +101,11 @@ class StateFolder:
     def bundle(self) -> Path:
         """The bundle of zkBTC: its actions and verifying keys. Hosts send it to their enclaves."""
         return self.path / "zkbtc.bundle"
+
+    @property
+    def files(self) -> Path:
+        """The folder of the files that all hosts serve by hash."""
+        return self.path / "files"
 
     @property
     def node(self) -> Path:
@@ -276,7 +282,7 @@ class StateFolder:
         """Raise `TooNew` if a file has a format that this version does not know."""
         accounts = (self.path / "faucet.json", *self.path.glob("wallets/*.json"))
         formats: dict[Path, int | str] = {
-            self.path / network_file.FILE: network_file.FORMAT,
+            self.path / network_file.FILE: network_file.KEYED_FORMAT,
             self.configuration: configuration.FORMAT,
             **dict.fromkeys(accounts, account.FORMAT),
         }

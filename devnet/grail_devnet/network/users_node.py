@@ -1,20 +1,21 @@
-"""A devnet on the user's regtest node: `grail devnet up --node URL`.
+"""A devnet on the user's node, on regtest or a signet: `grail devnet up --node URL`.
 
-The devnet reads the node's chain, sends transactions and mines blocks. It never stops the node,
+The devnet reads the node's chain, sends transactions, and may mine. It never stops the node,
 never touches the node's files, and never takes a block back.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
-from grail.bitcoin.network import REGTEST
+from grail.bitcoin.network import REGTEST, Chain
 from grail.display import amount
-from grail.errors import InvalidInput, NodeUnfit, NotOnThisNetwork
+from grail.errors import InvalidInput, NodeError, NodeUnfit, NotOnThisNetwork
 from grail.node.node import Node
 from grail.node.own_node import MARKER, NO_MINING, NodeChain, examine, is_on_own_node, keep_login
 from grail.protocol.requests.configuration import Configuration
@@ -32,6 +33,12 @@ REWARD, HALVING = 5_000_000_000, 150
 
 LEAST, PLENTY = 1_000_000, 1_000_000_000
 """Sats that the faucet needs to found a network, and sats below which the user gets a note."""
+
+ON_SIGNET = {
+    "--keys": "keys from the public seed count on regtest only: hold a ceremony with `grail keys`, "
+    "and add --keys FOLDER",
+    "--wallet": "a devnet cannot mine there: add --wallet FILE, and `up` names an address to pay",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,15 +58,10 @@ class UsersNode:
 
         Raises `InvalidInput` if the options do not go together.
         """
-        files = {"cookie": self.cookie, "wallet": self.wallet}
-        for what, file in files.items():
+        for what, file in {"cookie": self.cookie, "wallet": self.wallet}.items():
             if file is not None and self.url is None:
                 raise InvalidInput(f"got a {what}, but no node", hint="add --node URL")
-            if file and Path(file).expanduser().resolve().is_relative_to(folder.resolve()):
-                raise InvalidInput(
-                    f"the {what} is in {folder}, which a new devnet empties",
-                    hint="give the devnet another name or folder",
-                )
+            check_outside(folder, what, file)
         if self.url is None:
             return None
         if given := [name.replace("_", "-") for name, value in others.items() if value]:
@@ -80,25 +82,36 @@ class UsersNode:
             write_private(folder / NO_MINING, b"")
         return keep_login(self.url or "", self.cookie, folder / LOGIN)
 
-    async def check(self, node: Node) -> None:
-        """Raise unless a new devnet can use the node, and can get coins there.
+    async def check(self, node: Node, *, has_keys: bool) -> Chain:
+        """Return the node's chain, if a new devnet can use the node, and can get coins there.
 
         Raises `NodeUnfit`, `Unavailable`, and `InvalidInput` if the wallet cannot pay.
         """
-        found = await examine(node, calls=_calls(mines=self.wallet is None))
-        if found.chain != REGTEST:
+        chain = (await examine(node, calls=_calls(mines=self.wallet is None))).chain
+        given = {"--keys": has_keys, "--wallet": self.wallet is not None}
+        if chain != REGTEST and (lacking := [option for option in given if not given[option]]):
             raise NodeUnfit(
-                f"node {node.url}: it is on {found.chain.name}, but a devnet needs regtest",
-                hint="found a network on a signet with `grail operator`: see docs/operators.md",
+                f"node {node.url}: it is on a signet, where a devnet needs {' and '.join(lacking)}",
+                hint="; ".join(ON_SIGNET[option] for option in lacking),
             )
         if self.wallet is not None:
-            await _check_wallet(node, _account(self.wallet))
+            await _check_wallet(node, _account(self.wallet, chain))
         elif (sats := rewards(height := await node.getblockcount())) < LEAST:
             raise NodeUnfit(
                 f"node {node.url}: its chain has no subsidy left: the {COINS} blocks after block "
                 f"{height:,} would pay {amount(sats)}, and a devnet needs {LEAST:,}",
                 hint="let a wallet pay with --wallet FILE, or start a node with an empty -datadir",
             )
+        return chain
+
+
+def check_outside(folder: Path, what: str, file: Path | str | None) -> None:
+    """Raise `InvalidInput` if a user's file is in the folder of a new devnet."""
+    if file and Path(file).expanduser().resolve().is_relative_to(folder.resolve()):
+        raise InvalidInput(
+            f"the {what} is in {folder}, which a new devnet empties",
+            hint="give the devnet another name or folder",
+        )
 
 
 def _calls(*, mines: bool) -> tuple[str, ...]:
@@ -106,10 +119,10 @@ def _calls(*, mines: bool) -> tuple[str, ...]:
     return ("scantxoutset", *(("generatetoaddress", "generatetodescriptor") if mines else ()))
 
 
-def _account(wallet: Path | str) -> Account:
+def _account(wallet: Path | str, chain: Chain) -> Account:
     """Return the key in a wallet's file. If there is no such file, it is made."""
     path = Path(wallet).expanduser()
-    return Account.load(path, REGTEST) if path.exists() else Account.create(path, REGTEST)
+    return Account.load(path, chain) if path.exists() else Account.create(path, chain)
 
 
 async def _check_wallet(node: Node, account: Account) -> None:
@@ -118,16 +131,16 @@ async def _check_wallet(node: Node, account: Account) -> None:
     if sats < LEAST:
         raise InvalidInput(
             f"wallet {account.name} has {amount(sats)} in blocks, and a devnet needs {LEAST:,}",
-            hint=f"pay it, mine a block, and try again: bitcoin-cli -regtest sendtoaddress "
-            f"{account.address} 10",
+            hint=f"pay it, and try again after a block: bitcoin-cli -{account.chain.name} "
+            f"sendtoaddress {account.address} {10 if account.chain == REGTEST else 0.05}",
         )
 
 
-def paying_faucet(node: Node, folder: Path, wallet: Path | str) -> Faucet:
+def paying_faucet(node: Node, folder: Path, wallet: Path | str, chain: Chain) -> Faucet:
     """Return a faucet with the wallet's key, which is copied into the devnet's folder."""
     body = json.loads(Path(wallet).expanduser().read_bytes()) | {"name": Path(FAUCET).stem}
     write_private(folder / FAUCET, json.dumps(body).encode())
-    return Faucet(node, Account.load(folder / FAUCET, REGTEST), folder)
+    return Faucet(node, Account.load(folder / FAUCET, chain), folder)
 
 
 def rewards(height: int) -> int:
@@ -146,17 +159,18 @@ async def new_faucet(node: Node, folder: Path, progress: Callable[[str], None]) 
 
 async def check_again(file: NetworkFile, node: Node) -> None:
     """Raise `NodeUnfit` or `Unavailable` unless the node is still fit, and has the same chain."""
-    await examine(
-        node, NodeChain(REGTEST), calls=_calls(mines=not (file.folder / NO_MINING).exists())
+    network = Configuration.from_file(file.configuration).network
+    calls = _calls(mines=not (file.folder / NO_MINING).exists())
+    await examine(node, NodeChain(network.chain), calls=calls)
+    # The pinned header would not tell: all signets have the same first block.
+    with contextlib.suppress(NodeError):
+        if (await node.transaction_status(network.grail_outpoint.txid)).confirmations > 0:
+            return
+    raise NodeUnfit(
+        f"node {node.url}: its chain lacks the first transaction of devnet {file.name}",
+        hint="start the node with its earlier -datadir, or delete this devnet: "
+        f"grail devnet down --name {file.name}",
     )
-    pinned = Configuration.from_file(file.configuration).pinned
-    is_long_enough = await node.getblockcount() >= pinned.height
-    if not is_long_enough or await node.getblockhash(pinned.height) != pinned.header.hash:
-        raise NodeUnfit(
-            f"node {node.url}: its chain lacks block {pinned.height:,} of devnet {file.name}",
-            hint="start the node with its earlier -datadir, or delete this devnet: "
-            f"grail devnet down --name {file.name}",
-        )
 
 
 def refuse(folder: Path, what: str) -> None:

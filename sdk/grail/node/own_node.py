@@ -232,7 +232,7 @@ def check_may_mine(folder: Path) -> None:
         raise Refused(
             "MiningOff",
             "this devnet was started with --wallet, so it mines no blocks",
-            hint=MINE_YOURSELF,
+            hint=f"wait for the next block; on regtest, {MINE_YOURSELF}",
         )
 
 

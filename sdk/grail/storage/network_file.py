@@ -26,9 +26,9 @@ JOINED = "networks"
 """The folder of the networks that were joined by an invite."""
 
 FORMAT = 1
-JOINED_FORMAT = 2
-"""The format of a network with a charter. Versions that know no charters refuse it by its number,
-since they would check neither the hosts' certificates nor the apps' keys."""
+KEYED_FORMAT = 2
+"""The format of a network with a charter, or with bundles. Versions that know neither refuse it by
+its number, since they would know neither the apps' keys nor the hosts' certificates."""
 
 MAX_FILE = 1_000_000
 """Maximum number of bytes in the file. With 16 operators, it has approximately 5,000."""
@@ -71,6 +71,7 @@ class NetworkFile:
     - `manager`: the id and the start time of the process that runs the network
     - `token`: the access token for requests to the operators' hosts
     - `charter`: the path of the charter, if independent operators run the network
+    - `bundles`: those of zkBTC, the token and the pool, if a devnet has the keys of a ceremony
     """
 
     name: str
@@ -83,6 +84,7 @@ class NetworkFile:
     manager: tuple[int, int]
     token: str = field(repr=False)
     charter: Path | None = None
+    bundles: tuple[bytes, ...] = field(default=(), repr=False)
 
     @property
     def running(self) -> bool:
@@ -141,8 +143,10 @@ class NetworkFile:
             "place": place_of(self.folder),
             "token": self.token,
         }
+        if self.bundles:
+            body |= {"format": KEYED_FORMAT, "bundles": [each.hex() for each in self.bundles]}
         if self.charter is not None:
-            body |= {"format": JOINED_FORMAT, "charter": str(self.charter)}
+            body |= {"format": KEYED_FORMAT, "charter": str(self.charter)}
             for listed, operator in zip(body["operators"], self.operators, strict=True):
                 listed["certificate"] = operator.certificate.hex()
         write_private(self.folder / FILE, json.dumps(body, indent=1).encode())
@@ -334,10 +338,11 @@ def place_of(folder: Path) -> int:
 
 
 def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
-    TooNew.check(f"network {folder.name!r}", body["format"], JOINED_FORMAT)
-    if body["format"] not in (FORMAT, JOINED_FORMAT):
-        raise DecodeError(f"format {body['format']}, expected {FORMAT} or {JOINED_FORMAT}")
-    joined = body["format"] == JOINED_FORMAT
+    TooNew.check(f"network {folder.name!r}", body["format"], KEYED_FORMAT)
+    if body["format"] not in (FORMAT, KEYED_FORMAT):
+        raise DecodeError(f"format {body['format']}, expected {FORMAT} or {KEYED_FORMAT}")
+    bundles = tuple(map(bytes.fromhex, body.get("bundles", ())))
+    joined = body["format"] == KEYED_FORMAT and not bundles
     old = Path(body["configuration"]).parent
 
     def place(text: str) -> Path:
@@ -371,4 +376,5 @@ def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
         manager=manager if body.get("place") in known else ENDED,
         token=str(body["token"]),
         charter=place(body["charter"]) if joined else None,
+        bundles=bundles,
     )

@@ -239,6 +239,12 @@ def test_a_joined_network_has_a_format_that_released_versions_refuse() -> None:
     assert (load(moved).name, load(moved).charter) == ("guild", moved / "charter")
 
 
+def test_a_devnet_with_a_ceremonys_keys_has_a_format_that_released_versions_refuse() -> None:
+    (saved := replace(network("one"), bundles=(b"zkBTC", b"token", b"pool"))).save()
+    assert load(saved.folder) == saved
+    assert json.loads((saved.folder / FILE).read_text())["format"] == 2
+
+
 def test_a_joined_network_is_the_default_only_if_there_is_no_other_network() -> None:
     joined("club")
     assert find_any().name == find_any("club").name == "club"

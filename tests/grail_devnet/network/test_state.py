@@ -17,9 +17,9 @@ import pytest
 from grail.calls.sync_calls import Portal
 from grail.errors import InvalidInput, TooNew
 from grail.storage.private_files import private_folder
-from grail_devnet import devnet
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.devnet import end_network
+from grail_devnet.network import ending
 from grail_devnet.network.state import Claim, StateFolder, clear_unnamed
 from grail_host.runtime.settings import MIN_TOKEN
 
@@ -76,7 +76,7 @@ def test_a_network_whose_folder_was_removed_can_be_ended(tmp_path: Path) -> None
     backend.start("operator-01", {"host": ["sleep", "60"]})
     [process] = backend.processes()
     shutil.rmtree(claim.folder.path)
-    devnet._end(claim, backend, Portal(), [])
+    ending.end(claim, backend, Portal(), [])
     assert not process.alive
     assert not claim.folder.path.exists()
 
@@ -132,7 +132,7 @@ def test_D8_a_folder_of_another_mode_is_refused(tmp_path) -> None:
 @pytest.mark.parametrize(
     ("file", "body"),
     [
-        ("network.json", {"format": 2}),
+        ("network.json", {"format": 3}),
         ("wallets/alice.json", {"format": 2, "keys": []}),
         ("faucet.json", {"format": 3}),
         ("configuration.json", {"format": "grail/configuration/2"}),

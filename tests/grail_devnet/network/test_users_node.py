@@ -92,7 +92,7 @@ def test_a_devnet_continues_on_the_same_chain_only(theirs) -> None:
         net.mine(6)
         net.wallet("alice").peg_in(deposit)
     theirs.node.invalidateblock(theirs.node.getblockhash(300))
-    with pytest.raises(NodeUnfit, match="lacks block 440"):
+    with pytest.raises(NodeUnfit, match="lacks the first transaction"):
         Devnet.start("d")
     for _ in range(25):
         theirs.node.generatetodescriptor(100, b"\x6a\x00")
@@ -145,6 +145,17 @@ def test_an_unfit_node_is_refused_with_every_option_that_it_lacks(tmp_path) -> N
     assert list(networks_folder().iterdir()) == []
 
 
+def test_a_signet_is_refused_with_the_options_that_it_needs(tmp_path) -> None:
+    old_tip = ["-maxtipage=9999999999"]  # or else a chain without new blocks counts as syncing
+    with OwnBitcoind(tmp_path / "theirs", challenge=b"\x51", options=old_tip) as theirs:
+        for wallet in (None, tmp_path / "payer.json"):
+            with pytest.raises(NodeUnfit) as caught:
+                Devnet(node=theirs.url, cookie=theirs.cookie, wallet=wallet)
+            assert "--keys" in caught.value.hint
+            assert ("--wallet" in caught.value.hint) == (wallet is None)
+    assert list(networks_folder().iterdir()) == []
+
+
 @pytest.mark.parametrize(
     "options",
     [
@@ -166,6 +177,8 @@ def test_a_folder_with_the_users_node_is_not_emptied(tmp_path) -> None:
     (cookie := tmp_path / ".cookie").write_text("a:b")
     with pytest.raises(InvalidInput, match="empties"):
         Devnet(folder=tmp_path, node="http://127.0.0.1:1", cookie=cookie)
+    with pytest.raises(InvalidInput, match="empties"):
+        Devnet(folder=tmp_path, keys=tmp_path / "keys")
     assert cookie.exists()
 
 

@@ -1,0 +1,37 @@
+"""Reads the keys of zkBTC, the token and the pool from a ceremony's folder, for a new network."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Self
+
+from grail.apps.shipped import network_apps
+from grail.client.keys.folder import with_verified
+from grail.contract.ceremony.folder import verify
+from grail.contract.ceremony.keys import Keys
+from grail.errors import InvalidInput
+
+
+@dataclass(frozen=True)
+class NetworkKeys:
+    """The `bundles` of zkBTC, the token and the pool, with the keys of a verified `ceremony`."""
+
+    bundles: tuple[bytes, ...]
+    ceremony: Keys
+
+    @classmethod
+    def verified(cls, folder: Path, *, shown: bool) -> Self:
+        """Verify a folder. With `shown`, a bar shows the progress.
+
+        Raises `CeremonyInvalid`, and `InvalidInput` for keys that operators would not sign for.
+        """
+        apps = network_apps()
+        keys = verify(folder, apps, progress=shown)
+        made = [with_verified(app, keys).bundle for app in apps]
+        if any(bundle.setup.single_party for bundle in made):
+            raise InvalidInput(
+                f"{folder}: a key has only one contribution, whose maker can forge proofs",
+                hint="each party runs `grail keys contribute` on the folder, in turn",
+            )
+        return cls(tuple(bundle.serialize() for bundle in made), keys)
