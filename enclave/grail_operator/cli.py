@@ -88,13 +88,7 @@ def _cards(paths: list[Path] | None) -> list[Card]:
     return [texts.read(Card, path) for path in paths or ()]
 
 
-@verbs.command(
-    epilog=example(
-        "operator init --name ann --url https://ann.example.org:8443 "
-        "--node http://127.0.0.1:38332 --cookie ~/.bitcoin/signet/.cookie > ann.card",
-        READING,
-    )
-)
+@verbs.command(epilog=example("operator init --name ann --url https://HOST --node URL", READING))
 def init(
     *,
     name: Annotated[str, typer.Option(metavar="NAME", help="Your name in the roster.")],
@@ -125,7 +119,8 @@ def init(
 ) -> None:
     """Make an operator, and print his card for the other operators.
 
-    Run it again to change the URL or the node. The operator keeps his keys.
+    Save the card in a file: add `> ann.card`. Run it again to change the URL or the node. The
+    operator keeps his keys.
     """
     from grail_operator import setting_up, wallet
     from grail_operator.folder import Folder
@@ -142,7 +137,7 @@ def init(
             note(f"If you will make the charter or a proposal: {wallet.funding_hint(account)}.")
 
 
-@verbs.command(epilog=example("operator found *.card --keys keys/ > charter", READING))
+@verbs.command(epilog=example("operator found *.card --keys keys/", READING))
 def found(
     cards: Cards = None,
     *,
@@ -271,7 +266,7 @@ def status(
     show(found, as_json=as_json)
 
 
-@verbs.command(epilog=example("operator propose --add eve.card --remove dan > proposal", READING))
+@verbs.command(epilog=example("operator propose --add eve.card --remove dan", READING))
 def propose(
     *,
     add: Annotated[

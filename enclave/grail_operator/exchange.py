@@ -19,15 +19,16 @@ from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput,
 from grail.node.node import Node
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.endorsements import Endorsements, endorse, gathered
-from grail.protocol.founding.notice import Notice, digest_of
+from grail.protocol.founding.notice import Notice, content_of
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.frames import NOTICE_SIGN, ROSTER_VIEW, Status
+from grail.protocol.requests.roster import notice_digest
 from grail.protocol.roster.shown import RosterShown
 from grail.quorum import files, notices
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.hashed_files import HashedFiles
 from grail.types import XOnlyKey
-from grail.wire import read
+from grail.wire import read, written
 from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import StartAfresh, StatementInvalid, ask, for_key
 from grail_host.runtime.card_peers import CardPeers, Peer
@@ -194,9 +195,17 @@ class Exchange:
             return
         # The time lets another machine of this operator go on without knowing the last number.
         serial = max(time.time_ns() // 1_000_000, 0 if last is None else last.serial + 1)
-        digest = digest_of(charter, card, serial, statement, endorsed)
-        vouch = read(bytes, await ask(enclave, NOTICE_SIGN, digest), "signature")
-        own = Notice(charter, card, serial, statement, vouch, self._key.sign(digest), endorsed)
+        content = content_of(charter, card, serial, statement, endorsed)
+        vouch = read(bytes, await ask(enclave, NOTICE_SIGN, written(content)), "signature")
+        own = Notice(
+            charter,
+            card,
+            serial,
+            statement,
+            vouch,
+            self._key.sign(notice_digest(content)),
+            endorsed,
+        )
         known = replace(self.board.known, own=own)
         known.keep(self._folder)
         self._stored = known

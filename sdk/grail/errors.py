@@ -186,7 +186,7 @@ class CeremonyInvalid(RuleBroken):
     def __init__(
         self,
         rule: str,
-        reason: str,
+        message: str,
         *,
         file: str = "",
         number: int | None = None,
@@ -194,9 +194,9 @@ class CeremonyInvalid(RuleBroken):
         hint: str = "",
     ) -> None:
         by = f" by {contributor!r:.80}" if contributor else ""
-        parts = (escaped(file), f"contribution {number}{by}" if number else "", reason)
+        parts = (escaped(file), f"contribution {number}{by}" if number else "", message)
         super().__init__(rule, ": ".join(filter(None, parts)), hint=hint)
-        self.reason = reason
+        self.reason = message
         self.file = file
         self.number = number
         self.contributor = contributor

@@ -14,10 +14,10 @@ from grail.apps.shipped import shipped
 from grail.crypto.schnorr import KeyPair
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
-from grail.protocol.founding.notice import Notice, digest_of
+from grail.protocol.founding.notice import Notice, content_of
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.configuration import Configuration
-from grail.protocol.requests.roster import notice_digest
+from grail.protocol.requests.roster import notice_digest, vouch_digest
 from grail.storage.private_files import private_folder, write_private
 from grail_operator.folder import FORMAT, Choices, Folder
 
@@ -61,8 +61,9 @@ def notice_of(
 ) -> Notice:
     """A notice, signed by this enclave, and by the key that is derived from `key` or the name."""
     said = charter.digest, card, serial, Statement(card.seat(enclave.public))
-    vouch = enclave.sign(notice_digest(charter.policy.network.id, digest_of(*said)))
-    return Notice(*said, vouch, key_of(key or card.name).sign(digest_of(*said)))
+    digest = notice_digest(content_of(*said))
+    vouch = enclave.sign(vouch_digest(charter.policy.network.id, digest))
+    return Notice(*said, vouch, key_of(key or card.name).sign(digest))
 
 
 def folder_of(root: Path, name: str, charter: Charter | None = None) -> Folder:

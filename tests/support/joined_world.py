@@ -19,12 +19,14 @@ from grail.payments import session
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter, Invite
 from grail.protocol.founding.endorsements import endorse
-from grail.protocol.founding.notice import Notice, digest_of
+from grail.protocol.founding.notice import Notice, content_of
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests import files, frames
 from grail.protocol.requests.frames import Frame, Reply
+from grail.protocol.requests.roster import notice_digest
 from grail.quorum import members, notices
 from grail.quorum.transport import CBOR, Host, HttpTransport
+from grail.wire import written
 from grail_devnet.local.attestation import IMAGE
 
 NODE = {"node": "http://node.invalid", "cookie": "/no/cookie"}
@@ -49,9 +51,9 @@ class Seat:
     def signed(self, charter: Charter, card: Card, serial: int) -> Notice:
         said = charter.digest, card, serial, Statement(card.seat(self.operator.key))
         endorsed = endorse(charter, self.first, self.card_key)
-        digest = digest_of(*said, endorsed)
-        vouch = self.ask(Frame(frames.NOTICE_SIGN, digest))
-        return Notice(*said, vouch, self.card_key.sign(digest), endorsed)
+        content = content_of(*said, endorsed)
+        vouch = self.ask(Frame(frames.NOTICE_SIGN, written(content)))
+        return Notice(*said, vouch, self.card_key.sign(notice_digest(content)), endorsed)
 
 
 def card_of(key: KeyPair, name: str, url: str) -> Card:

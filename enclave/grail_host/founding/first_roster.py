@@ -231,7 +231,7 @@ async def step(
     if founders is None:
         return own
     if stuck := founders.stuck():
-        raise StartAfresh(stuck)
+        raise StartAfresh(stuck.owners, stuck.what, hint=stuck.hint)
     if configuration.attesting is not None:
         seen = await sights(enclave)
         if own.keys and status.key not in seen and not own.restarted:
@@ -379,4 +379,4 @@ async def _unless_fixed(enclave: EnclaveClient, own: Statement, kind: str, body:
         if exc.rule != "RosterFixed":
             raise
         what = "this enclave has signed another first roster"
-        raise StartAfresh(Missing(what, (own.seat.owner,), AFRESH, stuck=True)) from exc
+        raise StartAfresh([own.seat.owner], what, hint=AFRESH) from exc

@@ -43,9 +43,9 @@ class StatementInvalid(Incorrect):
 class StartAfresh(Unavailable):
     """Nothing can go on until these `owners` start their enclaves with empty stores."""
 
-    def __init__(self, missing: Missing) -> None:
-        self.owners = missing.owners
-        super().__init__(str(missing), hint=missing.hint)
+    def __init__(self, owners: Sequence[str], message: str, *, hint: str = "") -> None:
+        self.owners = tuple(owners)
+        super().__init__(f"{message}: {', '.join(owners)}", hint=hint)
 
 
 def owners_of(statements: Iterable[Statement]) -> tuple[str, ...]:

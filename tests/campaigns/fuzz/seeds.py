@@ -284,6 +284,7 @@ def linked() -> tuple[list[Frame], list[bytes]]:
         Frame(kinds.ROSTER_LEAVE, body=True),
         view,
         Frame(kinds.ATTEST, bytes(32)),
+        Frame(kinds.NOTICE_SIGN, [bytes(32), b"card", 1, b"statement", [bytes(96), b""]]),
     ]
     bodies = (answered.fields(), here.ask(carry), ticked, shown)
     return asked, [Reply(body).serialize() for body in bodies]

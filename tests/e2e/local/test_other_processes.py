@@ -13,6 +13,7 @@ from grail.connection.connection import Connection
 from grail.crypto.schnorr import KeyPair
 from grail.errors import GrailError, InvalidInput
 from grail.wallet.seed_words import secret_of
+from grail_host.founding.progress import StartAfresh, StatementInvalid
 
 
 def all_kinds(kind: type[GrailError] = GrailError) -> list[type[GrailError]]:
@@ -24,6 +25,10 @@ MADE: dict[type[GrailError], dict[str, object]] = {
     errors.RuleBroken: {"rule": "PowTooLow", "got": "5", "expected": "7"},
     errors.Refused: {"rule": "StaleTip", "operator": "ab", "got": "5", "expected": "7"},
     errors.QuorumNotReached: {"rule": "StaleTip", "replies": {"operator-01": "down"}},
+    errors.KeysRefused: {"rule": "SingleParty"},
+    errors.CeremonyInvalid: {"rule": "Link", "file": "a.zkey", "number": 2, "contributor": "ann"},
+    StatementInvalid: {"owners": ["ann"]},
+    StartAfresh: {"owners": ["ann"]},
     errors.Superseded: {"winner": "ab"},
     errors.Misbehaved: {"culprits": ["ab"], "evidence": b"x"},
     errors.NodeError: {"code": -26},

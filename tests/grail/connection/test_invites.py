@@ -35,7 +35,6 @@ from grail.protocol.attestation import pcr
 from grail.protocol.attestation.challenge import document_fields
 from grail.protocol.attestation.user_data import Claim
 from grail.protocol.founding.charter import Invite
-from grail.protocol.founding.notice import digest_of
 from grail.protocol.requests.frames import ATTEST, Frame
 from grail.quorum import members
 from grail.storage import network_file
@@ -197,8 +196,7 @@ def swapped(seat):
     """The seat's notice with the liar's card, signed by the liar's card key."""
     key = KeyPair.generate()
     false = replace(seat.notice, card=card_of(key, seat.name, LIAR), serial=99)
-    digest = digest_of(false.charter, false.card, false.serial, false.statement, false.endorsements)
-    return replace(false, signature=key.sign(digest))
+    return replace(false, signature=key.sign(false.digest))
 
 
 def test_A5_a_swapped_card_is_refused_by_name_and_hides_no_true_one(world) -> None:

@@ -21,21 +21,20 @@ from grail.errors import FoundingInvalid, SignatureInvalid
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.endorsements import Endorsements
 from grail.protocol.founding.statement import Statement
-from grail.protocol.requests.roster import notice_digest
+from grail.protocol.requests.roster import NoticeContent, notice_digest, vouch_digest
 from grail.protocol.rounds.messages import Digest, Signature
 from grail.types import XOnlyKey
-from grail.wire import U64, Serializable, written
+from grail.wire import U64, Serializable
 
 MAX_NOTICE: Final = 32_768
 """Maximum number of bytes of a notice. A founder among 16 has about 6,000."""
 
 
-def digest_of(
+def content_of(
     charter: bytes, card: Card, serial: int, statement: Statement, endorsements: Endorsements = ()
-) -> bytes:
-    """Return the digest of the notice with this content."""
-    content = charter, card, serial, statement, endorsements
-    return schnorr.tagged_hash("grail/notice", encode(written(content)))
+) -> NoticeContent:
+    """Return what the signatures of a notice cover."""
+    return charter, card.serialize(), serial, statement.serialize(), endorsements
 
 
 @dataclass(frozen=True)
@@ -58,7 +57,9 @@ class Notice(Serializable):
     @cached_property
     def digest(self) -> bytes:
         """What the card key signs."""
-        return digest_of(self.charter, self.card, self.serial, self.statement, self.endorsements)
+        return notice_digest(
+            content_of(self.charter, self.card, self.serial, self.statement, self.endorsements)
+        )
 
     def check(self, charter: bytes, network: bytes) -> None:
         """Raise `FoundingInvalid` unless both keys signed it, for this charter and network id."""
@@ -74,7 +75,7 @@ class Notice(Serializable):
             raise FoundingInvalid("CardSwapped", f"the seat in {name}'s notice is not his card's")
         try:
             schnorr.verify(self.card.key, self.digest, self.signature)
-            schnorr.verify(self.enclave, notice_digest(network, self.digest), self.vouch)
+            schnorr.verify(self.enclave, vouch_digest(network, self.digest), self.vouch)
         except SignatureInvalid:
             raise FoundingInvalid(
                 "NoticeForged", f"the notice of {name} is not signed by his card key and enclave"

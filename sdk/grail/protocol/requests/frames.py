@@ -10,7 +10,7 @@
     first_roster/accept  FirstRoster                            null
     next_roster/sign     [epoch, [key..], quorum, .., text]     64-byte signature
     next_roster/agree    NextRoster                             null
-    notice/sign          digest of a notice; not relayed        64-byte signature
+    notice/sign          NoticeContent (roster.py); not relayed 64-byte signature
     record               DeployRecord (evidence.py)             [epoch, roster id (36 bytes)]
     vote                 request                                Vote, round 0
     open                 [round, request, Evidence]             Open

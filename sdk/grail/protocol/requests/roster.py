@@ -22,11 +22,14 @@ from grail.errors import DecodeError
 from grail.protocol.requests.frames import Keys
 from grail.protocol.rounds.messages import MAX_OPERATORS, Digest, Scope
 from grail.types import OutPoint, XOnlyKey
-from grail.wire import U16, U32, Max, read, written
+from grail.wire import U16, U32, U64, Max, read, written
 
 Signatures = Annotated[tuple[Annotated[bytes, Max(64)], ...], Max(MAX_OPERATORS)]
 """One signature for each member, in the order of the keys. A signature is empty if its member has
 not signed."""
+
+NoticeContent = tuple[Digest, bytes, U64, bytes, tuple[bytes, ...]]
+"""The body of notice/sign: a charter's digest, a card, a serial, a statement and endorsements."""
 
 
 def first_roster_digest(
@@ -63,8 +66,13 @@ def next_roster_digest(
     return schnorr.tagged_hash("grail/next-roster/1", network + covered)
 
 
-def notice_digest(network: bytes, notice: bytes) -> bytes:
-    """Return H("grail/notice/enclave", NET || notice), by which an enclave signs a notice's digest.
+def notice_digest(content: NoticeContent) -> bytes:
+    """Return H("grail/notice", CBOR of the content), which an operator's card key signs."""
+    return schnorr.tagged_hash("grail/notice", encode(written(content)))
+
+
+def vouch_digest(network: bytes, notice: bytes) -> bytes:
+    """Return H("grail/notice/enclave", NET || notice's digest), which the enclave signs.
 
     The signature says only that the enclave's own host wrote the notice.
     """
