@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import math
+import signal
 
 import pytest
-from money_campaign import campaign, play
+from money_campaign import Patience, campaign, play
 
 from grail.payments import coin_selection
 
 pytestmark = pytest.mark.devnet
+
+
+def test_a_call_that_returns_in_time_leaves_no_alarm_that_would_kill_the_process() -> None:
+    with Patience() as patience:
+        assert patience.call(lambda: "paid", 60) == "paid"
+    assert signal.setitimer(signal.ITIMER_REAL, 0) == (0, 0)
 
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # the campaign cuts them short
