@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from grail.bitcoin.network import Chain
 from grail.errors import InvalidInput
 from grail.node.node import Node
-from grail.node.own_node import NodeChain, examine, keep_login
+from grail.node.own_node import LOGIN, NodeChain, examine, keep_login
 from grail.protocol.attestation.builds import read_build
 from grail.protocol.founding.card import Card, check_name, port_of
 from grail.protocol.requests.attesting import Image, check_images
@@ -26,7 +26,6 @@ from grail_operator.board import Board, Known
 from grail_operator.folder import FORMAT, Choices, Folder
 
 EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
-LOGIN: Final = "node.login"
 
 
 @dataclass(frozen=True)

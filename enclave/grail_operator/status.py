@@ -10,8 +10,8 @@ from grail.display import Cell, Renderable
 from grail.errors import GrailError
 from grail.node.node import Node
 from grail.protocol.founding.charter import Invite
-from grail.protocol.requests.frames import KEY_GROUP, ROSTER_VIEW, Status
-from grail.protocol.requests.key_frames import KeyTerms, read_words
+from grail.protocol.requests.frames import ROSTER_VIEW, Status
+from grail.protocol.requests.key_frames import KeyTerms
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.private_files import read_private
 from grail.types import OutPoint
@@ -247,8 +247,7 @@ async def _facts(folder: Folder, board: Board, script: bytes) -> Facts:
         facts = Facts(board, folder.report(), status, shown)
         if status.epoch is not None and status.index is not None:
             terms = KeyTerms(status.keys, status.quorum)
-            words = read_words(await ask(enclave, KEY_GROUP, terms.fields()))
-            facts = replace(facts, has_share=bool(words))
+            facts = replace(facts, has_share=await enclave.has_share(terms))
     async with folder.node() as node:
         depth = await _depth(node, status.port or network.grail_outpoint, network.k)
         coin = await node.gettxout(network.grail_outpoint)

@@ -34,10 +34,9 @@ from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import (
-    KEY_GROUP,
     ROSTER_VIEW,
 )
-from grail.protocol.requests.key_frames import KeyTerms, read_words
+from grail.protocol.requests.key_frames import KeyTerms
 from grail.protocol.roster.heartbeat import SigningDomain
 from grail.protocol.roster.shown import RosterShown
 from grail.protocol.roster.state import RosterState
@@ -459,8 +458,7 @@ class RosterChange:
         async def begun(operator: Operator) -> bool:
             enclave = _enclave(operator)
             seats = (await enclave.status()).seats
-            held = read_words(await ask(enclave, KEY_GROUP, terms.fields()))
-            return bool(held and seats and seats[-1].begun)
+            return await enclave.has_share(terms) and bool(seats and seats[-1].begun)
 
         await self._until(members, [terms], begun, "given their share of the key")
 

@@ -17,16 +17,21 @@ from grail.bitcoin.network import REGTEST, Chain
 from grail.display import amount
 from grail.errors import InvalidInput, NodeError, NodeUnfit, NotOnThisNetwork
 from grail.node.node import Node
-from grail.node.own_node import MARKER, NO_MINING, NodeChain, examine, is_on_own_node, keep_login
+from grail.node.own_node import (
+    LOGIN,
+    MARKER,
+    NO_MINING,
+    NodeChain,
+    examine,
+    is_on_own_node,
+    keep_login,
+)
 from grail.protocol.requests.configuration import Configuration
 from grail.storage.network_file import NetworkFile
 from grail.storage.private_files import write_private
 from grail.storage.store import FAUCET
 from grail.wallet.account import Account
 from grail_devnet.bootstrap.faucet import COINS, MATURITY, Faucet
-
-LOGIN = "node.login"
-"""The file in a devnet's folder with the name and the password that the node's URL had."""
 
 REWARD, HALVING = 5_000_000_000, 150
 """The reward of the first regtest blocks in sats, and the number of blocks until it halves."""

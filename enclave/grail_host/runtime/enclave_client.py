@@ -14,7 +14,16 @@ from abc import ABC, abstractmethod
 from functools import lru_cache
 
 from grail.errors import TooLarge, Unavailable
-from grail.protocol.requests.frames import STATUS, Frame, Reply, Status, announced, lengthened
+from grail.protocol.requests.frames import (
+    KEY_GROUP,
+    STATUS,
+    Frame,
+    Reply,
+    Status,
+    announced,
+    lengthened,
+)
+from grail.protocol.requests.key_frames import KeyTerms, read_words
 from grail.quorum.transport import Transport
 from grail_enclave.system.sockets import Address
 from grail_enclave.system.streams import Streams, connect, send
@@ -55,6 +64,10 @@ class EnclaveClient(ABC):
     async def status(self) -> Status:
         """The enclave's status. Raises `Unavailable`, `Refused` or `DecodeError`."""
         return _status(await self.ask_raw(_ASK_STATUS))
+
+    async def has_share(self, terms: KeyTerms) -> bool:
+        """Whether the enclave has a share of the group key for this roster. Raises as `status`."""
+        return bool(read_words((await self.ask(Frame(KEY_GROUP, terms.fields()))).unwrap()))
 
     @abstractmethod
     async def ask_raw(self, frame: bytes) -> bytes:

@@ -24,8 +24,8 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from grail.errors import GrailError, Unavailable
 from grail.node.node import Node
-from grail.protocol.requests.frames import KEY_GROUP, ROSTER_VIEW, EpochSeat, Frame, Reply
-from grail.protocol.requests.key_frames import KeyTerms, read_words
+from grail.protocol.requests.frames import ROSTER_VIEW, EpochSeat, Frame, Reply
+from grail.protocol.requests.key_frames import KeyTerms
 from grail.protocol.roster.liveness import FRESH_SECONDS
 from grail.protocol.roster.shown import RosterShown
 from grail_host.runtime.settings import MetricsSettings
@@ -172,8 +172,7 @@ class Metrics:
         return generate_latest(now) + generate_latest(self._counted)
 
     async def _held(self, seat: EpochSeat) -> bool:
-        frame = Frame(KEY_GROUP, KeyTerms(seat.keys, seat.quorum).fields())
-        return bool(read_words((await self._service.enclave.ask(frame)).unwrap()))
+        return await self._service.enclave.has_share(KeyTerms(seat.keys, seat.quorum))
 
     async def _shown(self) -> RosterShown:
         reply = await self._service.enclave.ask(Frame(ROSTER_VIEW))

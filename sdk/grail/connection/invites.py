@@ -21,7 +21,7 @@ from grail.display import Cell, Renderable
 from grail.display.progress import showing
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
-from grail.node.own_node import NodeChain, examine, keep_login
+from grail.node.own_node import LOGIN, NodeChain, examine, keep_login
 from grail.payments.joined import hosts_of, relisted
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
@@ -39,7 +39,6 @@ from grail.storage.store import MemoryStore, Store
 
 CHARTER: Final = "charter.cbor"
 CONFIGURATION: Final = "configuration.json"
-LOGIN: Final = "node.login"
 
 RESERVED: Final = ("default", "class")
 """Names that stand for a devnet, and for the class that was joined last."""

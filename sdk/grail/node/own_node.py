@@ -25,6 +25,9 @@ CHAINS = {chain.name: chain for chain in (REGTEST, SIGNET)}
 MARKER = "own-node"
 """An empty file in a network's folder. It says that the node is the user's, and no devnet's."""
 
+LOGIN = "node.login"
+"""A file in the folder of a network or an operator, for the login that a node's URL had."""
+
 NO_MINING = "no-mining"
 """An empty file in a devnet's folder. It says that a wallet pays, and that others mine."""
 
