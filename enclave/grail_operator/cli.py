@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Awaitable
+from collections.abc import Coroutine
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, TypeVar
 
@@ -66,13 +66,10 @@ Builds = Annotated[
 ]
 
 
-def _done(work: Awaitable[T]) -> T:
+def _done(work: Coroutine[None, None, T]) -> T:
     import asyncio  # imported only now, so that `--help` starts quickly
 
-    async def awaited() -> T:
-        return await work
-
-    return asyncio.run(awaited())
+    return asyncio.run(work)
 
 
 def _folder(home: Path | None) -> Folder:

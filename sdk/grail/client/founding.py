@@ -72,13 +72,7 @@ async def configure(
 
 
 async def publish_deploy(
-    node: Node,
-    configuration: Configuration,
-    app: CompiledApp,
-    roster: Roster,
-    account: Account,
-    *,
-    fee_rate: int = FEE_RATE,
+    node: Node, configuration: Configuration, app: CompiledApp, roster: Roster, account: Account
 ) -> Deployed:
     """Prove, sign and send the deploy. This does not wait for a block.
 
@@ -101,7 +95,7 @@ async def publish_deploy(
         )
     coin = Coin(outpoint, TxOut(held.sats, held.script))
     height = await node.getblockcount() + 1
-    purse = Purse((), account.script, fee_rate)
+    purse = Purse((), account.script, FEE_RATE)
     draft = draft_deploy(configuration.network, app, roster, coin, purse, height=height)
     # This runs in a thread, because proving would block the event loop.
     proven = await anyio.to_thread.run_sync(draft.prove)

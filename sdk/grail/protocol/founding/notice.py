@@ -10,7 +10,6 @@ each other's notices, and nobody has to trust the host that does so.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, Self
@@ -89,8 +88,3 @@ class Notice(Serializable):
     def parse(cls, raw: bytes) -> Self:
         """Read a notice, without `check`. Raises `InvalidInput` or `FoundingInvalid`."""
         return cls.from_fields(decode(raw, max_bytes=MAX_NOTICE))
-
-
-def newest(notices: Iterable[Notice]) -> dict[XOnlyKey, Notice]:
-    """Return the newest of these checked notices for each enclave."""
-    return {notice.enclave: notice for notice in sorted(notices, key=lambda each: each.serial)}
