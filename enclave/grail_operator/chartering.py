@@ -33,7 +33,7 @@ from grail_operator.folder import Folder
 
 
 @dataclass(frozen=True)
-class Evidence:
+class FounderInputs:
     """What a founder has, beside a charter, to make or to check it.
 
     - `cards`: the cards that he got from their owners
@@ -71,7 +71,7 @@ class CharterShown(Renderable):
         if self.keys is not None:
             lines.append(f"keys by {', '.join(each.name for each in self.keys.contributors)}")
             if not self.keys.hermez:
-                lines.append("The powers of tau are not Hermez's. Who made them can forge proofs.")
+                lines.append("The powers of tau are not Hermez's. Their makers can forge proofs.")
         if policy.single_party:
             lines.append("The keys come from a public seed: anybody can forge proofs.")
         if charter.attesting.root != AWS_ROOT:
@@ -94,39 +94,39 @@ class CharterShown(Renderable):
         }
 
 
-def _bundles(evidence: Evidence) -> tuple[tuple[bytes, ...], Keys | None]:
+def _bundles(inputs: FounderInputs) -> tuple[tuple[bytes, ...], Keys | None]:
     """Return the bundles of the network's apps, with the verified keys of the ceremony."""
-    if evidence.keys is None:
+    if inputs.keys is None:
         return tuple(app.bundle.serialize() for app in network_apps()), None
-    made = NetworkKeys.verified(evidence.keys, shown=evidence.progress)
+    made = NetworkKeys.verified(inputs.keys, shown=inputs.progress)
     return made.bundles, made.ceremony
 
 
 async def found(
-    folder: Folder, evidence: Evidence, quorum: int | None = None, depth: int | None = None
+    folder: Folder, inputs: FounderInputs, quorum: int | None = None, depth: int | None = None
 ) -> CharterShown:
     """Make a charter whose deploy this operator will publish. Nothing is stored or paid.
 
     Raises `InvalidInput`, `FoundingInvalid`, `CeremonyInvalid`, `NodeUnfit` or `Unavailable`.
     """
     own = folder.card()
-    cards = tuple(sorted({own, *evidence.cards}, key=lambda card: card.name))
+    cards = tuple(sorted({own, *inputs.cards}, key=lambda card: card.name))
     check_distinct(cards)
     quorum = 2 * len(cards) // 3 + 1 if quorum is None else quorum
     check_quorum(len(cards), quorum)
     check_provable(len(cards), quorum)
     builds = tuple(sorted({card.build for card in cards}))
-    consent.check_builds(builds, [own.build], evidence.builds, cards)
+    consent.check_builds(builds, [own.build], inputs.builds, cards)
     authority, root = emulated.new_authority() if folder.choices().emulated else (b"", AWS_ROOT)
     async with folder.node() as node:
         on = await examine(node, calls=("scantxoutset",))
-        if evidence.keys is None and on.chain != REGTEST:
+        if inputs.keys is None and on.chain != REGTEST:
             raise InvalidInput(
                 f"got no keys, and operators on {on.chain.name} refuse those of the public seed",
                 hint="hold a ceremony with `grail keys`, and name its folder with --keys",
             )
         coin = await wallet.grail_coin(node, wallet.account_of(folder, on.chain))
-        bundles, keys = _bundles(evidence)
+        bundles, keys = _bundles(inputs)
         policy = await configure(
             node,
             on.chain,
@@ -141,24 +141,24 @@ async def found(
     return CharterShown(Charter(policy.to_json(), cards, bundles, on.challenge, authority), keys)
 
 
-def check_charter(folder: Folder, charter: Charter, evidence: Evidence) -> CharterShown:
+def check_charter(folder: Folder, charter: Charter, inputs: FounderInputs) -> CharterShown:
     """Make a founder's checks that need no node. Raises as `found` does."""
-    consent.check_founder(charter, folder.card(), evidence.cards, evidence.builds)
+    consent.check_founder(charter, folder.card(), inputs.cards, inputs.builds)
     _check_hardware(folder, charter)
-    if evidence.keys is None and not charter.policy.single_party:
+    if inputs.keys is None and not charter.policy.single_party:
         raise InvalidInput(
             "the charter has the keys of a ceremony, which you must verify",
             hint="get the ceremony's last folder, and name it with --keys",
         )
-    bundles, keys = _bundles(evidence)
+    bundles, keys = _bundles(inputs)
     if bundles != charter.bundles:
         raise FoundingInvalid(
             "KeysSwapped",
-            f"the charter's keys are not those of {evidence.keys or 'this version and its seed'}",
-            hint="use the same folder of keys, and the same version, as who made the charter",
+            f"the charter's keys are not those of {inputs.keys or 'this version and its seed'}",
+            hint="use the same folder of keys, and the same version, as the charter's maker",
         )
     if keys is not None:
-        consent.check_ceremony(keys, others=evidence.trusts_keys, powers=evidence.trusts_ptau)
+        consent.check_ceremony(keys, trusts_keys=inputs.trusts_keys, trusts_ptau=inputs.trusts_ptau)
     return CharterShown(charter, keys)
 
 

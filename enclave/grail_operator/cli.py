@@ -123,8 +123,8 @@ def init(
     from grail_operator.folder import Folder
 
     folder = Folder.at(home)
-    wishes = setting_up.Wishes(name, url, node, cookie, listen, build, zone or ())
-    card, chain = _done(setting_up.init(folder, wishes))
+    options = setting_up.InitOptions(name, url, node, cookie, listen, build, zone or ())
+    card, chain = _done(setting_up.init(folder, options))
     account = None if chain is None else wallet.account_of(folder, chain)
     told = {"card": card.text(), "fingerprint": card.fingerprint, "home": str(folder.path)}
     emit(told | {"wallet": account and account.address}, as_json=as_json, text=card.text())
@@ -158,8 +158,10 @@ def found(
     """
     from grail_operator import chartering
 
-    evidence = chartering.Evidence(_cards(cards), keys, builds or (), progress=sys.stderr.isatty())
-    shown = _done(chartering.found(_folder(home), evidence, quorum, depth))
+    inputs = chartering.FounderInputs(
+        _cards(cards), keys, builds or (), progress=sys.stderr.isatty()
+    )
+    shown = _done(chartering.found(_folder(home), inputs, quorum, depth))
     emit(shown.as_dict(), as_json=as_json, text=shown.charter.text())
     if not as_json:
         note(str(shown))
@@ -214,10 +216,10 @@ def run(
             given = texts.read(Invite, network, text)
         else:
             given = texts.read(Charter, network, text)
-    evidence = chartering.Evidence(
+    inputs = chartering.FounderInputs(
         _cards(cards), keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
     )
-    start = running.Start(given, evidence, settings, afresh)
+    start = running.Start(given, inputs, settings, afresh)
     if prepare:
         with folder.running():
             shown = chartering.CharterShown(_done(running.prepare(folder, start, note)))

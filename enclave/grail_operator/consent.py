@@ -44,7 +44,7 @@ def check_cards(listed: Sequence[Card], given: Collection[Card], where: str) -> 
     if unknown := [card.name for card in listed if card not in given]:
         raise InvalidInput(
             f"the {where} has cards that you did not give: {', '.join(unknown)}",
-            hint=f"get each card from its owner, not from who made the {where}, and name the files "
+            hint=f"get each card from its owner, not from the {where}'s maker, and name the files "
             f"after the {where}",
         )
 
@@ -120,12 +120,12 @@ def check_policy(charter: Charter) -> None:
                 )
 
 
-def check_ceremony(keys: Keys, *, others: bool, powers: bool) -> None:
+def check_ceremony(keys: Keys, *, trusts_keys: bool, trusts_ptau: bool) -> None:
     """Raise `FoundingInvalid` if people whom the operator does not trust could forge proofs.
 
-    He may trust the `others` who have contributed, and the makers of unknown `powers` of tau.
+    `trusts_keys` accepts keys without his own contribution, and `trusts_ptau` any powers of tau.
     """
-    if not (keys.mine or others):
+    if not (keys.mine or trusts_keys):
         names = ", ".join(each.name for each in keys.contributors)
         raise FoundingInvalid(
             "NotContributed",
@@ -133,7 +133,7 @@ def check_ceremony(keys: Keys, *, others: bool, powers: bool) -> None:
             hint="run `grail keys contribute`, and ask for a new charter. If you contributed with "
             "snarkjs or elsewhere, or trust one of them, add --trust-keys",
         )
-    if not (keys.hermez or powers):
+    if not (keys.hermez or trusts_ptau):
         raise FoundingInvalid(
             "PtauUnknown",
             "the powers of tau are not those of the Hermez ceremony: their makers can forge proofs",

@@ -26,7 +26,7 @@ from grail_host.serving.access_checks import Callers
 from grail_operator import chartering, emulated
 from grail_operator.afresh import start_afresh
 from grail_operator.board import Known
-from grail_operator.chartering import Evidence
+from grail_operator.chartering import FounderInputs
 from grail_operator.exchange import Exchange
 from grail_operator.folder import Folder
 
@@ -44,7 +44,7 @@ class Start:
     """
 
     network: Charter | Invite | None = None
-    evidence: Evidence = field(default_factory=Evidence)
+    inputs: FounderInputs = field(default_factory=FounderInputs)
     settings: Path | None = None
     afresh: bool = False
 
@@ -87,9 +87,9 @@ async def prepare(folder: Folder, start: Start, say: Callable[[str], None]) -> C
     shown, known = None, Known()
     if given is not None and (last is None or digest != last.digest):
         if isinstance(given, Charter):
-            shown = chartering.check_charter(folder, given, start.evidence)
+            shown = chartering.check_charter(folder, given, start.inputs)
         else:
-            node, progress = _node(folder, start), start.evidence.progress
+            node, progress = _node(folder, start), start.inputs.progress
             shown, known = await chartering.check_invite(folder, given, node, progress=progress)
     stays = shown is None
     if start.afresh and (aside := await start_afresh(folder, _node(folder, start), stays=stays)):

@@ -29,7 +29,7 @@ EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
 
 
 @dataclass(frozen=True)
-class Wishes:
+class InitOptions:
     """What `init` is told.
 
     - `listen`: ADDRESS:PORT or PORT, if the host is not to listen at the port of its URL
@@ -71,40 +71,40 @@ def listening(url: str, listen: str | None) -> tuple[str, int]:
     )
 
 
-async def init(folder: Folder, wishes: Wishes) -> tuple[Card, Chain | None]:
+async def init(folder: Folder, options: InitOptions) -> tuple[Card, Chain | None]:
     """Make the operator, or change his URL or node. Returns his card and his node's chain.
 
     The keys in a folder are never replaced. Raises `InvalidInput`, `NodeUnfit` or `Unavailable`.
     """
-    url = wishes.url.strip().lower().rstrip("/")
-    check_name(wishes.name)
+    url = options.url.strip().lower().rstrip("/")
+    check_name(options.name)
     port_of(url)
-    address, port = listening(url, wishes.listen)
-    if wishes.node is None and wishes.build is None:
+    address, port = listening(url, options.listen)
+    if options.node is None and options.build is None:
         raise InvalidInput("got no Bitcoin node", hint="add --node URL --cookie FILE")
-    build = None if wishes.build is None else image_of(wishes.build)
+    build = None if options.build is None else image_of(options.build)
     private_folder(folder.path)
     with folder.running():
         last = _last_card(folder)
         if last is not None and folder.charter() is not None:
-            _check_change(folder, last, wishes, url, build)
+            _check_change(folder, last, options, url, build)
             build = last.build
-        node, chain = await _node(folder, wishes)
+        node, chain = await _node(folder, options)
         build = build or emulated.make_image(folder)
         if last is None:
             _make_keys(folder, urlsplit(url).hostname or "")
-        zones = tuple(wishes.zones) or (last.zones if last else ("unnamed",))
+        zones = tuple(options.zones) or (last.zones if last else ("unnamed",))
         pinned = read_certificate(folder / "tls.pem")
         card = Card.signed(
-            folder.key(), wishes.name, url, certificate=pinned, build=build, zones=zones
+            folder.key(), options.name, url, certificate=pinned, build=build, zones=zones
         )
         if last is not None and card.fields()[:-1] == last.fields()[:-1]:
             card = last  # a new signature would make it another card
         had = _last_choices(folder)
         was_chosen = had and last and (had.address, had.port) != listening(last.url, None)
-        if had and was_chosen and wishes.listen is None:
+        if had and was_chosen and options.listen is None:
             address, port = had.address, had.port
-        choices = Choices(FORMAT, address, port, emulated=wishes.build is None, node=node)
+        choices = Choices(FORMAT, address, port, emulated=options.build is None, node=node)
         folder.keep_json("operator.json", choices)
         folder.keep(card)  # last: a folder without it has no operator
     return card, chain
@@ -135,14 +135,14 @@ def _last_card(folder: Folder) -> Card | None:
 
 
 def _check_change(
-    folder: Folder, last: Card, wishes: Wishes, url: str, build: Image | None
+    folder: Folder, last: Card, options: InitOptions, url: str, build: Image | None
 ) -> None:
     """Raise `InvalidInput` if the operator's network would no longer know him after this change."""
     had = _last_choices(folder)
     is_emulated = had.emulated if had else bool(folder.accepted().authority)
     changes = {
-        "name": wishes.name != last.name,
-        "zones": bool(wishes.zones) and tuple(wishes.zones) != last.zones,
+        "name": options.name != last.name,
+        "zones": bool(options.zones) and tuple(options.zones) != last.zones,
         "build": build not in (None, last.build) or is_emulated != (build is None),
         "URL": url != last.url and Board(folder.accepted(), last, Known.load(folder)).is_founding,
     }
@@ -154,18 +154,18 @@ def _check_change(
             )
 
 
-async def _node(folder: Folder, wishes: Wishes) -> tuple[NodeSettings | None, Chain | None]:
+async def _node(folder: Folder, options: InitOptions) -> tuple[NodeSettings | None, Chain | None]:
     """Examine the node. A login in its URL is stored only if the node is fit."""
-    if wishes.node is None:
+    if options.node is None:
         return None, None
     charter, trial = folder.charter(), folder / f"{LOGIN}.new"
     expected = NodeChain(charter.policy.network.chain, charter.challenge) if charter else None
     try:
-        async with Node(*keep_login(wishes.node, wishes.cookie, trial)) as node:
+        async with Node(*keep_login(options.node, options.cookie, trial)) as node:
             found = await examine(node, expected)
     finally:
         trial.unlink(missing_ok=True)
-    url, cookie = keep_login(wishes.node, wishes.cookie, folder / LOGIN)
+    url, cookie = keep_login(options.node, options.cookie, folder / LOGIN)
     return NodeSettings(url, str(cookie)), found.chain
 
 

@@ -62,10 +62,10 @@ def _lacking(name: str, missing: Missing) -> Stage:
     return Stage("stuck" if missing.stuck else name, str(missing), missing.hint, not missing.stuck)
 
 
-def _agreed(facts: Facts, what: str, maker: str) -> Stage:
+def _agreed(facts: Facts, what: str, document: str) -> Stage:
     if facts.publishes:
         return Stage("agreed", f"{what}: it is your turn", "grail operator publish", waits=False)
-    return Stage("agreed", f"{what}, and who made the {maker} publishes it")
+    return Stage("agreed", f"{what}, and the {document}'s maker publishes it")
 
 
 def stage_of(facts: Facts) -> Stage:
@@ -88,7 +88,7 @@ def _coin_taken(board: Board) -> Stage | None:
     if not board.is_founding or any(each.founded for each in board.statements):
         return None
     text = "the charter's coin is spent, but no founder here has accepted a first roster"
-    hint = "ask who made the charter for a new one, and run that with --afresh"
+    hint = "ask the charter's maker for a new one, and run that with --afresh"
     if len(board.statements) == len(board.charter.cards):
         return Stage("stuck", text, hint, waits=False)
     return Stage("reading", text, f"if this lasts, {hint}")

@@ -11,7 +11,7 @@ from grail.errors import DecodeError, FoundingInvalid, InvalidInput, TooNew
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail_operator import consent, emulated, running, texts
-from grail_operator.chartering import Evidence
+from grail_operator.chartering import FounderInputs
 from grail_operator.folder import Folder
 from grail_operator.setting_up import listening
 
@@ -92,14 +92,14 @@ def test_R21_emulated_hardware_and_nitro_do_not_mix():
 @pytest.mark.parametrize(("lacks", "rule"), [("mine", "NotContributed"), ("hermez", "PtauUnknown")])
 def test_Z9_a_founder_accepts_keys_that_others_can_forge_only_if_he_says_so(lacks, rule):
     keys = SimpleNamespace(contributors=(), **{"mine": True, "hermez": True, lacks: False})
-    consent.check_ceremony(keys, others=lacks == "mine", powers=lacks == "hermez")
+    consent.check_ceremony(keys, trusts_keys=lacks == "mine", trusts_ptau=lacks == "hermez")
     with pytest.raises(FoundingInvalid) as caught:
-        consent.check_ceremony(keys, others=lacks != "mine", powers=lacks != "hermez")
+        consent.check_ceremony(keys, trusts_keys=lacks != "mine", trusts_ptau=lacks != "hermez")
     assert caught.value.rule == rule
 
 
 def prepare(folder, charter=None, cards=CARDS, **more):
-    start = running.Start(charter, Evidence(cards), **more)
+    start = running.Start(charter, FounderInputs(cards), **more)
     return anyio.run(running.prepare, folder, start, print)
 
 

@@ -116,12 +116,12 @@ def test_init_restores_a_lost_file_and_replaces_no_key_or_image(tmp_path, monkey
     monkeypatch.setattr(emulated, "make_image", lambda _: images.pop())
     folder = folder_of(tmp_path, "ann")
     (folder / "card").unlink()
-    wishes = setting_up.Wishes("ann", "https://ann.invalid", NODE[0], listen="9443")
-    card, _ = anyio.run(setting_up.init, folder, wishes)
+    options = setting_up.InitOptions("ann", "https://ann.invalid", NODE[0], listen="9443")
+    card, _ = anyio.run(setting_up.init, folder, options)
     folder.keep(replace(charter_of(card, card_of("bob")), authority=b"emulated"))
     before = {path: path.read_bytes() for path in folder.path.iterdir()}
     (folder / lost).unlink()
-    anyio.run(setting_up.init, folder, replace(wishes, listen=None) if lost == "card" else wishes)
+    anyio.run(setting_up.init, folder, replace(options, listen=None) if lost == "card" else options)
     assert {path: path.read_bytes() for path in folder.path.iterdir()} == before
 
 

@@ -124,8 +124,10 @@ class Machine:
         for name in re.findall(r"^stand_(\S+)\(\)", STAND_INS.read_text(), re.MULTILINE):
             (folder / "sbin" / name).symlink_to("stand-ins")
         self.rotate(PASSWORD, "first")
-        wishes = setting_up.Wishes("ann", "https://ann.example.org", build=image, zones=[ZONE])
-        asyncio.run(setting_up.init(Folder(self.bucket / "home"), wishes))
+        options = setting_up.InitOptions(
+            "ann", "https://ann.example.org", build=image, zones=[ZONE]
+        )
+        asyncio.run(setting_up.init(Folder(self.bucket / "home"), options))
         (self.bucket / "home/charter").write_text("only the host reads it")
 
     def rotate(self, password, token):

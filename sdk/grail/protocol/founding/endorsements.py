@@ -1,6 +1,6 @@
 """The founders' signatures of the first roster, by their card keys.
 
-Who made the charter owns the coin that the deploy spends, so he alone can deploy any roster. A
+The charter's maker owns the coin that the deploy spends, so he alone can deploy any roster. A
 quorum of endorsements shows that the roster on the chain is that of the charter's founders. Every
 member's notice passes them on, also after all founders have left.
 
