@@ -17,18 +17,18 @@ from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import Chain, Network
 from grail.bitcoin.tx import Tx
 from grail.contract.compiler import CompiledApp
+from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
-from grail.errors import InvalidInput
+from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
 from grail.node.own_node import pinned_header
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import Configuration
+from grail.runtime.old_names import old_names
 from grail.types import OutPoint, TxOut
+from grail.wallet import fee_rates
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
-
-FEE_RATE = 2
-"""Default fee rate of the deploy in sat/vB."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,12 +72,21 @@ async def configure(
 
 
 async def publish_deploy(
-    node: Node, configuration: Configuration, app: CompiledApp, roster: Roster, account: Account
+    node: Node,
+    configuration: Configuration,
+    app: CompiledApp,
+    roster: Roster,
+    account: Account,
+    *,
+    fee_rate: int | None = None,
 ) -> Deployed:
     """Prove, sign and send the deploy. This does not wait for a block.
 
     `app` is zkBTC, and `account` owns the grail outpoint, which also pays the fee. Raises
     `InvalidInput` if that coin is spent or another account's, or if `app` has other keys.
+
+    `fee_rate` is in sat/vB. By default, it is the node's estimate, or the node's minimum if the
+    coin cannot pay the estimate. Raises `InsufficientFunds` if the coin cannot pay the rate.
     """
     outpoint = configuration.network.grail_outpoint
     held = await node.gettxout(outpoint)
@@ -95,11 +104,30 @@ async def publish_deploy(
         )
     coin = Coin(outpoint, TxOut(held.sats, held.script))
     height = await node.getblockcount() + 1
-    purse = Purse((), account.script, FEE_RATE)
-    draft = draft_deploy(configuration.network, app, roster, coin, purse, height=height)
+
+    def drafted(rate: int) -> Assembled:
+        purse = Purse((), account.script, rate)
+        try:
+            return draft_deploy(configuration.network, app, roster, coin, purse, height=height)
+        except InsufficientFunds:
+            raise InsufficientFunds(
+                f"the grail coin's {coin.sats:,} sats do not pay {rate:,} sat/vB for the deploy",
+                hint="publish at a lower rate: wait until blocks have room, or lower the node's "
+                "-minrelaytxfee",
+            ) from None
+
+    try:
+        draft = drafted(await fee_rates.usual_at(node) if fee_rate is None else fee_rate)
+    except InsufficientFunds:
+        if fee_rate is not None:
+            raise
+        draft = drafted(fee_rates.lowest((await node.getmempoolinfo()).least))
     # This runs in a thread, because proving would block the event loop.
     proven = await anyio.to_thread.run_sync(draft.prove)
     proven.check()
     tx = proven.signed_by(account)
     await node.sendrawtransaction(tx.serialize())
     return Deployed(tx, proven.fee, proven.constraints, proven.proving_seconds)
+
+
+old_names(__name__)

@@ -30,6 +30,12 @@ Once = Annotated[
         "the same KEY pays nothing, and shows the first receipt.",
     ),
 ]
+FeeRate = Annotated[
+    int | None,
+    typer.Option(
+        min=1, metavar="RATE", help="Sats per virtual byte; by default the node's estimate."
+    ),
+]
 Token = Annotated[
     str, typer.Argument(metavar="TOKEN", help="The token's name on this machine, or t/identity/vk.")
 ]

@@ -203,10 +203,11 @@ async def retry_all(session: SendContext, script: bytes) -> Receipts:
     return receipts
 
 
-async def cancel_all(session: SendContext, account: Account) -> Receipts:
+async def cancel_all(session: SendContext, account: Account, rate: int | None = None) -> Receipts:
     """Cancel an account's pending transactions, by spending their coins to the account itself.
 
-    Also returns the receipts of transactions that were broadcast in the meantime.
+    Also returns the receipts of transactions that were broadcast in the meantime. `rate` is in
+    sat/vB, and is raised to that of the pending transactions.
     """
     script, receipts = account.script, Receipts()
     hints.may_complete(session.outbox.find(script))
@@ -216,6 +217,8 @@ async def cancel_all(session: SendContext, account: Account) -> Receipts:
             receipts.append(replace(await retry(session, job.txid), earlier=True))
     if coins := coin_selection.to_cancel(session, script):
         purse = coin_selection.purse(session, script, Coins.UNCONFIRMED, cancel=True)
+        if rate is not None:
+            purse = replace(purse, rate=max(rate, coin_selection.cancel_rate(session)))
         draft = Draft(session.context())
         draft.spend(*coins)
         draft.keep_rest(script, CARRIER)

@@ -18,7 +18,9 @@ import anyio
 
 from grail.bitcoin.tx import Tx
 from grail.display.progress import showing
+from grail.display.user_input import limit
 from grail.draft.assembled import Assembled
+from grail.draft.draft import Purse
 from grail.errors import (
     ChainFull,
     CoinsTaken,
@@ -101,6 +103,7 @@ class _Call:
     intent: bytes
     step: Step
     shown: bool = False
+    fee_rate: int | None = None
     cancel: bool = False  # whether the coins of other pending transactions may be spent
     warned: bool = False
     made: set[Txid] = field(default_factory=set)  # the transactions of its own attempts
@@ -132,7 +135,12 @@ class _Overtaken:
 
 
 async def send(
-    wallet: Payer, operation: Operation, *, once: str | None = None, patience: float = 0
+    wallet: Payer,
+    operation: Operation,
+    *,
+    once: str | None = None,
+    patience: float = 0,
+    fee_rate: int | None = None,
 ) -> Receipt:
     """Build and broadcast an operation's transaction, or finish an earlier, interrupted call.
 
@@ -140,12 +148,16 @@ async def send(
     made again. If too many uses of the operation's app are unconfirmed, the call waits up to
     `patience` seconds for a block, and then raises `ChainFull`. Raises the same errors as
     `Session.complete`, and `Unavailable` if a repeat has to wait for blocks.
+
+    `fee_rate` is in sat/vB; see `Session.fee_rate`. An earlier transaction keeps its own rate.
     """
-    session, account = wallet.session, wallet.account
+    session, account, fee_rate = wallet.session, wallet.account, limit(fee_rate, "sat/vB")
     intent = intent_of(operation.name, operation.identity, once)
     await lock_key(session, account.script, intent)
     with showing(operation.name, STEPS, shown=wallet.shown) as step:
-        call = _Call(session, account, wallet.shortlist, operation, intent, step, wallet.shown)
+        call = _Call(
+            session, account, wallet.shortlist, operation, intent, step, wallet.shown, fee_rate
+        )
         if operation.app is None:
             return await _rebuilding_if_overtaken(call)
         return await _in_turn(call, [operation.app, *operation.other_apps], patience)
@@ -289,9 +301,13 @@ async def _build(call: _Call) -> Assembled:
     call.step("build")
     ledger, last = session.ledger, session.configuration.max_unconfirmed
     earlier = coin_selection.earlier_attempts(session, script, call.intent)
-    select = partial(
-        coin_selection.purse, session, script, operation.coins, call.intent, cancel=call.cancel
-    )
+
+    def select(among: Sequence[OutPoint] | None = None) -> Purse:
+        coins = coin_selection.purse(
+            session, script, operation.coins, call.intent, cancel=call.cancel, among=among
+        )
+        return session.at_rate(coins, call.fee_rate, cancel=call.cancel)
+
     built = None
     if call.shortlist is not None and not earlier:
         with suppress(InsufficientFunds):

@@ -1,0 +1,79 @@
+"""Each call that sends pays the fee rate that the user gives, or else the node's estimate."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from decimal import Decimal
+
+import pytest
+
+from grail.errors import InvalidInput
+from grail.payments.ancestor_fees import size_and_fees
+
+pytestmark = pytest.mark.operators(1)
+
+
+def rate_of(net, txid):
+    net.portal.call(net.session.refresh)
+    vsize, fee = net.portal.call(size_and_fees, net.session.ledger, [txid])
+    return fee // vsize
+
+
+def test_each_call_pays_its_fee_rate(net, alice, bob):
+    deposit = alice.deposit(100_000)
+    net.mine(net.session.network.k)
+    calls = {
+        "pay": lambda **o: alice.pay(50_000, bob, **o),
+        "faucet": lambda **o: net.faucet(bob, 50_000, **o),
+        "deposit": lambda **o: alice.deposit(100_000, **o),
+        "peg_in": lambda **o: alice.peg_in(deposit, **o),
+        "peg_out": lambda **o: alice.peg_out(50_000, **o),
+        "issue": lambda **o: alice.issue(10**6, "NEW", **o),
+        "transfer": lambda **o: alice.transfer("NEW", 5, bob, **o),
+        "create_pool": lambda **o: alice.create_pool("NEW", 10**5, "TOK", 10**5, name="P", **o),
+        "swap": lambda **o: alice.swap("P", "NEW", 1_000, **o),
+        "add_liquidity": lambda **o: alice.add_liquidity("P", 1_000, 1_000, **o),
+        "remove_liquidity": lambda **o: alice.remove_liquidity("P", 500, **o),
+    }
+    paid = {}
+    for name, call in calls.items():
+        paid[name] = rate_of(net, call(fee_rate=5).txid)
+        net.mine()
+    assert paid == dict.fromkeys(calls, 5)
+
+
+@pytest.mark.parametrize("rate", [0, 4, 1_001, 7.5, "fast"])
+def test_a_rate_that_cannot_be_paid_is_refused_first(net, alice, bob, monkeypatch, rate):
+    info = net.portal.call(net.session.node.getmempoolinfo)
+
+    async def dear():
+        return replace(info, least=5_000)
+
+    monkeypatch.setattr(net.session.node, "getmempoolinfo", dear)
+    with pytest.raises(InvalidInput):
+        alice.pay(50_000, bob, fee_rate=rate)
+    assert not list(net.session.unfinished)
+    assert rate_of(net, alice.pay(50_000, bob, fee_rate=5).txid) == 5
+
+
+def test_a_repeat_with_another_rate_pays_nothing_more(alice, bob):
+    first = alice.pay(50_000, bob, once="rent")
+    again = alice.pay(50_000, bob, once="rent", fee_rate=20)
+    assert (again.txid, again.earlier) == (first.txid, True)
+
+
+def test_the_default_is_the_estimate_of_the_users_node(net, alice, bob, monkeypatch):
+    call, asked = net.session.node.call, []
+
+    async def estimating(method, *params, **more):
+        if method != "estimatesmartfee":
+            return await call(method, *params, **more)
+        asked.append(params)
+        return {"feerate": Decimal("0.00012400"), "blocks": 6}
+
+    monkeypatch.setattr(net.session.node, "call", estimating)
+    assert rate_of(net, alice.pay(50_000, bob).txid) == 2, "a devnet's own node is not asked"
+    monkeypatch.setattr(net.session.ledger, "shared", True)
+    monkeypatch.setattr(net.session, "_estimate", net.session._estimate)
+    assert rate_of(net, alice.pay(50_001, bob).txid) == 13
+    assert asked == [(6,)], "once for each block"
