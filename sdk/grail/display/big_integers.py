@@ -122,6 +122,7 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
     dtype = BigIntDtype()
     __array_priority__ = 1000
     __pandas_priority__ = 1500  # above pandas' own arrays, whose operators would wrap
+    __hash__ = None  # type: ignore[assignment]
 
     def __init__(self, values: Any, gaps: Any) -> None:
         try:
