@@ -19,7 +19,7 @@ from grail.contract.call import DEPLOY, Call, Places, RefusedHere
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
 from grail.contract.held import Layout, elements_of, fields_of, parameters, place, units_of
-from grail.contract.language import edition
+from grail.contract.language.edition import Correction
 from grail.contract.language.outside import ChangedOutside, Outside
 from grail.contract.maps import recorder
 from grail.contract.values import skipping
@@ -115,7 +115,7 @@ def _is_list(hint: object) -> bool:
 
 def _if_possible(layout: Layout, name: str) -> Found | None:
     """Return the paths with 32 places for orders, or None if empty places have an effect."""
-    if edition.is_first():  # it did not test this
+    if not Correction.EMPTY_PLACES.applies:
         return _ways(layout, name, Places(), trial=True)
     token = skipping.set(True)
     try:

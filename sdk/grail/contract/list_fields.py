@@ -15,7 +15,7 @@ from functools import reduce
 from operator import or_
 from typing import Any, NoReturn, Self, cast
 
-from grail.contract.language import edition
+from grail.contract.language.edition import Correction
 from grail.contract.values import (
     Condition,
     Id,
@@ -99,7 +99,7 @@ class Several:
         if isinstance(values, Cells) and values is vars(coin).get(self.name):
             return  # `+=` has changed the list in place, and its length may differ for a while
         converted = [self.assigned(value) for value in self.by_name(values).values()]
-        if edition.is_earlier():  # an assignment copied the items
+        if not Correction.LIST_REFERENCES.applies:  # an assignment copied the items
             getattr(coin, self.name).items[:] = converted
         else:
             self.bind(coin, values, converted)
@@ -107,7 +107,7 @@ class Several:
     def bind(self, coin: object, values: object, converted: list[Any]) -> None:
         """Make the field refer to the list `values`, whose items have been converted."""
         items = values.items if isinstance(values, Cells) else values
-        shares = isinstance(items, list) and not edition.is_earlier()
+        shares = isinstance(items, list) and Correction.LIST_REFERENCES.applies
         vars(coin)[self.name] = Cells(
             self, cast(list[Any], items) if shares else converted, converted
         )
@@ -175,8 +175,7 @@ class Cells(MutableSequence[Any]):
         return len(self.items)
 
     def __iter__(self) -> Iterator[Any]:
-        # release 0.3 did not see the changes that a loop makes
-        return map(self._read, [*self.items] if edition.is_earlier() else self.items)
+        return map(self._read, self.items if Correction.LIST_REFERENCES.applies else [*self.items])
 
     def __getitem__(self, at: Any) -> Any:
         if isinstance(at, slice):

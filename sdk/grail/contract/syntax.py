@@ -19,7 +19,7 @@ from typing import NoReturn
 
 from grail.contract import source
 from grail.contract.held import Pooled, Sats, is_action
-from grail.contract.language import edition
+from grail.contract.language.edition import Correction
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -276,7 +276,7 @@ class _Checked:
 
     def check_attribute(self, node: ast.Attribute) -> None:
         self.check_subscript(node)
-        if edition.is_earlier():
+        if not Correction.OUTSIDE_STATE.applies:
             return
         if _is_set(node) and self._is_class(node.value):
             self._refuse(
@@ -302,7 +302,7 @@ class _Checked:
         return isinstance(self._named(node), type)
 
     def check_nonlocal(self, node: ast.Nonlocal) -> None:
-        for name in node.names if not edition.is_earlier() else ():
+        for name in node.names if Correction.OUTSIDE_STATE.applies else ():
             if name in self._function.__code__.co_freevars:
                 self._refuse(
                     node,
@@ -314,7 +314,7 @@ class _Checked:
         """Refuse a module whose functions `check_call` would refuse, if it could see them."""
         modules = [node.module or ""] if isinstance(node, ast.ImportFrom) else []
         for module in modules or [each.name for each in node.names]:
-            if module.partition(".")[0] in _CHANGING and not edition.is_earlier():
+            if module.partition(".")[0] in _CHANGING and Correction.OUTSIDE_STATE.applies:
                 self._refuse(
                     node,
                     f"`{module}` would give the same for ever: {_FROZEN}",

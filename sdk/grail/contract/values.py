@@ -15,7 +15,7 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
-from grail.contract.language import edition
+from grail.contract.language.edition import Correction
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
@@ -168,7 +168,7 @@ class Number:
         The result of a division is rounded at its first use, and keeps that value afterwards.
         If that use is `rounded_up()`, as in `tx.pay_in`, it is rounded up. Otherwise down.
         """
-        if edition.is_first():  # each use was rounded by itself
+        if not Correction.ONE_ROUNDING.applies:
             return self._uint
         if self._paid is not None:
             self._uint = self._paid
@@ -180,7 +180,7 @@ class Number:
         if self._left_over is None:
             return self
         paid = wide.add(self._uint, UInt((~is_zero(self._left_over)).field, 1))
-        self._paid = None if edition.is_first() else paid
+        self._paid = paid if Correction.ONE_ROUNDING.applies else None
         return Number(paid)
 
     @classmethod
@@ -652,7 +652,7 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
         b = UInt.constant(b.field.value)
     bound = a.bound // b.bound if constant else a.bound
     could_wrap = min(bits, bound.bit_length()) + b.bits >= MAX_BITS  # with the cheap constraints
-    if could_wrap and not edition.is_earlier():  # release 0.3 refused large quotients instead
+    if could_wrap and Correction.LARGE_QUOTIENTS.applies:
         return _exact_divmod(left, 1, right)
     bits = max(1, min(bits, bound.bit_length(), MAX_BITS - 1 - b.bits))
     circuit = circuit_of(a.field, b.field)

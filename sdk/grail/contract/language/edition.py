@@ -1,6 +1,6 @@
-"""Lets the compiler repeat the results of earlier releases, faults included.
+"""The compiler's corrections, each with the edition that brought it.
 
-A corrected fault gives a class another id, or refuses the class. `net.app(name, Class)` must still
+A correction gives a class another id, or refuses the class. `net.app(name, Class)` must still
 recognise the apps that a release deployed from that class. So it compiles the class once more
 inside `earlier()`, and compares the ids. Nothing that is compiled this way is deployed.
 """
@@ -10,30 +10,48 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from enum import IntEnum
+from enum import Enum, IntEnum
 
 
 class Edition(IntEnum):
-    """The compilers whose results differ, from the oldest on."""
+    """The compilers of the releases, from the oldest on."""
 
     FIRST = 1
     """The first release with apps as one class, commit 0729742."""
     SECOND = 2
     """Release 0.3, commit e46c316b."""
-    CURRENT = 3
+    THIRD = 3
+    """Release 0.4, commit cb63ad4e."""
+    CURRENT = 4
+
+
+class Correction(Enum):
+    """A change of the compiler's results: the first edition that has it, and what holds since."""
+
+    SYNTAX_CHECK = Edition.SECOND, "Python that cannot work in an app is refused"
+    ONE_ROUNDING = Edition.SECOND, "a quotient keeps the value of its first use"
+    EMPTY_PLACES = Edition.SECOND, "empty places in a list of orders have no effect"
+    LARGE_QUOTIENTS = Edition.THIRD, "a quotient may have any size"
+    EXACT_HOLDING = Edition.THIRD, "`tx.open` rounds a quotient down"
+    ORDERS_COPY = Edition.THIRD, "reordering a list of orders changes nobody's payment"
+    LIST_REFERENCES = Edition.THIRD, "a list field refers to its list, as in Python"
+    OUTSIDE_STATE = Edition.THIRD, "reading or changing state outside the app is refused"
+
+    def __init__(self, since: Edition, _: str) -> None:
+        self.since = since
+
+    @property
+    def applies(self) -> bool:
+        """Whether the edition that is compiling now has this correction."""
+        return _edition.get() >= self.since
 
 
 _edition: ContextVar[Edition] = ContextVar("edition", default=Edition.CURRENT)
 
 
-def is_earlier() -> bool:
-    """Return whether to leave out the corrections since release 0.3."""
-    return _edition.get() < Edition.CURRENT
-
-
-def is_first() -> bool:
-    """Return whether to leave out the corrections of release 0.3 too."""
-    return _edition.get() is Edition.FIRST
+def differing() -> list[Edition]:
+    """Return the editions whose results differ from those of the next, the newest first."""
+    return sorted({Edition(each.since - 1) for each in Correction}, reverse=True)
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from weakref import WeakKeyDictionary
 
 from grail.contract import source
 from grail.contract.held import Layout, attributes_of
-from grail.contract.language import edition
+from grail.contract.language.edition import Correction
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -77,7 +77,7 @@ class Outside:
         try:
             yield
         finally:
-            if not edition.is_earlier() and (kind := self.undo()):
+            if Correction.OUTSIDE_STATE.applies and (kind := self.undo()):
                 raise ChangedOutside.at(place, kind)
 
     def line_of_change(self, run: Callable[[], None]) -> str:
