@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from inspect import Parameter, Signature
 
-from grail.contract.call import ANOTHER_WAY
 from grail.contract.description import FailingPath, Method
+from grail.contract.traced.call import ANOTHER_WAY
 from grail.contract.values import Signed, loaded, text_of
 from grail.errors import escaped
 

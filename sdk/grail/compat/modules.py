@@ -373,6 +373,7 @@ MODULES: dict[str, str | tuple[str, str]] = {
 }
 
 SPLIT: dict[str, tuple[str, ...]] = {
+    "grail.contract.call": ("grail.contract.traced.call",),
     "grail.apps.pool": ("grail.apps.pool.quotes", "grail.apps.pool.rules"),
     "grail.apps.token": ("grail.apps.token.rules",),
     "grail.apps.zkbtc": ("grail.apps.zkbtc.rules",),

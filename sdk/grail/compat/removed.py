@@ -28,7 +28,16 @@ FRAMES = "grail.wire reads the fields of a frame by their types"
 DEVNET = "it was a step inside a devnet. Use the methods of grail_devnet.devnet.Devnet"
 LOCAL = "grail.local() runs operators and a Bitcoin node in this process"
 
+_OF_THE_COMPILER = (
+    *("answer", "asked", "check_signed", "counts", "fact", "known", "leaves_out", "left_out"),
+    *("moves", "outcome", "places", "questions", "recorder", "run", "state_of", "taken", "went"),
+)
+
 REMOVED: dict[str, str] = {
+    **{
+        f"grail.contract.call:Call.{name}": "a call has it only while its app is compiled"
+        for name in _OF_THE_COMPILER
+    },
     "grail.bridge.roster:MOVES": NO_MOVES,
     "grail.bridge.roster:batches": NO_MOVES,
     "grail.bridge.roster:draft_move": NO_MOVES,

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 from grail.zk import location
 
 if TYPE_CHECKING:
-    from grail.contract.call import Call
+    from grail.contract.traced.call import TracedCall
 
 
-def advise(calls: Sequence[Call]) -> str:
+def advise(calls: Sequence[TracedCall]) -> str:
     """Name the line at which these calls branch most often, and suggest code without a branch."""
     asked = Counter(at for call in calls for at in call.asked)
     if not asked:

@@ -15,13 +15,14 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from grail.contract.branch_advice import advise
-from grail.contract.call import DEPLOY, Call, Places, RefusedHere
+from grail.contract.call import DEPLOY
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
 from grail.contract.held import Layout, elements_of, fields_of, parameters, place, units_of
 from grail.contract.language.edition import Correction
 from grail.contract.language.outside import ChangedOutside, Outside
 from grail.contract.maps import recorder
+from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import Fact
@@ -73,7 +74,7 @@ class Trial:
         return self.circuit.private(name)
 
 
-Found = list[tuple[Call, Trial] | FailingPath]
+Found = list[tuple[TracedCall, Trial] | FailingPath]
 """All execution paths of a method. They are sorted by the results of their branches: True comes
 before False."""
 
@@ -131,7 +132,7 @@ def _if_possible(layout: Layout, name: str) -> Found | None:
     return _ways(layout, name, Places(), trial=True)
 
 
-def _done(way: tuple[Call, Trial] | FailingPath) -> object:
+def _done(way: tuple[TracedCall, Trial] | FailingPath) -> object:
     """Return the constraints and effects of an execution path, without empty orders at the end."""
     if isinstance(way, FailingPath):
         return way
@@ -158,7 +159,7 @@ def _ways(
     waiting: list[tuple[bool, ...]] = [()]
     while waiting:
         way, tried = waiting.pop(), Trial(there)
-        call = Call(layout, tried, way, trial=trial, places=places)
+        call = TracedCall(layout, tried, way, trial=trial, places=places)
         try:
             call.run(name)
             call.check_signed()
@@ -166,7 +167,7 @@ def _ways(
         except (RefusedHere, AssertionError, Unsatisfied) as exc:
             found.append(_dead_end(exc, tuple(call.went)))
         except ChangedOutside as exc:
-            again = Call(layout, Trial(there), way, trial=trial, places=places)
+            again = TracedCall(layout, Trial(there), way, trial=trial, places=places)
             at = Outside(layout).line_of_change(partial(again.run, name))
             raise ChangedOutside.at(at, exc.kind) from None
         except GrailError:
@@ -200,6 +201,6 @@ def _dead_end(exc: Exception, went: tuple[bool, ...]) -> FailingPath:
     return FailingPath(went, str(exc) or "does not hold", frame.f_code.co_filename, line)
 
 
-def made(found: Found) -> Sequence[Call]:
+def made(found: Found) -> Sequence[TracedCall]:
     """Return the calls of all execution paths that do not end in a refusal."""
     return [way[0] for way in found if not isinstance(way, FailingPath)]

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 from typing import ClassVar, Protocol, Self, cast
 
-from grail.contract.call import Call
+from grail.contract.traced.call import TracedCall
 from grail.contract.values import U64, Number, OracleKey, Token, mul_div, state_that
 from grail.crypto import babyjub
 from grail.crypto.poseidon import poseidon as hashed
@@ -43,7 +43,9 @@ class Price:
     PARTS: ClassVar[tuple[str, ...]] = ("value", "at", "x", "y", "rx", "ry", "s")
     """The names of a price's private inputs, in the order in which a `SignedPrice` has them."""
 
-    def __init__(self, call: Call, value: Number, at: Number, signed: Sequence[Field]) -> None:
+    def __init__(
+        self, call: TracedCall, value: Number, at: Number, signed: Sequence[Field]
+    ) -> None:
         self._value = value
         self.at = cast(U64, at)
         self._call = call
@@ -66,7 +68,7 @@ class Price:
             )
 
     @classmethod
-    def given(cls, call: Call, private: Callable[[str], Field]) -> Self:
+    def given(cls, call: TracedCall, private: Callable[[str], Field]) -> Self:
         """Read the price from the caller's private inputs."""
         value, at, *signed = (private(part) for part in cls.PARTS)
         return cls(call, Number.read(value), Number(UInt.awaiting(at, 32)), signed)
@@ -142,7 +144,7 @@ class MedianPrice(AgreedPrice):
     _both: tuple[Number, Number]
 
     @classmethod
-    def given(cls, call: Call, private: Callable[[str], Field]) -> Self:
+    def given(cls, call: TracedCall, private: Callable[[str], Field]) -> Self:
         """Read the two prices from the caller's private inputs."""
         one, other, at, *signed = (private(part) for part in cls.PARTS)
         both = Number.read(one), Number.read(other)

@@ -17,7 +17,7 @@ from typing import Any, Self, cast
 from weakref import WeakKeyDictionary
 
 from grail.contract.audit.plain_maps import Contents, FirstEntries, PlainEntries, PlainRecorder
-from grail.contract.call import DEPLOY, STATE, Call, RefusedHere
+from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
 from grail.contract.held import (
     CARRIER,
@@ -38,6 +38,7 @@ from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.price import UNIT, Price
 from grail.contract.secret import Secret
+from grail.contract.traced.call import RefusedHere, TracedCall
 from grail.contract.values import (
     MAX_AMOUNT,
     Condition,
@@ -240,7 +241,7 @@ class Done:
 class BroughtPrice(Price):
     """A simulated price: it carries its signer's key instead of a signature."""
 
-    def __init__(self, call: Call, quote: Quote, height: int) -> None:
+    def __init__(self, call: TracedCall, quote: Quote, height: int) -> None:
         at = as_number(max(0, height - quote.age))
         super().__init__(call, as_number(quote.value), at, ())
         self._key = quote.key
@@ -296,7 +297,7 @@ class Given:
         return Field.constant(stored(self.chain.number_type(self.deed, name), number))
 
 
-class PlainCall(Call):
+class PlainCall(TracedCall):
     """One run of a method on plain numbers."""
 
     def __init__(self, given: Given) -> None:

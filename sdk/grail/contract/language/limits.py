@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from grail.contract.action_spec import ActionSpec
-from grail.contract.call import Call
 from grail.contract.held import (
     Held,
     Pooled,
@@ -18,6 +17,7 @@ from grail.contract.held import (
     place,
     several_of,
 )
+from grail.contract.traced.call import TracedCall
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.bundle import (
     MAX_ACTIONS,
@@ -77,7 +77,7 @@ def _check_fields(held: type[Held]) -> None:
 def check_runs(
     app: type[Pooled],
     actions: Mapping[str, Callable[..., object]],
-    runs: Mapping[str, Sequence[Call]],
+    runs: Mapping[str, Sequence[TracedCall]],
 ) -> None:
     """Raise `InvalidInput` for an action that does too much, and for too many execution paths."""
     for name, calls in runs.items():

@@ -6,15 +6,15 @@ import warnings
 from collections.abc import Iterator, Mapping, Sequence
 
 from grail.contract import branch_advice, source
-from grail.contract.call import Call
 from grail.contract.held import Pooled
 from grail.contract.language.payments import cancelled
+from grail.contract.traced.call import TracedCall
 from grail.zk import location
 
 Finding = tuple[tuple[str, int], str]
 
 
-def warn(app: type[Pooled], runs: Mapping[str, Sequence[Call]]) -> None:
+def warn(app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]) -> None:
     """Issue one `UserWarning` for each pitfall, at its line. `runs` has all actions' paths."""
     for (file, line), text in dict.fromkeys([*_where(app), *_payments(runs)]):
         warnings.warn_explicit(f"{location.place(file, line)}: {text}", UserWarning, file, line)
@@ -28,7 +28,7 @@ def _where(app: type[Pooled]) -> Iterator[Finding]:
                 yield (function.__code__.co_filename, line), text
 
 
-def _payments(runs: Mapping[str, Sequence[Call]]) -> Iterator[Finding]:
+def _payments(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
     for name, calls in runs.items():
         for paid, back in (pair for call in calls for pair in cancelled(call.moves)):
             text = (

@@ -9,15 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from grail.contract.call import DEPLOY, Call
+from grail.contract.call import DEPLOY
 from grail.contract.held import Held, Layout, several_of
 from grail.contract.language.outside import Outside
 from grail.contract.list_fields import Cells, stored_lists
+from grail.contract.traced.call import TracedCall
 from grail.errors import InvalidInput
 from grail.zk import location
 
 
-def check(layout: Layout, runs: Mapping[str, Sequence[Call]]) -> None:
+def check(layout: Layout, runs: Mapping[str, Sequence[TracedCall]]) -> None:
     """Raise `InvalidInput` with the line that shares a list. `runs` has all actions' paths."""
     changed: dict[str, str] = {}
     moved: set[tuple[str, str]] = set()
@@ -52,7 +53,7 @@ def _name(coin: Held, field: str) -> str:
     return f"{type(coin).__name__}.{field}"
 
 
-def _lists(call: Call) -> Iterator[tuple[str, Cells]]:
+def _lists(call: TracedCall) -> Iterator[tuple[str, Cells]]:
     """Yield the list fields that a run leaves on chain."""
     for coin in call.live:
         for name in several_of(type(coin)):

@@ -9,11 +9,11 @@ from types import CodeType, FrameType
 from typing import Any
 
 from grail.contract import branches, source
-from grail.contract.call import Call
 from grail.contract.description import OPPOSITE, Description
 from grail.contract.escrow import Escrow
 from grail.contract.formula_text import as_written
 from grail.contract.held import Layout, Pooled, TokenRef, units_of
+from grail.contract.traced.call import TracedCall
 from grail.contract.values import Condition, Number
 from grail.zk import location
 
@@ -21,7 +21,7 @@ Place = tuple[str, int]
 """A file and a line."""
 
 
-class Trace(Call):
+class Trace(TracedCall):
     """One run of an execution path.
 
     - `lines`: the app's lines that it ran.
@@ -30,7 +30,7 @@ class Trace(Call):
     - `escrowed`: what each escrow held before the run.
     """
 
-    def __init__(self, layout: Layout, seen: Call, codes: Collection[CodeType]) -> None:
+    def __init__(self, layout: Layout, seen: TracedCall, codes: Collection[CodeType]) -> None:
         super().__init__(layout, branches.Trial(), tuple(seen.went), trial=True, places=seen.places)
         self._codes = codes
         self.lines: set[Place] = set()

@@ -1,0 +1,501 @@
+"""`TracedCall`: one run of a method on one execution path, which adds constraints to a circuit.
+
+Facts are values of the transaction. After the run, `outcome` lists everything that the guarded
+outputs must hold: each field, each token and the sats. The compiler adds a constraint for each.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Protocol, cast
+
+from grail.contract.call import DEPLOY, STATE, Call, check_answer
+from grail.contract.escrow import Escrow, escrows_of
+from grail.contract.held import (
+    CARRIER,
+    FIELD_CLASSES,
+    SATS,
+    Guarded,
+    Held,
+    Layout,
+    Pooled,
+    Sats,
+    TokenRef,
+    carrier_of,
+    coins_of,
+    defaults_of,
+    elements_of,
+    fields_of,
+    is_action,
+    is_static,
+    maps_of,
+    parameters,
+    place,
+    running,
+    set_field,
+    several_of,
+    token_ref,
+    units_of,
+)
+from grail.contract.language.chosen_tokens import Chosen, Units
+from grail.contract.language.edition import Correction
+from grail.contract.language.outside import Outside
+from grail.contract.language.payments import Move
+from grail.contract.maps import entries
+from grail.contract.maps.declared import Declared
+from grail.contract.maps.proven import Proven
+from grail.contract.maps.recorder import Recorder
+from grail.contract.values import (
+    U64,
+    Condition,
+    Id,
+    Number,
+    Owner,
+    Text,
+    Token,
+    answering,
+    as_condition,
+    as_number,
+    divide,
+    has_wide,
+    misused,
+    rounded_up,
+    state_that,
+)
+from grail.protocol.charms.fact_list import IN, OUT, AppRef, Fact, FieldRef, Name
+from grail.protocol.charms.public_inputs import MAX_ROWS
+from grail.zk import location
+from grail.zk.circuit import Field, enforce_zero, existing_circuit
+from grail.zk.gadgets.bits import Bool
+from grail.zk.gadgets.integers import UInt
+
+MAX_QUESTIONS = 24
+"""Maximum number of branches on one execution path. It stops loops that branch in each step."""
+
+
+ANSWERS = (int, str, Number, Condition, Id, type(None))
+"""The types that a method may return."""
+
+ANOTHER_WAY = "the method goes another way"
+
+NEVER = 1 << 32
+"""The value in `questions` for a branch without a constraint: a later branch implies it."""
+
+
+@dataclass(frozen=True)
+class Places:
+    """Maximum number of orders that an action takes at once.
+
+    The circuit has one place (slot) for each order. With `exact`, each number of orders gets its
+    own circuit, without empty places. Without `exact`, any place may be empty.
+    """
+
+    most: int = MAX_ROWS
+    exact: bool = False
+
+
+class Facts(Protocol):
+    """Provides the values of a run: the transaction's facts, and the caller's arguments."""
+
+    def fact(self, fact: Fact, /) -> Field:
+        """Return a fact that has one element."""
+
+    def parts(self, fact: Fact, count: int, each: int = 0, /) -> Sequence[Field]:
+        """Return the `count` elements of a fact. A list of orders has `each` elements per order."""
+
+    def private_field(self, name: str, /) -> Field:
+        """Return the private input with this name, such as an argument of the action."""
+
+
+class Brought(Protocol):
+    """An argument that the app must verify, such as a price (by its signature) or a `Secret`."""
+
+    def check_used(self) -> None:
+        """Raise `InvalidInput` if the method used the value without verifying it."""
+
+
+class RefusedHere(Exception):
+    """Raised where a method refuses every call on this execution path."""
+
+    def __init__(self, message: str, file: str, line: int) -> None:
+        super().__init__(message)
+        self.message, self.file, self.line = message, file, line
+
+
+class TracedCall(Call):
+    """A call whose numbers are wires of a circuit, and the record of what the method did."""
+
+    def __init__(
+        self,
+        layout: Layout,
+        facts: Facts,
+        way: tuple[bool, ...] = (),
+        *,
+        trial: bool = False,
+        places: Places | None = None,
+    ) -> None:
+        """`way` has the results of the method's first conditions. Later ones are taken as True.
+
+        A `trial` only finds out what the method reads and does. So it may skip slow checks that
+        need no branch, such as the verification of a signature.
+        """
+        self._begin()
+        self._trial = trial
+        self.places = places or Places()
+        self.left_out: list[tuple[Callable[..., object], tuple[Field, ...]]] = []
+        """Checks that a trial skipped, each with its arguments."""
+        self._layout = layout
+        self._facts = facts
+        self._way = way
+        self._known: dict[Fact, object] = {}
+        self.went: list[bool] = []
+        self.questions: list[int] = []
+        """For each branch, the index of the constraint that enforces its result."""
+        self.asked: list[tuple[str, int]] = []
+        """File and line of each branch."""
+        self.moves: list[Move] = []
+        """What the sender pays and gets, in the order of the method."""
+        self._brought: list[Brought] = []
+        self.taken: Counter[int] = Counter()
+        self.counts: dict[str, TokenRef] = {}
+        """Maps the name of an amount to its token, so that errors can show the unit."""
+        self.minted, self.burned = as_number(0), as_number(0)
+        self.answer: object = None
+        maps = [each.shape for each in maps_of(layout.app).values()]
+        self.recorder = Recorder(maps, facts.private_field)
+
+    def run(self, name: str) -> None:
+        """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
+        wide = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
+        token, outer = answering.set(self._decide), running.set(self)
+        try:
+            with Outside(self._layout).unchanged(place(self._method(name))):
+                self._run(name)
+            for each in maps_of(self._layout.app):
+                entries.finish(vars(self.pool)[each])
+            for coin in self.live:
+                for several in several_of(type(coin)).values():
+                    several.store(coin)
+        except (
+            ValueError
+        ) as exc:  # `index` and `remove` raise it on the path where no item is equal
+            if not str(exc).endswith((" not in list", " not in tuple")):
+                raise
+            raise RefusedHere("the value is not in the list", *location.raised_at(exc)) from None
+        finally:
+            answering.reset(token)
+            has_wide.reset(wide)
+            running.reset(outer)
+
+    def _method(self, name: str) -> Callable[..., object]:
+        app = self._layout.app
+        return {DEPLOY: app.start, STATE: app.before}.get(name) or getattr(app, name)
+
+    def _run(self, name: str) -> None:
+        app = self._layout.app
+        if name == DEPLOY:
+            self._deploys = True
+            self.pool = self._created(app)
+            self._open_maps(name)
+            self.pool.start(self, **self._arguments(app.start))
+            return
+        self.pool = cast(Pooled, self._take(app))
+        self._open_maps(name)
+        self.pool.before(self)
+        if name == STATE:
+            return
+        method = getattr(app, name)
+        given = self._arguments(method)
+        about = (self.pool, self) if is_action(method) else (self.pool,)
+        self.answer = method(*about[is_static(app, name) :], **given)
+        check_answer(self.answer, ANSWERS, method)
+
+    def _open_maps(self, method: str) -> None:
+        acts = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
+        for name, each in maps_of(self._layout.app).items():
+            found = vars(self.pool)[name] = self._entries(each, proven=acts and not self._trial)
+            if method == DEPLOY:
+                entries.begin(found)
+
+    def _entries(self, of: Declared, *, proven: bool) -> entries.Entries:
+        return (Proven if proven else entries.Entries)(of, vars(self.pool), self.recorder)
+
+    def check_signed(self) -> None:
+        """Raise `InvalidInput` if the method used a price or a secret without verifying it."""
+        for each in self._brought:
+            each.check_used()
+
+    def leaves_out(self, check: Callable[..., object], *about: Field) -> bool:
+        """Return whether this is a trial, which skips slow checks. Records the skipped check."""
+        if self._trial:
+            self.left_out.append((check, about))
+        return self._trial
+
+    # ---- the operations of `Call`
+
+    _amount = staticmethod(as_number)
+    _rounded_up = staticmethod(rounded_up)
+    _state = staticmethod(state_that)
+    _ref = staticmethod(token_ref)
+    _units = staticmethod(units_of)
+    _carrier = staticmethod(carrier_of)
+    _set = staticmethod(set_field)
+
+    def _height(self) -> U64:
+        return cast(U64, self._once(Fact(Name.HEIGHT, ()), _height))
+
+    def _sender(self) -> Owner:
+        return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
+
+    def _require(self, condition: bool, message: str) -> None:
+        found = as_condition(condition)
+        if found.answer is not None:  # `and` or `or` has already branched on this condition
+            if not found.answer:
+                raise RefusedHere(message, *location.app_line())
+            return
+        if found.yes.field.is_constant and not found.yes.field.value:
+            raise RefusedHere(message, *location.app_line())
+        state_that(found, message)
+
+    @staticmethod
+    def _quotient(dividend: U64, divisor: U64) -> U64:
+        return cast(U64, divide(dividend, divisor, 64)[0])
+
+    def _take_out(self, coin: Held, token: Token | Sats, ref: TokenRef, out: Number) -> None:
+        self._counted(out, ref)
+        held = units_of(coin)[ref] if isinstance(ref, Chosen) else coin.holds(token)
+        state_that(out <= held, "more than is there")
+        before = units_of(coin)[ref].uint
+        units_of(coin)[ref] = Number(UInt(before.field - out.uint.field, before.bound))
+
+    def _moved(
+        self, coin: Held, token: TokenRef, sign: int, amount: Number, *, asked: bool = False
+    ) -> None:
+        self.moves.append(Move((id(coin), token), sign, amount.element, location.app_line(), asked))
+
+    def _send(self, coin: Held, token: TokenRef, amount: Number, to: Owner | None) -> None:
+        if to is not None:
+            units = Units()
+            units[token] = amount
+            self.paid.append((Owner.assigned(to), units))
+        if to is None or to is self._known.get(Fact(Name.SIGNER, (0,))):
+            self._moved(coin, token, -1, amount)
+
+    def _empty(self, coin: Guarded) -> None:
+        self._moved(coin, SATS, 1, carrier_of(coin))  # these sats are no payment
+        for ref, amount in units_of(coin).items():
+            self._moved(coin, ref, -1, amount)
+
+    def _publish(self, name: str, values: Mapping[str, object]) -> None:
+        self.recorder.emit(name, values)
+
+    def _give(self, coin: Guarded, name: str, given: object) -> None:
+        lists = several_of(type(coin))
+        for item, owner in (lists[name].by_name(given) if name in lists else {name: given}).items():
+            set_field(coin, item, owner)
+        if name in lists:
+            vars(coin).pop(name, None)  # the list is read from its items again
+
+    @staticmethod
+    def _class_of(coin: object) -> type:
+        return type(coin)
+
+    # ---- for the compiler
+
+    def state_of(self, coin: Held) -> list[Field]:
+        """Return a coin's fields after the run. The pool's last fields are the journal."""
+        journal = self._layout.journal if coin is self.pool else None
+        return [*elements_of(coin), *(self.recorder.fields(journal) if journal else ())]
+
+    def fact(self, number: Name, *args: int | AppRef) -> Field:
+        """Return a fact of the transaction. Each fact is read only once."""
+        return cast(Field, self._once(Fact(number, args), lambda field: field))
+
+    def _once(self, fact: Fact, read: Callable[[Field], object]) -> object:
+        if fact not in self._known:
+            self._known[fact] = read(self._facts.fact(fact))
+        return self._known[fact]
+
+    @property
+    def known(self) -> frozenset[Name]:
+        """The names of the facts that the method has read."""
+        return frozenset(fact.number for fact in self._known)
+
+    def _take(self, held: type[Held]) -> Held:
+        """Take a guarded coin from the inputs. It becomes an output again, unless it is closed."""
+        coin, kind = held.__new__(held), self._layout.number(held)
+        j = self.taken[kind]
+        self.taken[kind] += 1
+        for i, (name, type_) in enumerate(fields_of(held).items()):
+            value = type_.read(self.fact(Name.STATE, IN, kind, j, i).named(name))
+            if isinstance(value, Token) and not kind:
+                value.ref = self._layout.kinds[0].token(name)
+            vars(coin)[name] = value
+        where = "the pool" if not kind else f"the {held.__name__.lower()}"
+        units_of(coin).update(
+            {
+                ref: Number.read(
+                    self.fact(Name.UNITS, IN, kind, j, ref).named(self._what(ref, where))
+                )
+                for ref in self._layout.refs
+            }
+        )
+        sats = Number.read(self.fact(Name.SATS, IN, kind, j).named(f"sats of {where}"))
+        units_of(coin)[SATS] = sats
+        self.live.append(coin)
+        self.ever.append(coin)
+        return coin
+
+    def _what(self, ref: TokenRef, where: str) -> str:
+        """Return the name for a token's units in a coin, for errors."""
+        names = [name for name, _ in self._layout.kinds[0].fields]
+        name = f"{names[ref.field] if isinstance(ref, FieldRef) else 'shares'} in {where}"
+        self.counts[name] = ref
+        return name
+
+    def _counted(self, amount: object, ref: TokenRef) -> None:
+        name = as_number(amount).element.name
+        if name.isidentifier() and not isinstance(ref, Chosen):
+            self.counts[name] = ref
+
+    def _answer(self, held: type[Escrow], count: int) -> list[Escrow]:
+        """Take up to `count` escrows from the transaction's inputs."""
+        if self.answered:
+            misused(
+                "the action takes escrows in two parameters",
+                "take all escrows in one parameter, such as orders: list[Order]",
+            )
+        refs, terms = self._layout.tokens, fields_of(held)
+        width = 3 + 2 * len(refs) + len(terms)
+        exact = self.places.exact and count > 1
+        if count > 1:
+            count = self._how_many(held) if exact else min(count, self.places.most)
+        there, *elements = self._facts.parts(Fact(Name.ROWS, refs), 1 + width * count, width)
+        if exact:
+            self._answered(there - count, count)
+        where = f"the {held.__name__.lower()}"
+        for i in range(count):
+            present, sats, _paid, *rest = elements[i * width : (i + 1) * width]
+            coin, units = held.__new__(held), rest[: 2 * len(refs) : 2]
+            if not exact:
+                there = Bool.checked(present).field
+                vars(coin)["_carrier"] = Number(UInt(there * CARRIER, CARRIER))
+            for ref, each in zip(refs, units, strict=True):
+                units_of(coin)[ref] = _left(each, self._what(ref, where))
+            units_of(coin)[SATS] = _left(sats, f"sats of {where}")
+            for name, term in zip(terms, rest[2 * len(refs) :], strict=True):
+                vars(coin)[name] = _left(term, name)
+            self.answered.append(coin)
+        # a copy: if the method reordered the list itself, owners would get each other's payments
+        return [*self.answered] if Correction.ORDERS_COPY.applies else self.answered
+
+    def _how_many(self, held: type[Held]) -> int:
+        """Return the number of orders n. The path encodes it as n - 1 False branches, then True."""
+        rest = self._way[len(self.went) :]
+        count = next((i for i, answer in enumerate(rest) if answer), len(rest)) + 1
+        if count > self.places.most:
+            self.went += rest
+            what = f"{self.places.most} of {held.__name__} at once, at most"
+            raise RefusedHere(what, "", 0)
+        return count
+
+    def _answered(self, off: Field, count: int) -> None:
+        """Constrain the number of orders to `count`, and record the branches that encode it."""
+        self.questions += [*[NEVER] * (count - 1), len(existing_circuit(off).constraints)]
+        self.went += [*[False] * (count - 1), True]
+        enforce_zero(off, ANOTHER_WAY)
+
+    def _answer_one(self, held: type[Escrow]) -> Escrow:
+        [found] = self._answer(held, 1)
+        there = carrier_of(found).element
+        there.assert_equal(CARRIER, f"there is no {held.__name__.lower()}")
+        return found
+
+    def _fill(self, coin: Held) -> None:
+        units_of(coin).update(dict.fromkeys(self._layout.refs, as_number(0)))
+        units_of(coin)[SATS] = as_number(CARRIER)
+
+    def _created(self, app: type[Pooled]) -> Pooled:
+        self.fact(Name.FRESH).assert_equal(1, "an app begins where its identity does")
+        pool = app.__new__(app)
+        ids: list[Field] = []
+        for i, (name, type_) in enumerate(fields_of(app).items()):
+            if name in defaults_of(app):
+                set_field(pool, name, defaults_of(app)[name])
+                continue
+            value = type_.read(self.fact(Name.STATE, OUT, 0, 0, i).named(name))
+            if isinstance(value, Id) and not isinstance(value, Text):
+                value.field.assert_nonzero(f"{name} is missing")
+            if isinstance(value, Token):
+                value.ref = self._layout.kinds[0].token(name)
+                for other in ids:  # if two fields named one token, its units would count twice
+                    (value.field - other).assert_nonzero(f"{name} is a token that has a name")
+                ids.append(value.field)
+            vars(pool)[name] = value
+        set_field(pool, "last_block", self.height)
+        self._fill(pool)
+        self.live.append(pool)
+        return pool
+
+    def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
+        given = parameters(method, self._layout.app)
+        return {name: self._argument(name, hint) for name, hint in given}
+
+    def _argument(self, name: str, hint: type) -> object:
+        if left := escrows_of(hint):
+            return self._answer(*left) if hint is not left[0] else self._answer_one(left[0])
+        if several := coins_of(hint):
+            taken = tuple(map(self._take, several))
+            return taken if hint not in several else taken[0]
+        if hasattr(hint, "given"):
+
+            def part(of: str) -> Field:
+                return self._facts.private_field(f"{name}.{of}")
+
+            brought = hint.given(self, part)
+            self._brought.append(brought)
+            return brought
+        return FIELD_CLASSES[hint].read(self._facts.private_field(name))
+
+    def _decide(self, condition: Condition) -> bool:
+        """Return a branch's result on this execution path, and constrain the condition to it."""
+        if condition.answer is not None:
+            return condition.answer
+        at = len(self.went)
+        if at >= MAX_QUESTIONS:
+            misused(
+                "the app has a loop or a method with too many branches",
+                "loop over a fixed number of steps, and use where(condition, a, b) in each",
+            )
+        answer = self._way[at] if at < len(self._way) else True
+        condition.answer = answer
+        self.went.append(answer)
+        self.asked.append(location.app_line())
+        field = condition.yes.field
+        self.questions.append(len(existing_circuit(field).constraints))
+        enforce_zero(field - int(answer), ANOTHER_WAY, **condition.compared)
+        return answer
+
+    def outcome(self) -> Iterator[tuple[Fact, Field]]:
+        """Yield everything that the guarded outputs hold: each field, each token and the sats."""
+        count: Counter[int] = Counter()
+        for coin in self.live:
+            kind = self._layout.number(type(coin))
+            j = count[kind]
+            count[kind] += 1
+            for i, element in enumerate(self.state_of(coin)):
+                yield Fact(Name.STATE, (OUT, kind, j, i)), element
+            for ref in self._layout.refs:
+                yield Fact(Name.UNITS, (OUT, kind, j, ref)), units_of(coin)[ref].element
+            yield Fact(Name.SATS, (OUT, kind, j)), units_of(coin)[SATS].element
+
+
+def _left(field: Field, name: str) -> Number:
+    """Return an order's amount or field. It is a constant 0 if the order is known to be absent."""
+    return as_number(field.value) if field.is_constant else Number.read(field.named(name))
+
+
+def _height(field: Field) -> Number:
+    return Number(UInt.awaiting(field.named("height"), 32))
