@@ -93,6 +93,10 @@ class Price:
         state_that(cast(U64, self._value) >= 1, "a price of 0")
         state_that(self.at <= call.height, "a price of the future")
         state_that(call.height <= self.at + within, "an old price")
+        self._require_signature(key, of)
+
+    def _require_signature(self, key: OracleKey, of: Token | None) -> None:
+        call = self._call
         which = Field.constant(0) if of is None else of.field
         scope = which, call.fact(Name.SELF), call.fact(Name.NET)
         if not call.leaves_out(self._verify, key.field, *scope):

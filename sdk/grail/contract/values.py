@@ -16,6 +16,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
 from grail.contract.language.edition import Correction
+from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 -- exports it
+from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
+from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
@@ -35,11 +38,11 @@ MAX_AMOUNT = (1 << 64) - 1
 BIAS = 1 << 63
 """An `I64` is stored as its value plus this number. So it is a u64 on chain, in the same order."""
 
-MAX_TEXT = 31
-"""Maximum number of bytes in a text. Texts are stored as ids, which have 253 bits."""
-
 answering: ContextVar[Callable[[Condition], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
+
+in_python: ContextVar[Any] = ContextVar("in_python", default=None)
+"""While a method runs as plain Python, holds its `PlainCall`, which then does the computing."""
 
 DIVISION = "a division by zero, or by too small a number"
 """The message of a division's constraints. It is part of apps' ids; users see `division_fault`."""
@@ -151,6 +154,13 @@ class Number:
     TYPE: ClassVar[FieldType] = "u64"
     RANGE: ClassVar[range] = range(1 << 64)
     """The values that a field or a parameter of this type can have."""
+
+    def __new__(cls, value: object = None, *_: object, **__: object) -> Self:
+        """In a method that runs as plain Python, `U64(x)` gives a plain number."""
+        plain = in_python.get()
+        if plain is None or isinstance(value, UInt | SInt):
+            return super().__new__(cls)
+        return cast(Self, plain.converted(cls, value))
 
     def __init__(self, uint: UInt | Number | int, left_over: Field | None = None) -> None:
         """`left_over` is the remainder of a division. It is needed to round the quotient up.
@@ -479,6 +489,8 @@ class Owner(Id):
         # Outside a method, `NOBODY` is a plain value: invariants see it as 0, states as "nobody".
 
         def __eq__(self, other: object) -> Condition | bool:
+            if in_python.get() and self is NOBODY:
+                return other is NOBODY or NotImplemented
             if self._is_plain and not isinstance(other, Id):
                 return other in (0, "nobody")
             return super().__eq__(other)
@@ -489,6 +501,9 @@ class Owner(Id):
 
         def __hash__(self) -> int:
             return 0 if self._is_plain else super().__hash__()
+
+        def __reduce_ex__(self, protocol: int) -> object:
+            return "NOBODY" if self is NOBODY else super().__reduce_ex__(protocol)
 
         @property
         def _is_plain(self) -> bool:
@@ -531,34 +546,6 @@ class Text(Id):
             return super().__eq__(Text(other) if isinstance(other, str) else other)
 
         __hash__ = _no_key
-
-
-def text_number(text: str) -> int:
-    """Convert a short text to a number. Raises `InvalidInput` for a text that does not fit."""
-    try:
-        raw = text.encode()
-    except UnicodeEncodeError:
-        raise InvalidInput(
-            f"got a text that is not valid Unicode: {text!a:.40}",
-            hint="it has half of a surrogate pair; read the text as UTF-8",
-        ) from None
-    if len(raw) > MAX_TEXT or "\0" in text:
-        raise InvalidInput(
-            f"got a text of {len(raw)} bytes: {text!r:.40}",
-            hint=f"use at most {MAX_TEXT} bytes and no NUL; keep longer texts outside the app",
-        )
-    return int.from_bytes(raw, "big")
-
-
-def text_of(number: int) -> str:
-    """Convert a number back to its text.
-
-    A dishonest prover can give a number that is no text. That becomes 64 hexadecimal digits, which
-    are too long for a text, so it cannot pass for somebody else's.
-    """
-    text = number.to_bytes(32, "big").lstrip(b"\0").decode(errors="ignore")
-    is_text = "\0" not in text and number == int.from_bytes(text.encode()[:MAX_TEXT])
-    return text if is_text else f"{number:064x}"
 
 
 if TYPE_CHECKING:
@@ -630,6 +617,9 @@ def as_condition(value: object) -> Condition:
 
 def state_that(condition: object, message: str) -> None:
     """Add the constraint that a condition holds. Its error shows both sides of the comparison."""
+    if plain := in_python.get():
+        plain.state_that(condition, message)
+        return
     found = as_condition(condition)
     enforce_zero(found.yes.field - 1, message, **found.compared)
 
@@ -697,6 +687,8 @@ def rounded_up(value: object) -> Number:
 
 def ceil_div(left: U64, right: U64) -> U64:
     """Return `left / right`, rounded up. The operator `//` rounds down."""
+    if plain := in_python.get():
+        return cast(U64, plain.ceil_div(left, right))
     if _any_signed(left, right):
         return cast(U64, -(-any_number(left) // right))
     return cast(U64, rounded_up(divide(left, right)[0]))
@@ -708,6 +700,8 @@ def mul_div(a: U64, b: U64, c: U64, *, round_up: bool = False) -> U64:
     In an app that has a `U128` or an `I64`, the product may have any size. Other apps get a circuit
     with fewer constraints, which refuses a result above 64 bits.
     """
+    if plain := in_python.get():
+        return cast(U64, plain.mul_div(a, b, c, round_up=round_up))
     is_signed = _any_signed(a, b, c)
     if round_up and is_signed:
         return -mul_div(cast(U64, -any_number(a)), b, c)
@@ -718,6 +712,8 @@ def mul_div(a: U64, b: U64, c: U64, *, round_up: bool = False) -> U64:
 
 def isqrt(number: U64) -> U64:
     """Return the integer part of a square root."""
+    if plain := in_python.get():
+        return cast(U64, plain.isqrt(number))
     return cast(U64, Number(square_root(as_number(number).uint)))
 
 
@@ -732,6 +728,8 @@ def where(condition: bool, if_true: U64, if_false: U64) -> U64:
 
     Python computes both arguments first, so a side that refuses does so even if it is not chosen.
     """
+    if plain := in_python.get():
+        return cast(U64, plain.where(condition, if_true, if_false))
     mark_used(as_condition(condition).element)  # even if both sides are the same constant
     if _any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)

@@ -40,7 +40,7 @@ def app_line() -> tuple[str, int]:
     if line := _deferred.get():
         return line
     frame = sys._getframe(1)  # noqa: SLF001, inspect.stack() is 1,000 times slower
-    while _of_language(frame) and frame.f_back:
+    while is_of_language(frame) and frame.f_back:
         frame = frame.f_back
     return frame.f_code.co_filename, frame.f_lineno
 
@@ -48,11 +48,12 @@ def app_line() -> tuple[str, int]:
 def raised_at(error: BaseException) -> tuple[str, int]:
     """Return the file and line of the app's code at which a Python error was raised."""
     frames = list(traceback.walk_tb(error.__traceback__))
-    own = [(f.f_code.co_filename, line) for f, line in frames if not _of_language(f)] or [("", 0)]
+    own = [(f.f_code.co_filename, line) for f, line in frames if not is_of_language(f)] or [("", 0)]
     return [at for at in own if at[0] == own[0][0]][-1]
 
 
-def _of_language(frame: FrameType) -> bool:
+def is_of_language(frame: FrameType) -> bool:
+    """Return whether a frame belongs to the SDK's language, and not to an app."""
     name: str = frame.f_globals.get("__name__", "")
     return name.startswith(_LANGUAGE) or name == "copy"
 

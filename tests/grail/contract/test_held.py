@@ -34,6 +34,7 @@ def test_a_pools_field_with_the_name_of_a_hook_is_refused(name: str) -> None:
     ("module", "name"),
     [("contract.guarded", "Layout"), ("display", "WIDE"), ("contract.declaration", "Method")],
 )
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_star_import_gives_what_it_gave_in_earlier_versions(module: str, name: str) -> None:
     found: dict[str, object] = {}
     exec(f"from grail.{module} import *", found)

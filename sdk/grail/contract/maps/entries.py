@@ -100,12 +100,16 @@ class Entries:
             self._open = Open(fields, found, low, next_, values)
         return self._open
 
-    def _set(self, key: object, values: Sequence[object]) -> None:
-        if self._is_starting and self._of.is_given:
+    def _check_not_given(self, of: Declared) -> None:
+        if of.is_given:
             misused(
                 f"{self._name} is given at the deployment, so `start` cannot write it",
                 f"give all entries to deploy, or let it start empty: {self._name}: .. = {{}}",
             )
+
+    def _set(self, key: object, values: Sequence[object]) -> None:
+        if self._is_starting:
+            self._check_not_given(self._of)
         new = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
         entry, most = self._at(key), self._shape.capacity
         if not entry.is_written:

@@ -17,6 +17,7 @@ from grail.contract.values import (
     Text,
     answering,
     as_condition,
+    in_python,
     misused,
 )
 from grail.crypto.poseidon import MAX_INPUTS
@@ -139,6 +140,8 @@ def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
     """
     if not 1 <= len(parts) < MAX_INPUTS:
         misused(f"grail.hash got {len(parts)} values", f"give 1 to {MAX_INPUTS - 1}")
+    if plain := in_python.get():
+        return plain.hash(parts)
     found = _hashed([as_field(_element(part)) for part in parts])
     return Digest(found.value) if answering.get(None) is None else Hash(found)
 

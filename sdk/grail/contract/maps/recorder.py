@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, NoReturn
 
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash, checked_element
@@ -91,12 +91,7 @@ class Recorder:
 
     def emit(self, name: object, values: Mapping[str, object]) -> None:
         """Add an event to the journal. Raises `InvalidInput` with the app's line."""
-        for each in (name, *values):
-            if not isinstance(each, str) or not each.isidentifier() or each == "holds":
-                misused(
-                    f"an event or its value cannot have the name {each!r:.40}",
-                    'write tx.emit("Voted", who=tx.sender)',
-                )
+        check_names(name, values)
         parts = {part: _value(part, value) for part, value in values.items()}
         columns = tuple(column_of(part, type(value)) for part, value in parts.items())
         self.publish(EventShape(str(name), columns), [*map(checked_element, parts.values())])
@@ -108,6 +103,24 @@ class Recorder:
         return words + [Field.constant(0)] * (1 + journal.words - len(words))
 
 
+def check_names(name: object, values: Iterable[str]) -> None:
+    """Raise `InvalidInput` if an event or one of its values cannot have its name."""
+    for each in (name, *values):
+        if not isinstance(each, str) or not each.isidentifier() or each == "holds":
+            misused(
+                f"an event or its value cannot have the name {each!r:.40}",
+                'write tx.emit("Voted", who=tx.sender)',
+            )
+
+
+def no_value(name: str, value: object) -> NoReturn:
+    """Raise `InvalidInput` for a value of a type that no event can have."""
+    misused(
+        f"the event's value {name} is a {type(value).__name__}",
+        "emit numbers, bools, texts, owners, tokens and hashes; of a note only grail.hash(..)",
+    )
+
+
 def _value(name: str, value: Any) -> Any:
     """Convert an event's value to a class that fields can have."""
     if isinstance(value, Id | Condition):
@@ -117,10 +130,7 @@ def _value(name: str, value: Any) -> Any:
     if isinstance(value, str | Digest):
         return (Text if isinstance(value, str) else Hash).assigned(value)
     if not isinstance(value, int | Number):
-        misused(
-            f"the event's value {name} is a {type(value).__name__}",
-            "emit numbers, bools, texts, owners, tokens and hashes; of a note only grail.hash(..)",
-        )
+        no_value(name, value)
     number = any_number(value)
     if isinstance(number, Signed):
         return Signed.assigned(number)

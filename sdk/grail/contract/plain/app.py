@@ -1,0 +1,253 @@
+"""`PlainApp`: an app's class, ready to run as plain Python on coins that are given as numbers."""
+
+from __future__ import annotations
+
+import hashlib
+import warnings
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from operator import call
+from typing import Any, NamedTuple
+
+from grail.contract import source, values
+from grail.contract.call import DEPLOY, STATE, check_answer, check_asserts
+from grail.contract.escrow import Escrow, escrow_class, escrows_of
+from grail.contract.guarded import PooledApp
+from grail.contract.held import (
+    FIELD_CLASSES,
+    Guarded,
+    Layout,
+    Pooled,
+    actions_of,
+    coins_of,
+    is_static,
+    maps_of,
+    parameters,
+    questions_of,
+)
+from grail.contract.plain import brought
+from grail.contract.plain.call import PlainCall
+from grail.contract.plain.coins import (
+    ESCROW,
+    Coin,
+    Kind,
+    Places,
+    PlainEscrow,
+    PlainHeld,
+    PlainPool,
+    first_value,
+)
+from grail.contract.plain.field_types import class_of, field_types
+from grail.contract.plain.frozen import Constants, Frozen
+from grail.contract.plain.ids import NameOf, PlainId, unnamed
+from grail.contract.plain.maps import Content, MapType, PlainEntries
+from grail.contract.plain.refusal import Refusal
+from grail.contract.values import MAX_AMOUNT, in_python
+from grail.protocol.charms.app import script_fe
+
+NO_SENDER = script_fe(b"")
+"""What `tx.sender` is in a question."""
+
+_BASES = {PooledApp: PlainPool, Pooled: PlainPool, Guarded: PlainHeld, Escrow: PlainEscrow}
+
+_ANSWERS = (int, str, PlainId, values.Owner, type(None))
+
+
+class Method(NamedTuple):
+    """An action or a question. `own` is the slice of (pool, tx) that its function takes first."""
+
+    function: Callable[..., Any]
+    own: slice
+    is_action: bool
+    types: Mapping[str, Any]
+    read: Sequence[Callable[[Any], Any]]
+
+
+class Rules(NamedTuple):
+    """What it takes to make the same `PlainApp` in another process."""
+
+    app: type[Pooled]
+    constants: Constants
+    code: bytes
+
+
+class PlainApp:
+    """An app with the rules that its class has now. Later edits of the class do not change it.
+
+    It has no state. `run` takes the app's coins and maps as numbers, and says what they become. An
+    argument is its stored number; or a `Coin`, or a sequence of them; or, for a price, a secret
+    and a note, its numbers by name.
+    """
+
+    def __init__(
+        self,
+        app: type[Pooled] | Rules,
+        name_of: NameOf = unnamed,
+        prices: type[brought.PlainPrice] = brought.PlainPrice,
+    ) -> None:
+        """Owners and tokens print as `name_of` says. The class `prices` checks their signatures.
+
+        Raises `InvalidInput` for a field or a parameter that no app can have.
+        """
+        check_asserts()
+        app, constants, code = app if isinstance(app, Rules) else (app, None, None)
+        frozen, self._prices = Frozen(_BASES, constants), prices
+        self.layout, self.types = Layout(app), field_types(name_of)
+        self.kinds = [
+            Kind(number, each, frozen.of(each), self.types)
+            for number, each in enumerate(self.layout.classes)
+        ]
+        left = escrow_class(app)
+        self.escrow = None if left is None else Kind(ESCROW, left, frozen.of(left), self.types)
+        self.maps = [MapType(of, self.types, frozen.of(of.record)) for of in maps_of(app).values()]
+        self.methods = {DEPLOY: self._method("start", is_action=True)}
+        self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
+        self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
+        self.rules = Rules(app, frozen.constants, _digest(frozen))
+        if code not in (None, self.rules.code):
+            said = f"{app.__name__} was edited after it was deployed: its new methods run here"
+            warnings.warn(said, stacklevel=2)
+        pool = self.kinds[0]
+        self.token_fields = [
+            at for at, type_ in enumerate(pool.classes.values()) if type_ is values.Token
+        ]
+        self._has_before = pool.plain.before is not PlainPool.before
+        self._has_wide = self.layout.has_wide
+        self._places: dict[tuple[int, ...], Places] = {}
+
+    def _method(self, name: str, *, is_action: bool) -> Method:
+        app = self.layout.app
+        types = dict(parameters(getattr(app, name), app))
+        own = slice(is_static(app, name), 1 + is_action)
+        read = [*map(self._reader, types.values())]
+        return Method(getattr(self.kinds[0].plain, name), own, is_action, types, read)
+
+    def _reader(self, hint: Any) -> Callable[[Any], Any]:
+        if left := escrows_of(hint):
+            return self._take_escrow if hint is left[0] else partial(_each, list, self._take_escrow)
+        if several := coins_of(hint):
+            return self._take if hint in several else partial(_each, tuple, self._take)
+        if hint in FIELD_CLASSES:
+            return self.types[FIELD_CLASSES[hint]].read
+        reader: Callable[[Any], Any] = brought.reader_of(hint, self._prices)
+        return reader
+
+    def _take(self, coin: Coin) -> Any:
+        tx = in_python.get()
+        found = self.kinds[coin.kind].opened(coin, tx.places)
+        tx.before.append(coin)
+        tx.live.append(found)
+        tx.ever.append(found)
+        return found
+
+    def _take_escrow(self, coin: Coin) -> Any:
+        assert self.escrow is not None
+        tx = in_python.get()
+        tx.escrows = [*tx.escrows, coin]
+        tx.answered.append(self.escrow.opened(coin, tx.places))
+        return tx.answered[-1]
+
+    def places(self, pool: Coin) -> Places:
+        """Return the places of the tokens that a pool names."""
+        tokens = tuple(map(pool.fields.__getitem__, self.token_fields))
+        if (found := self._places.get(tokens)) is None:
+            found = self._places[tokens] = Places([*map(self.types[values.Token].read, tokens)])
+        return found
+
+    def first_pool(self, given: Mapping[str, int], height: int) -> Coin:
+        """Return the pool before `start`. `given` has the stored numbers of its open fields."""
+        pool = self.kinds[0]
+        fields = {
+            name: first_value(type_, pool.defaults[name]) if name in pool.defaults else 0
+            for name, (_, type_) in pool.fields.items()
+        }
+        fields |= {
+            name: given[name] for name in pool.names if name not in pool.defaults and name in given
+        }
+        numbers = tuple({**fields, "last_block": height}.values())
+        return Coin(0, numbers, (0,) * (2 + len(self.token_fields)))
+
+    def run(
+        self,
+        name: str,
+        pool: Coin,
+        arguments: Sequence[Any] = (),
+        maps: Sequence[Content] = (),
+        *,
+        height: int,
+        sender: int = NO_SENDER,
+        scope: tuple[int, int] = (0, 0),
+    ) -> PlainCall:
+        """Run an action or a question; or `DEPLOY` on `first_pool`; or `STATE`, which is `before`.
+
+        Raises `Refusal` if the app refuses, and `InvalidInput` for Python that no circuit can do.
+        Any other error of the method passes through.
+        """
+        tx = PlainCall(self.types, self._has_wide, sender, height, scope)
+        tx._deploys = deploys = name == DEPLOY  # noqa: SLF001 -- this is what runs it
+        tx.places = self.places(pool)
+        outer = in_python.set(tx)
+        try:
+            held: Any = self._take(pool)
+            tx.pool = held
+            if maps:
+                tx.maps = [
+                    PlainEntries(type_, content, is_starting=deploys)
+                    for type_, content in zip(self.maps, maps, strict=True)
+                ]
+                held.__dict__.update(zip([each.name for each in self.maps], tx.maps, strict=True))
+            if self._has_before and not deploys:
+                held.before(tx)
+            if name != STATE:
+                function, own, _, types, read = self.methods[name]
+                tx.arguments = given = dict(zip(types, map(call, read, arguments), strict=True))
+                tx.answer = function(*[held, tx][own], **given)
+                if tx.answer is not None:
+                    check_answer(tx.answer, _ANSWERS, function)
+            self._finish(tx)
+        except AssertionError as exc:
+            raise _refusal(str(exc) or "does not hold", exc) from None
+        except ValueError as exc:
+            if not str(exc).endswith((" not in list", " not in tuple")):
+                raise
+            raise _refusal("the value is not in the list", exc) from None
+        finally:
+            in_python.reset(outer)
+        return tx
+
+    def _finish(self, tx: PlainCall) -> None:
+        live: Any = tx.live
+        tx.after = [each._kind.closed(each) for each in live]  # noqa: SLF001
+        if self.escrow is not None:
+            tx.payouts = [*map(self.escrow.closed, tx.answered)]
+        if tx.too_much_at[1]:
+            most = max(units for coin in (*tx.after, *tx.payouts) for units in coin.holds)
+            if most > MAX_AMOUNT:
+                refusal = Refusal("the amount in a coin does not fit 64 bits", {"value": most})
+                raise refusal.at(tx.too_much_at)
+
+    def answer_of(self, tx: PlainCall) -> tuple[type, int] | None:
+        """Return what a method has returned: the compiler's class, and the stored number."""
+        if (type_ := class_of(tx.answer)) is None:
+            return None
+        if type_ is values.Number or type_ is values.Signed:  # an answer may have any size
+            return type_, self.types[type_].stored(tx.answer)
+        return type_, first_value(self.types[type_], tx.answer)
+
+
+def _each(kind: type, read: Callable[[Any], Any], several: Sequence[Any]) -> Any:
+    return kind(map(read, several))
+
+
+def _refusal(message: str, error: Exception) -> Refusal:
+    return Refusal(message).with_traceback(error.__traceback__)
+
+
+def _digest(frozen: Frozen) -> bytes:
+    """Identify the code of an app's functions, without the lines at which it stands."""
+    codes = (code for each in frozen.functions for code in source.codes(each.__code__))
+    parts = sorted(
+        repr((c.co_code, c.co_names, [n for n in c.co_consts if isinstance(n, int | str)]))
+        for c in codes
+    )
+    return hashlib.sha256("".join(parts).encode()).digest()

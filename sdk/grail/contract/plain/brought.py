@@ -1,0 +1,132 @@
+"""Prices, secrets and notes as arguments of a method that runs as plain Python, and `hash`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from grail.contract.maps.hashes import HASHED, NOTE_PART, Digest, Note
+from grail.contract.maps.journal import ID_BITS
+from grail.contract.plain.ids import PlainHash, PlainId, PlainKey, PlainSeal, PlainText, PlainToken
+from grail.contract.plain.numbers import NO, YES, Truth, Unsigned, u64, used
+from grail.contract.plain.refusal import Refusal
+from grail.contract.price import ANOTHER, ELSEWHERE, AgreedPrice, Price
+from grail.contract.secret import SEALED, Secret
+from grail.contract.values import BIAS, NOBODY, in_python, misused
+from grail.crypto import babyjub
+from grail.crypto.poseidon import poseidon
+from grail.errors import GrailError, InvalidInput
+from grail.zk.r1cs import MODULUS
+
+
+class PlainPrice(Price):
+    """A price. `parts` has its numbers by the names of `PARTS`.
+
+    After `require_signed`, `signed_for` has the numbers of the oracle's key and of the token.
+    """
+
+    def __init__(self, parts: Mapping[str, int]) -> None:
+        self.parts, self._call, self._used_at = parts, in_python.get(), None
+        self.signed_for: tuple[int, int] | None = None
+        self.at = Unsigned(parts["at"])
+        self._values = [parts[name] for name in self.PARTS[: self.PARTS.index("at")]]
+        self._both: Any = [u64(Unsigned(each)) for each in self._values]
+        self._value: Any = Unsigned(sum(self._values) // len(self._values))
+
+    @property
+    def value(self) -> Any:
+        """The worth of 10^8 units of the priced token, in units of the other token."""
+        return self._value
+
+    def _require_signature(self, key: Any, of: Any) -> None:
+        token = 0 if of is None else PlainToken.assigned(of).number
+        self.signed_for = PlainKey.assigned(key).number, token
+        self.check_signature(*self.signed_for)
+
+    def check_signature(self, key: int, token: int) -> None:
+        """Raise `Refusal` unless this key has signed the price for this token and this app."""
+        parts, scope = self.parts, (token, *in_python.get().scope)
+        messages = [poseidon([value, parts["at"], *scope]) for value in self._values]
+        if isinstance(self, AgreedPrice):
+            keys = [(parts[f"x{i}"], parts[f"y{i}"]) for i in (1, 2, 3)]
+            hashed = [n for point in keys for n in point] + [parts["salt"]]
+            signed = [
+                (keys[0 if parts["first"] else 1], messages[0], ""),
+                (keys[2 if parts["last"] else 1], messages[-1], "2"),
+            ]
+        else:
+            hashed = [parts["x"], parts["y"]]
+            signed = [((parts["x"], parts["y"]), messages[0], "")]
+        if poseidon(hashed) != key:
+            raise Refusal(ANOTHER)
+        if len(signed) > 1 and not (parts["first"] or parts["last"]):
+            raise Refusal("one oracle signed twice")
+        for public, message, n in signed:
+            try:
+                r8 = babyjub.Point(parts[f"rx{n}"], parts[f"ry{n}"])
+                signature = babyjub.Signature(r8, parts[f"s{n}"])
+                babyjub.verify(babyjub.Point(*public), message, signature)
+            except GrailError:
+                raise Refusal(ELSEWHERE) from None
+
+    def __repr__(self) -> str:
+        return f"a price of {self._value:,} at height {self.at:,}"
+
+
+def plain_price(declared: type[Price], base: type[PlainPrice] = PlainPrice) -> type[PlainPrice]:
+    """Return the class of a parameter that is declared as `Price`, or as one of its subclasses."""
+    if declared is Price:
+        return base
+    return type(declared.__name__, (base, declared), {})
+
+
+class PlainSecret:
+    """A secret number. It does not print its number."""
+
+    def __init__(self, parts: Mapping[str, int]) -> None:
+        self.number, self._salt = Unsigned(parts["number"]), parts["salt"]
+
+    def opens(self, seal: object) -> Any:
+        """Return whether `seal` commits to this secret."""
+        found = poseidon([SEALED, int(self.number), self._salt])
+        return YES if found == PlainSeal.assigned(seal).number else NO
+
+    __repr__ = Secret.__repr__
+
+
+def reader_of(hint: type, base: type[PlainPrice] = PlainPrice) -> Any:
+    """Return the function that makes an argument of this type from its numbers by name."""
+    if issubclass(hint, Price):
+        return plain_price(hint, base)
+    if issubclass(hint, Secret):
+        return PlainSecret
+    if issubclass(hint, Note):
+        return lambda parts: Note(parts[NOTE_PART])
+    raise InvalidInput(
+        f"a parameter of type {hint.__name__} has only a circuit, and cannot run as plain Python",
+        hint="use grail.local(proofs=False)",
+    )
+
+
+def hash_of(parts: Sequence[object]) -> PlainHash:
+    """See `grail.hash`."""
+    return PlainHash(poseidon([HASHED, *map(_element, parts)]) % (1 << ID_BITS))
+
+
+def _element(part: object) -> int:
+    if isinstance(part, Note):
+        return part.secret
+    if isinstance(part, PlainId):
+        return part.number
+    if isinstance(part, str):
+        return PlainText.assigned(part).number
+    if part is NOBODY:
+        return 0
+    if isinstance(part, Truth | bool | Digest):
+        return int(part)
+    if not isinstance(part, int) or (type(part) is int and not -BIAS <= part < 1 << ID_BITS):
+        misused(
+            f"grail.hash got a {type(part).__name__} that it cannot hash",
+            "give whole numbers, bools, texts, owners, notes or hashes, one by one",
+        )
+    return int(used(part)) % MODULUS

@@ -1,0 +1,178 @@
+"""`PlainCall`: one run of a method as plain Python, and the record of what the method did."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cache
+from typing import Any
+
+from grail.contract import values
+from grail.contract.call import Call
+from grail.contract.maps.declared import column_of
+from grail.contract.maps.hashes import Digest, Hash
+from grail.contract.maps.journal import EventShape, Numbers
+from grail.contract.maps.recorder import check_names, no_value
+from grail.contract.plain import brought, numbers
+from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
+from grail.contract.plain.field_types import FieldTypes, class_of
+from grail.contract.plain.ids import PlainOwner
+from grail.contract.plain.maps import PlainEntries
+from grail.contract.plain.numbers import ZERO, Unsigned
+from grail.contract.plain.refusal import Refusal
+from grail.protocol.charms.fact_list import OWN
+from grail.zk import location
+
+
+class PlainCall(Call):
+    """A call whose numbers are Python's integers. `PlainApp.run` makes it, and fills it in.
+
+    - `before`: the pool and the guarded coins that the call takes.
+    - `after`: the pool and the guarded coins that it leaves.
+    - `escrows`, `payouts`: the escrows that it takes, and what each holds for its owner then.
+    - `paid`: its payments to others: the owner's number, the place in `Coin.holds`, the amount.
+    - `maps`: each map, with what the call has read and written.
+    - `events`: the events, with their stored numbers.
+    - `arguments`, `answer`: what the method got and returned, as it saw them.
+    """
+
+    minted = burned = ZERO
+    answer: Any = None
+    after: Sequence[Coin] = ()
+    escrows: Sequence[Coin] = ()
+    payouts: Sequence[Coin] = ()
+    maps: Sequence[PlainEntries] = ()
+    events: Sequence[tuple[EventShape, Numbers]] = ()
+    arguments: Mapping[str, Any] = {}
+    too_much_at: tuple[str, int] = ("", 0)
+    """The last line after which a coin held more than 64 bits of a token."""
+    reads_sender = False
+    is_looking = False
+    """Whether the method's values are only looked at now: see `refusal.is_looking`."""
+
+    places: Places
+
+    def __init__(
+        self, types: FieldTypes, has_wide: bool, sender: int, height: int, scope: tuple[int, int]
+    ) -> None:
+        """`scope` has the app and the network as field elements, which prices are signed for."""
+        self._begin()
+        self.before: list[Coin] = []
+        self.types, self._has_wide, self.scope = types, has_wide, scope
+        self.sender_number, self._block = sender, Unsigned(height)
+
+    def gets(self) -> list[int]:
+        """Return what the sender gets, in the order of `Coin.holds`; negative for what he pays.
+
+        This leaves out payments `to=` him, what his escrows pay him, and the sats that carry coins.
+        """
+        before, after = self.before, self.after
+        if len(before) == 1 == len(after) and not self.escrows:
+            gets = [*map(int.__sub__, before[0].holds, after[0].holds)]
+        else:
+            gets = [0] * len(after[0].holds)
+            for coins, sign in (((*before, *self.escrows), 1), ((*after, *self.payouts), -1)):
+                for coin in coins:
+                    gets = [had + sign * n for had, n in zip(gets, coin.holds, strict=True)]
+        for _, place, amount in self.paid:
+            gets[place] -= amount
+        if self.changes_supply:
+            gets[0] += int(self.minted) - int(self.burned)
+        return gets
+
+    def __repr__(self) -> str:
+        sender = self.types[values.Owner].read(self.sender_number)
+        return f"Call(sender={sender}, height={self._block})"
+
+    # ---- the functions of the language, which `grail.where` and the others hand over to
+
+    where = staticmethod(numbers.where)
+    isqrt = staticmethod(numbers.isqrt)
+    ceil_div = staticmethod(numbers.ceil_div)
+    state_that = staticmethod(numbers.state_that)
+    hash = staticmethod(brought.hash_of)
+
+    def mul_div(self, a: object, b: object, c: object, *, round_up: bool) -> Any:
+        """See `grail.mul_div`."""
+        return numbers.mul_div(a, b, c, round_up=round_up, has_wide=self._has_wide)
+
+    def converted(self, type_: type, value: object) -> Any:
+        """Return `U64(value)`, `U128(value)` or `I64(value)`."""
+        return (
+            numbers.signed(value) if type_ is values.Signed else self.types[type_].assigned(value)
+        )
+
+    # ---- the operations of `Call`
+
+    _amount = staticmethod(numbers.unsigned)
+    _rounded_up = staticmethod(numbers.rounded_up)
+    _quotient = staticmethod(numbers.narrow_quotient)
+    _require = _state = staticmethod(numbers.state_that)
+
+    def _height(self) -> Any:
+        return self._block
+
+    def _sender(self) -> Any:
+        self.reads_sender = True
+        return self.types[values.Owner].read(self.sender_number)
+
+    @staticmethod
+    def _class_of(coin: Any) -> type:
+        return coin._kind.held if isinstance(coin, PlainHeld) else type(coin)  # noqa: SLF001
+
+    def _ref(self, token: object) -> int:
+        return self.places[token]
+
+    @staticmethod
+    def _units(coin: Any) -> Any:
+        return coin._units  # noqa: SLF001 -- public names belong to the app's methods
+
+    @staticmethod
+    def _carrier(_: object) -> int:
+        return 0
+
+    @staticmethod
+    def _set(coin: Any, name: str, value: object) -> None:
+        coin._kind.set(coin, name, value)  # noqa: SLF001
+
+    _give = _set
+
+    def _fill(self, coin: Any) -> None:
+        set_units(coin, [ZERO] * (1 + len(self.places)))
+        set_places(coin, self.places)
+
+    def _empty(self, _: object) -> None:
+        """Do nothing: `gets` compares the coins before and after the call."""
+
+    def _counted(self, _amount: object, _ref: object) -> None:
+        """Do nothing: only a compiled app needs the units of its amounts."""
+
+    def _moved(self, coin: Any, ref: Any, *_: object, asked: bool = False) -> None:  # noqa: ARG002
+        if ref != OWN and coin._units[ref].bit_length() > 64:  # noqa: SLF001
+            self.too_much_at = location.app_line()
+
+    def _take_out(self, coin: Any, _: object, ref: int, amount: Any) -> None:
+        units, out = coin._units, int(numbers.used(amount))  # noqa: SLF001
+        if (left := int(units[ref]) - out) < 0:
+            raise Refusal("more than is there", compared=(out, "at most", units[ref]))
+        units[ref] = Unsigned(left)
+
+    def _send(self, _: object, ref: Any, amount: Any, to: object) -> None:
+        if to is not None:
+            self.paid.append(
+                (PlainOwner.assigned(to).number, 0 if ref == OWN else ref, int(amount))
+            )
+
+    def _publish(self, name: str, given: Mapping[str, object]) -> None:
+        classes, stored = [], []
+        for part, value in given.items():
+            type_ = Hash if type(value) is Digest else class_of(value) or no_value(part, value)
+            _, assigned, number = self.types[values.Wide if type_ is values.Number else type_]
+            classes.append(type_)
+            stored.append(number(assigned(value)))
+        self.events = [*self.events, (_event(name, tuple(given), tuple(classes)), tuple(stored))]
+
+
+@cache
+def _event(name: str, parts: tuple[str, ...], classes: tuple[type, ...]) -> EventShape:
+    check_names(name, parts)
+    return EventShape(name, tuple(map(column_of, parts, classes)))

@@ -1,0 +1,79 @@
+"""Converts between the numbers that a chain stores and the values that a method sees."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from operator import attrgetter
+from typing import Any, NamedTuple
+
+from grail.contract import values
+from grail.contract.maps.declared import Root, Size
+from grail.contract.maps.hashes import Hash
+from grail.contract.plain import ids, numbers
+from grail.contract.values import BIAS
+
+
+class FieldType(NamedTuple):
+    """A type of fields, parameters and the parts of maps.
+
+    - `read`: makes the value of a stored number.
+    - `assigned`: converts what a method assigns, or refuses it.
+    - `stored`: returns the number for a result of `read` or `assigned`.
+    """
+
+    read: Callable[[int], Any]
+    assigned: Callable[[Any], Any]
+    stored: Callable[[Any], int]
+
+
+FieldTypes = Mapping[type, FieldType]
+"""The types by the classes that the compiler has for them, such as `values.Number`."""
+
+
+def field_types(name_of: ids.NameOf) -> FieldTypes:
+    """Return all types. Their owners and tokens print as `name_of` says."""
+    number = attrgetter("number")
+    u64 = FieldType(numbers.Unsigned, numbers.u64, int)
+
+    def of_id(type_: type[ids.PlainId], *, few: bool = False) -> FieldType:
+        return FieldType(
+            ids.Known(type_, name_of).__getitem__ if few else type_, type_.assigned, number
+        )
+
+    return {
+        values.Number: u64,
+        values.Wide: FieldType(numbers.Unsigned, numbers.u128, int),
+        values.Signed: FieldType(
+            lambda stored: numbers.Signed(stored - BIAS), numbers.i64, lambda n: int(n) + BIAS
+        ),
+        values.Condition: FieldType((numbers.NO, numbers.YES).__getitem__, numbers.condition, int),
+        values.Text: FieldType(ids.PlainText.read, ids.PlainText.assigned, number),
+        values.Owner: of_id(ids.PlainOwner, few=True),
+        values.Token: of_id(ids.PlainToken, few=True),
+        values.OracleKey: of_id(ids.PlainKey, few=True),
+        values.Seal: of_id(ids.PlainSeal),
+        Hash: of_id(ids.PlainHash),
+        Root: FieldType(int, int, int),  # a run without trees leaves these two as they are
+        Size: FieldType(int, int, int),
+    }
+
+
+_OF_IDS: Mapping[type, type] = {
+    ids.PlainOwner: values.Owner,
+    ids.PlainToken: values.Token,
+    ids.PlainKey: values.OracleKey,
+    ids.PlainSeal: values.Seal,
+    ids.PlainHash: Hash,
+    ids.PlainText: values.Text,
+}
+
+
+def class_of(value: object) -> type | None:
+    """Return the compiler's class for a value that a method emits or returns, or None."""
+    if isinstance(value, numbers.Truth | bool):
+        return values.Condition
+    if isinstance(value, int):
+        return values.Signed if numbers.is_signed(value) else values.Number
+    if isinstance(value, str):
+        return values.Text
+    return values.Owner if value is values.NOBODY else _OF_IDS.get(type(value))

@@ -1,0 +1,176 @@
+"""Copies an app's class as it is now, so that later edits do not change a deployed app.
+
+On a chain, an app keeps the rules that it was deployed with. So the copy has its own functions,
+class attributes, globals and closures. Its code objects are the author's, so that tracebacks and
+debuggers show his lines.
+"""
+
+from __future__ import annotations
+
+import copy
+import sys
+import sysconfig
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import cached_property, partial
+from types import CellType, FunctionType, ModuleType, SimpleNamespace
+from typing import Any
+
+from grail.contract import source
+
+_SCALARS = (bool, int, float, str, bytes, type(None))
+_COLLECTIONS = (list, tuple, set, frozenset)
+
+_LIBRARY = sysconfig.get_path("stdlib")
+
+_NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__"})
+
+Constants = Mapping[tuple[str, str], object]
+"""The plain data that a class reads, by the name of its class, module or function, and its own."""
+
+
+class Frozen:
+    """Copies classes, and all that their functions can reach by name.
+
+    `bases` replaces base classes. `constants` replaces data that may have changed since an earlier
+    copy. Afterwards, `self.constants` has the data of this copy.
+    """
+
+    def __init__(self, bases: Mapping[type, type], constants: Constants | None = None) -> None:
+        self._made: dict[int, Any] = {id(old): new for old, new in bases.items()}
+        self._roots = tuple(bases)
+        self._originals: list[object] = []  # keeps each `id` in `_made` unique
+        self._earlier = constants or {}
+        self.constants: dict[tuple[str, str], object] = {}
+        self.functions: list[FunctionType] = []
+        """The copies of the app's functions."""
+
+    def of(self, value: Any) -> Any:
+        """Return the copy of a value. What belongs to Python or to a library stays itself."""
+        if id(value) in self._made:
+            return self._made[id(value)]
+        kind = type(value)
+        if kind is FunctionType:
+            return self._function(value) if _is_authors(value.__module__) else value
+        if isinstance(value, type):
+            return self._class(value)
+        if kind in (staticmethod, classmethod):
+            return kind(self.of(value.__func__))
+        if kind is property:
+            return property(*map(self.of, (value.fget, value.fset, value.fdel)))
+        if kind is partial:
+            return partial(self.of(value.func), *self.of(value.args), **self.of(value.keywords))
+        if kind is list:
+            items: list[Any] = self._keep(value, [])
+            items += map(self.of, value)
+            return items
+        if kind is dict:
+            entries: dict[Any, Any] = self._keep(value, {})
+            entries |= {key: self.of(each) for key, each in value.items()}
+            return entries
+        if kind in _COLLECTIONS:
+            return kind(map(self.of, value))
+        return self._instance(value)
+
+    def _keep(self, old: object, new: Any) -> Any:
+        self._originals.append(old)
+        self._made[id(old)] = new
+        return new
+
+    def _named(self, holder: str, name: str, value: object) -> Any:
+        if not _is_data(value):
+            return self.of(value)
+        found = self.of(self._earlier.get((holder, name), value))
+        self.constants[holder, name] = found
+        return found
+
+    def _instance(self, value: Any) -> Any:
+        """Copy an object with settings, such as an instance of the author's dataclass."""
+        kind = type(value)
+        is_own = kind is SimpleNamespace or (type(kind) is type and _is_authors(kind.__module__))
+        if not is_own or not hasattr(value, "__dict__") or isinstance(value, cached_property):
+            return value
+        made = self._keep(value, copy.copy(value))
+        holder = f"{kind.__qualname__} {len(self.constants)}"
+        vars(made).update({n: self._named(holder, n, each) for n, each in vars(value).items()})
+        return made
+
+    def _class(self, old: type) -> type:
+        is_plain = all(type(base) is type and "__slots__" not in vars(base) for base in old.__mro__)
+        is_own = is_plain and _is_authors(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
+        if not is_own and not issubclass(old, self._roots):
+            return old
+        bases = tuple(map(self.of, old.__bases__))
+        if id(old) not in self._made:  # a function of a base class may have named it
+            about = {"__module__": old.__module__, "__qualname__": old.__qualname__}
+            new = self._keep(old, type(old)(old.__name__, bases, about))
+            for name, value in vars(old).items():
+                if name not in _NOT_COPIED:
+                    is_special = name.startswith("__") and not callable(value)
+                    held = value if is_special else self._named(old.__qualname__, name, value)
+                    setattr(new, name, held)
+        made: type = self._made[id(old)]
+        return made
+
+    def _function(self, old: FunctionType) -> FunctionType:
+        outer, cells = old.__globals__, old.__closure__ or ()
+        if id(outer) not in self._made:
+            # A debugger can evaluate these. The other globals, such as frames, are not kept alive.
+            light = (*_SCALARS, FunctionType, ModuleType, type)
+            self._keep(
+                outer, {n: v for n, v in outer.items() if isinstance(v, light) or n[:2] == "__"}
+            )
+        inner = self._made[id(outer)]
+        empty = [cell for cell in cells if id(cell) not in self._made]
+        for cell in empty:
+            self._keep(cell, CellType())
+        closure = tuple(self._made[id(cell)] for cell in cells)
+        new: FunctionType = self._keep(old, FunctionType(old.__code__, inner, None, None, closure))
+        self.functions.append(new)
+        new.__defaults__, new.__kwdefaults__ = self.of((old.__defaults__, old.__kwdefaults__))
+        new.__qualname__, new.__doc__ = old.__qualname__, old.__doc__
+        vars(new).update(vars(old))
+        names = [name for code in source.codes(old.__code__) for name in code.co_names]
+        for name, cell in zip(old.__code__.co_freevars, cells, strict=True):
+            if any(cell is each for each in empty):
+                with suppress(ValueError):  # the variable has no value yet
+                    value = self._used(old.__qualname__, name, cell.cell_contents, names)
+                    self._made[id(cell)].cell_contents = value
+        for name in names:
+            if name in outer:
+                inner[name] = self._used(old.__module__, name, outer[name], names)
+        return new
+
+    def _used(self, holder: str, name: str, value: object, names: list[str]) -> Any:
+        """Copy a variable of a function, which may use these `names` as attributes of a module."""
+        if not isinstance(value, ModuleType) or not _is_authors(value.__name__):
+            return self._named(holder, name, value)
+        if id(value) not in self._made:
+            vars(self._keep(value, ModuleType(value.__name__))).update(vars(value))
+        made = self._made[id(value)]
+        for each in names:
+            if each in vars(value):
+                vars(made)[each] = self._named(value.__name__, each, vars(value)[each])
+        return made
+
+
+_OBJECT_SIZE = type("Empty", (), {}).__basicsize__
+
+
+def _is_authors(module: str | None) -> bool:
+    """Whether a module may belong to an app, and not to Python, to the SDK or to a library."""
+    name = module or ""
+    if name.partition(".")[0] == "grail":
+        return name.startswith("grail.apps.")
+    file = getattr(sys.modules.get(name), "__file__", None)
+    if file is None:
+        return name not in sys.builtin_module_names
+    return not file.startswith(_LIBRARY) and "site-packages" not in file
+
+
+def _is_data(value: object, levels: int = 8) -> bool:
+    if isinstance(value, dict) and type(value) is dict:
+        value = [*value.items()]
+    if isinstance(value, _COLLECTIONS) and type(value) in _COLLECTIONS:
+        return levels > 0 and all(_is_data(each, levels - 1) for each in value)
+    return type(value) in _SCALARS

@@ -1,0 +1,166 @@
+"""The owners, tokens, keys, hashes and texts of a method that runs as plain Python."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, ClassVar, Self
+
+from grail.contract import values
+from grail.contract.maps.hashes import Digest
+from grail.contract.plain.numbers import NO, YES
+from grail.contract.plain.refusal import is_looking
+from grail.contract.values import NOBODY, misused, text_number
+
+NameOf = Callable[[str, int], str]
+"""Returns the name of an id, given its type (such as "Owner") and its number; or an empty text."""
+
+
+def unnamed(_type: str, _number: int) -> str:
+    """Give no id a name."""
+    return ""
+
+
+class PlainId:
+    """A value that methods only compare. `number` is its element in a circuit.
+
+    It prints as its name. In a debugger it also equals that name.
+    """
+
+    __slots__ = ("_name_of", "number")
+
+    TYPE: ClassVar[str]
+    """The name of the type in an app's class."""
+
+    def __init__(self, number: int, name_of: NameOf = unnamed) -> None:
+        self.number, self._name_of = number, name_of
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """Return a value of this type. Raises `InvalidInput` with the line for another type."""
+        if not isinstance(value, cls):
+            misused(f"got {described(value)}, expected {cls.TYPE}", "pass a value of that type")
+        return value
+
+    def __eq__(self, other: object) -> Any:
+        if type(other) is not type(self):
+            if other is not NOBODY and is_looking():
+                return repr(self) == (repr(other) if isinstance(other, Digest) else other)
+            other = self.assigned(other)
+        return YES if self.number == other.number else NO
+
+    def __ne__(self, other: object) -> Any:
+        return NO if self == other else YES
+
+    def __hash__(self) -> int:
+        return hash(self.number)
+
+    def __repr__(self) -> str:
+        return self._name_of(self.TYPE, self.number) or f"{self.number:064x}"
+
+    def __format__(self, spec: str) -> str:
+        return format(repr(self), spec)
+
+
+class PlainOwner(PlainId):
+    """An owner."""
+
+    __slots__ = ()
+    TYPE = "Owner"
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """As for other ids; `NOBODY` is an owner too."""
+        return cls(0) if value is NOBODY else super().assigned(value)
+
+    def __repr__(self) -> str:
+        return super().__repr__() if self.number else "nobody"
+
+
+class PlainToken(PlainId):
+    """A token. `Known` makes one object for each token, so that dicts find it quickly."""
+
+    __slots__ = ()
+    TYPE = "Token"
+    __hash__ = object.__hash__
+
+
+class PlainKey(PlainId):
+    """The key of an oracle."""
+
+    __slots__ = ()
+    TYPE = "OracleKey"
+
+
+class PlainSeal(PlainId):
+    """The commitment to a secret number."""
+
+    __slots__ = ()
+    TYPE = "Seal"
+
+
+class PlainHash(PlainId):
+    """The result of `grail.hash`."""
+
+    __slots__ = ()
+    TYPE = "Hash"
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """As for other ids; also a hash that was computed outside, and 0."""
+        if isinstance(value, Digest) or (type(value) is int and not value):
+            return cls(int(value))
+        return super().assigned(value)
+
+
+class Known(dict[int, PlainId]):
+    """The ids of one type by their numbers. A new number gets its id when it is looked up."""
+
+    def __init__(self, type_: type[PlainId], name_of: NameOf) -> None:
+        super().__init__()
+        self._type, self._name_of = type_, name_of
+
+    def __missing__(self, number: int) -> PlainId:
+        return self.setdefault(number, self._type(number, self._name_of))
+
+
+class PlainText(str):
+    """A short text, whose comparisons are conditions."""
+
+    __slots__ = ()
+
+    @classmethod
+    def read(cls, number: int) -> Self:
+        """Return the text that a stored number stands for."""
+        return cls(values.text_of(number))
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """Convert a `str`. Raises `InvalidInput` for another type, or a text that is too long."""
+        if isinstance(value, cls):
+            return value
+        if not isinstance(value, str):
+            misused(f"got {described(value)}, expected Text", "pass a value of that type")
+        text_number(value)
+        return cls(value)
+
+    @property
+    def number(self) -> int:
+        """The text's element in a circuit. `text_of` gives 64 digits for one that is no text."""
+        return int(self, 16) if len(self) == 64 else text_number(self)
+
+    def __eq__(self, other: object) -> Any:
+        if type(other) is not PlainText and is_looking():
+            return str(self) == other
+        return YES if str.__eq__(self, self.assigned(other)) else NO
+
+    def __ne__(self, other: object) -> Any:
+        return NO if self == other else YES
+
+    __hash__ = str.__hash__
+
+
+def described(value: object) -> str:
+    """Say what kind of value this is, for errors."""
+    if isinstance(value, PlainId):
+        return value.TYPE
+    return "a number" if isinstance(value, int) else f"{value!r:.40} ({type(value).__name__})"

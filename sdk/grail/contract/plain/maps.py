@@ -1,0 +1,171 @@
+"""Maps and sets in a method that runs as plain Python. `maps.entries` says what they mean."""
+
+from __future__ import annotations
+
+from bisect import bisect_right, insort
+from collections.abc import Mapping, Sequence
+from operator import call
+from typing import Any
+
+from grail.contract.maps.declared import Declared
+from grail.contract.maps.entries import Entries
+from grail.contract.maps.journal import Numbers
+from grail.contract.plain.field_types import FieldTypes
+from grail.contract.plain.numbers import NO, YES, PlainNumber, where
+from grail.contract.plain.refusal import Refusal
+from grail.contract.values import misused
+
+Content = Mapping[Numbers, Numbers]
+"""The entries of a map, in the numbers that a chain stores. A set's value is 1, or 0 if removed."""
+
+MAX_SHOWN = 8
+"""Maximum number of entries that a debugger shows of a map."""
+
+
+class Stored(dict[Numbers, Numbers]):
+    """The entries of a map that many calls use. It keeps its keys sorted once a call needs that."""
+
+    _sorted: list[Numbers] | None = None
+
+    def sorted_keys(self) -> Sequence[Numbers]:
+        """Return the keys in their order."""
+        if self._sorted is None:
+            self._sorted = sorted(self)
+        return self._sorted
+
+    def write(self, writes: Content) -> None:
+        """Store what a call has written."""
+        if self._sorted is not None:
+            for key in writes.keys() - self.keys():
+                insort(self._sorted, key)
+        self.update(writes)
+
+
+class MapType:
+    """A map of an app's class, with the plain types of its keys and values."""
+
+    def __init__(self, of: Declared, types: FieldTypes, record: Any) -> None:
+        self.of, self.shape, self.name, self.record = of, of.shape, of.shape.name, record
+        self.keys = [types[each] for each in of.keys]
+        self.values = [types[each] for each in of.values]
+        self.read = [each.read for each in self.values]
+        self.zeros, self.capacity = of.shape.zeros, of.shape.capacity
+
+
+class PlainEntries(Entries):
+    """A map during one call. It leaves `content` unchanged, and collects its writes."""
+
+    def __init__(self, type_: MapType, content: Content, *, is_starting: bool = False) -> None:
+        self._type, self._content, self._is_starting = type_, content, is_starting
+        self._shape, self._name = type_.shape, type_.name
+        self._writes: dict[Numbers, Numbers] = {}
+        self._reads: dict[Numbers, Numbers | None] = {}
+
+    def _key(self, key: Any) -> Numbers:
+        types = self._type.keys
+        if len(types) == 1:
+            _, assigned, stored = types[0]
+            return (stored(assigned(key)),)
+        parts = key if isinstance(key, tuple) else (key,)
+        if len(parts) != len(types):
+            misused(f"{self._name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
+        return tuple(t.stored(t.assigned(part)) for t, part in zip(types, parts, strict=True))
+
+    def _find(self, key: Numbers) -> Numbers | None:
+        found = self._writes.get(key)
+        if found is None:
+            found = self._reads[key] = self._content.get(key)
+        return found
+
+    def _value(self, numbers: Numbers) -> Any:
+        type_ = self._type
+        if type_.record:
+            return type_.record(*map(call, type_.read, numbers))
+        return type_.read[0](numbers[0])
+
+    def _set(self, key: object, values: Sequence[object]) -> None:
+        type_ = self._type
+        if self._is_starting:
+            self._check_not_given(type_.of)
+        new = tuple([t.stored(t.assigned(v)) for t, v in zip(type_.values, values, strict=True)])
+        at, content = self._key(key), self._content
+        if self._find(at) is None and len(content) + len(self._writes) >= type_.capacity:
+            added = sum(each not in content for each in self._writes)
+            if len(content) + added >= type_.capacity:
+                raise Refusal(f"{self._name} is full: it has room for {type_.capacity:,} keys")
+        self._writes[at] = new
+
+    def has(self, key: object) -> Any:
+        """Return `key in self` as a condition."""
+        found = self._find(self._key(key))
+        return YES if found and (found[0] or not self._shape.is_set) else NO
+
+    __contains__ = has
+
+    def __getitem__(self, key: object) -> Any:
+        self._expect("[..]", is_set=False)
+        return self._value(self._find(self._key(key)) or self._type.zeros)
+
+    def __setitem__(self, key: object, value: Any) -> None:
+        self._expect("[..]", is_set=False)
+        record = self._type.record
+        if record and not isinstance(value, record):
+            misused(f"{self._name}: got {value!r:.40}", f"give a {record.__name__}")
+        self._set(key, value if record else (value,))
+
+    def get(self, key: object, default: Any = None) -> Any:
+        """Return a key's value, or `default` if it is absent."""
+        self._expect("get()", is_set=False)
+        value = self[key]
+        is_number = type(default) is int or isinstance(default, PlainNumber)
+        if is_number and isinstance(value, PlainNumber):
+            return where(self.has(key), value, default)
+        return value if self.has(key) else default
+
+    def after(self, key: object, default: Any) -> Any:
+        """Return the least key above `key`, or `default` if there is none."""
+        self._expect_order("after()")
+        at = self._key(key)
+        found = [each for each in self._near(at) if each > at]
+        return self._chosen(min(found, default=None), default)
+
+    def up_to(self, key: object, default: Any) -> Any:
+        """Return the greatest key that is at most `key`, or `default` if there is none."""
+        self._expect_order("up_to()")
+        at = self._key(key)
+        found = [each for each in self._near(at) if each <= at]
+        return self._chosen(max(found, default=None), default)
+
+    def _near(self, key: Numbers) -> list[Numbers]:
+        """Return the stored keys on both sides of a key, and the keys that the call has written."""
+        content = self._content
+        keys = content.sorted_keys() if isinstance(content, Stored) else sorted(content)
+        at = bisect_right(keys, key)
+        near = keys[max(0, at - 1) : at + 1]
+        self._reads |= {each: content[each] for each in near}
+        return [*near, *self._writes]
+
+    def _chosen(self, key: Numbers | None, default: Any) -> Any:
+        return where(key is None, default, self._type.keys[0].read(key[0] if key else 0))
+
+    def __repr__(self) -> str:
+        entries = {**self._content, **self._writes}
+        shown = []
+        for key, numbers in [*entries.items()][:MAX_SHOWN]:
+            parts = tuple(t.read(number) for t, number in zip(self._type.keys, key, strict=True))
+            text = repr(parts if len(parts) > 1 else parts[0])
+            if not self._shape.is_set:
+                shown.append(f"{text}: {self._value(numbers)!r}")
+            elif numbers[0]:
+                shown.append(text)
+        return f"{{{', '.join(shown + ['..'] * (len(entries) > MAX_SHOWN))}}}"
+
+
+def writes_of(entries: PlainEntries) -> Content:
+    """Return what a call has written to a map."""
+    return entries._writes  # noqa: SLF001 -- public names belong to the app's methods
+
+
+def reads_of(entries: PlainEntries) -> Mapping[Numbers, Numbers | None]:
+    """Return the entries that a call has looked at, as they were before it. None is absent."""
+    return entries._reads  # noqa: SLF001

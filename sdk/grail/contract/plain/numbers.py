@@ -1,0 +1,417 @@
+"""The numbers and conditions of a method that runs as plain Python.
+
+They are `int`s, so `print`, debuggers and pandas show them as numbers. A bare `int` would differ
+from the circuit in four ways, which these classes add:
+
+- An unsigned difference is never negative.
+- A result has at most 252 bits.
+- `tx.pay_in` rounds a quotient up, unless the method has used it before.
+- `~` negates a condition, where Python's `~True` is -2.
+"""
+
+from __future__ import annotations
+
+import math
+import operator
+from collections.abc import Callable
+from typing import Any, NoReturn
+
+from grail.contract import values
+from grail.contract.plain.refusal import Compared, Refusal, is_looking
+from grail.zk.gadgets.signed import LIMIT
+from grail.zk.gadgets.wide import BY_ZERO, MOST, TOO_LARGE
+
+_add, _sub, _mul, _divmod = int.__add__, int.__sub__, int.__mul__, int.__divmod__
+
+
+class Truth(int):
+    """A condition. It prints as a bool. A comparison of numbers that fails keeps its sides."""
+
+    compared: Compared | None = None
+
+    def __repr__(self) -> str:
+        return "True" if self else "False"
+
+    def __format__(self, spec: str) -> str:
+        return format(bool(self), spec)
+
+    def __invert__(self) -> Truth:
+        return NO if self else YES
+
+    def __and__(self, other: object) -> Truth:
+        right = condition(other)
+        return right if self else self
+
+    def __or__(self, other: object) -> Truth:
+        return YES if condition(other) or self else NO
+
+    def __ne__(self, other: object) -> Any:
+        if not isinstance(other, Truth | bool) and is_looking():
+            return int(self) != other
+        return YES if (not self) != (not condition(other)) else NO
+
+    def __eq__(self, other: object) -> Any:
+        return NO if self != other else YES
+
+    __rand__, __ror__, __xor__, __rxor__ = __and__, __or__, __ne__, __ne__
+    __hash__ = int.__hash__
+
+
+YES, NO = Truth(1), Truth(0)
+
+
+def condition(value: object) -> Truth:
+    """Convert a bool. Raises `InvalidInput` with the line for other types."""
+    if type(value) is Truth:
+        return value
+    if type(value) is not bool:
+        values.as_condition(value)  # raises
+    return YES if value else NO
+
+
+def state_that(holds: object, message: str) -> None:
+    """Raise `Refusal` unless a condition holds."""
+    if holds is not YES and not (found := condition(holds)):
+        raise Refusal(message, compared=found.compared)
+
+
+class PlainNumber(int):
+    """Base class of an app's numbers. `Unsigned` has shortcuts for the common cases."""
+
+    __slots__ = ()
+
+    def __neg__(self) -> Any:
+        return _computed(operator.sub, _SIGNED_ZERO, self)
+
+    def __pos__(self) -> Any:
+        return self
+
+    def __divmod__(self, other: Any) -> Any:
+        return self // other, self % other
+
+    def __rdivmod__(self, other: Any) -> Any:
+        return other // self, other % self
+
+    __hash__ = int.__hash__
+
+
+class Unsigned(PlainNumber):
+    """A number that cannot be negative."""
+
+    __slots__ = ()
+
+    def __add__(self, other: Any) -> Any:
+        kind = type(other)
+        if (kind is Unsigned or (kind is int and other >= 0)) and (n := _add(self, other)) <= MOST:
+            return Unsigned(n)
+        return _computed(operator.add, self, other)
+
+    def __mul__(self, other: Any) -> Any:
+        kind = type(other)
+        if (kind is Unsigned or (kind is int and other >= 0)) and (n := _mul(self, other)) <= MOST:
+            return Unsigned(n)
+        return _computed(operator.mul, self, other)
+
+    __radd__, __rmul__ = __add__, __mul__
+
+    def __sub__(self, other: Any) -> Any:
+        kind = type(other)
+        if (kind is Unsigned or (kind is int and other >= 0)) and (n := _sub(self, other)) >= 0:
+            return Unsigned(n)
+        return _computed(operator.sub, self, other)
+
+    def __floordiv__(self, other: Any) -> Any:
+        kind = type(other)
+        if (kind is Unsigned and other) or (kind is int and other > 0):
+            whole, rest = _divmod(self, other)
+            return Quotient(whole) if rest else Unsigned(whole)
+        return _computed(operator.floordiv, self, other)
+
+    def __mod__(self, other: Any) -> Any:
+        kind = type(other)
+        if (kind is Unsigned and other) or (kind is int and other > 0):
+            return Unsigned(int.__mod__(self, other))
+        return _computed(operator.mod, self, other)
+
+
+class Signed(PlainNumber):
+    """A number that may be negative. Arithmetic with it gives a signed number too."""
+
+    __slots__ = ()
+
+    def __abs__(self) -> Any:
+        return signed(abs(int(self)))
+
+
+class Quotient(PlainNumber):
+    """A quotient with a remainder. Its first use makes it an `Unsigned`, or a `RoundedUp`."""
+
+    __slots__ = ()
+
+
+class RoundedUp(PlainNumber):
+    """A quotient that `tx.pay_in` has rounded up: its value is one more than its digits."""
+
+    __slots__ = ()
+
+    def __int__(self) -> int:
+        return _add(self, 1)
+
+    def __bool__(self) -> bool:
+        return True
+
+    def __repr__(self) -> str:
+        return repr(int(self))
+
+    def __format__(self, spec: str) -> str:
+        return format(int(self), spec)
+
+    def __hash__(self) -> int:
+        return hash(int(self))
+
+
+ZERO, _SIGNED_ZERO = Unsigned(0), Signed(0)
+
+
+def used(number: Any) -> Any:
+    """Return a number with its final value. A quotient is rounded down from now on."""
+    kind = type(number)
+    if kind is Quotient:
+        number.__class__ = Unsigned
+    elif kind is RoundedUp:
+        return Unsigned(number)
+    elif kind is not Unsigned and kind is not Signed and kind is not int:
+        if isinstance(number, int) and not isinstance(number, Truth | bool):
+            return int(number)  # such as a member of an `IntEnum`
+        _no_number(number)
+    return number
+
+
+def _no_number(value: object) -> NoReturn:
+    values.as_number(bool(value) if isinstance(value, Truth) else value)
+    values.misused("got a number of a circuit", "make numbers inside the method")
+
+
+def is_signed(number: Any) -> bool:
+    """Whether arithmetic with this number gives a signed number."""
+    return type(number) is Signed or (type(number) is int and number < 0)
+
+
+def signed(value: object) -> Signed:
+    """`I64(value)`: the same number, with which results may be negative."""
+    number = int(used(value))
+    if not -LIMIT <= number < LIMIT:
+        raise Refusal(TOO_LARGE, {"value": number})
+    return Signed(number)
+
+
+def unsigned(value: Any) -> Any:
+    """Return a number that is not negative, or refuse it. A quotient stays unused."""
+    if type(value) is Unsigned or type(value) is Quotient:
+        return value
+    number = int(used(value))
+    if number < 0 and type(value) is Signed:
+        raise Refusal("the number must not be negative here", {"value": number})
+    if not 0 <= number <= MOST:
+        values.as_number(number)  # raises
+    return Unsigned(number)
+
+
+def rounded_up(value: Any) -> Any:
+    """Round a quotient up, unless it is used already. Any other number stays as it is."""
+    if type(value) is Quotient:
+        value.__class__ = RoundedUp  # type: ignore[assignment]
+    return unsigned(value)
+
+
+def _computed(op: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
+    """Apply an arithmetic operator, with all checks."""
+    if is_looking():
+        return op(_bare(left), _bare(right))
+    left, right = used(left), used(right)
+    with_sign = is_signed(left) or is_signed(right)
+    a, b = (int(signed(left)), int(signed(right))) if with_sign else (int(left), int(right))
+    if not b and op in _DIVISIONS:
+        raise Refusal(BY_ZERO, {"dividend": a, "divisor": b})
+    result = op(a, b)
+    if result < 0 and not with_sign:
+        raise Refusal("the difference is below zero", {"left": a, "right": b})
+    if not (-LIMIT <= result < LIMIT if with_sign else result <= MOST):
+        raise Refusal(TOO_LARGE, {"left": a, "right": b})
+    if with_sign:
+        return Signed(result)
+    return Quotient(result) if op is operator.floordiv and a % b else Unsigned(result)
+
+
+_DIVISIONS = operator.floordiv, operator.mod
+
+
+def _bare(value: object) -> Any:
+    return int(value) if isinstance(value, PlainNumber) else value
+
+
+# ---------------------------------------------------------------------- the classes' operators
+
+
+def _arithmetic(op: Callable[[Any, Any], Any]) -> tuple[Callable[..., Any], Callable[..., Any]]:
+    return (lambda a, b: _computed(op, a, b)), (lambda a, b: _computed(op, b, a))
+
+
+def _comparison(name: str, expected: str) -> Callable[[Any, Any], Any]:
+    holds = getattr(int, name)
+
+    def compare(left: Any, right: Any) -> Any:
+        kind = type(right)
+        if type(left) is not Unsigned or not (kind is Unsigned or (kind is int and right >= 0)):
+            if is_looking():
+                return getattr(operator, name)(_bare(left), _bare(right))
+            left, right = used(left), used(right)
+            if is_signed(left) or is_signed(right):
+                left, right = signed(left), signed(right)
+        if holds(left, right):
+            return YES
+        failed = Truth()
+        failed.compared = left, expected, right
+        return failed
+
+    return compare
+
+
+def _unsupported(name: str) -> Callable[..., Any]:
+    """Return an operator that circuits lack. It raises the compiler's own error."""
+
+    def apply(number: Any, *others: Any) -> Any:
+        if not is_looking():
+            vars(values.Number).get(name, vars(values.Number)["__and__"])(None, *others)
+        operands = int(number), *map(_bare, others)
+        if name.startswith("__r") and not hasattr(operator, name):
+            return getattr(operator, f"__{name[3:]}")(*operands[::-1])
+        return getattr(operator, name)(*operands)
+
+    return apply
+
+
+def _first_use(name: str) -> Callable[..., Any]:
+    plain, checked = getattr(Unsigned, name), getattr(PlainNumber, name)
+
+    def apply(quotient: Any, other: Any) -> Any:
+        if is_looking():
+            return checked(quotient, other)
+        quotient.__class__ = Unsigned
+        return plain(quotient, other)
+
+    return apply
+
+
+def _add_operators() -> None:
+    for word in ("add", "sub", "mul", "floordiv", "mod"):
+        forward, reflected = _arithmetic(getattr(operator, word))
+        setattr(PlainNumber, f"__{word}__", forward)
+        setattr(PlainNumber, f"__r{word}__", reflected)
+    for name in (
+        "__add__",
+        "__radd__",
+        "__sub__",
+        "__mul__",
+        "__rmul__",
+        "__floordiv__",
+        "__mod__",
+    ):
+        setattr(Quotient, name, _first_use(name))
+    for word, expected in {
+        "lt": "less than",
+        "le": "at most",
+        "gt": "more than",
+        "ge": "at least",
+        "eq": "",
+        "ne": "other than",
+    }.items():
+        setattr(PlainNumber, f"__{word}__", _comparison(f"__{word}__", expected))
+    for word in ("truediv", "pow", "and", "or", "xor", "lshift", "rshift"):
+        for name in (f"__{word}__", f"__r{word}__"):
+            setattr(PlainNumber, name, _unsupported(name))
+    setattr(PlainNumber, "__invert__", _unsupported("__invert__"))  # noqa: B010
+    setattr(Quotient, "__bool__", lambda quotient: bool(quotient != 0))  # noqa: B010
+
+
+_add_operators()
+
+
+# ---------------------------------------------------------------------- the language's functions
+
+
+def fitting(bits: int) -> Callable[[Any], Any]:
+    """Return the function that converts a number to `U64` or `U128`, or refuses it."""
+    type_ = values.Number if bits == 64 else values.Wide
+
+    def fit(value: Any) -> Any:
+        number = value if type(value) is Unsigned else used(unsigned(value))
+        if number.bit_length() > bits:
+            if type(value) is int:
+                type_.assigned(value)  # raises: no call could store this constant
+            raise Refusal(f"the number does not fit {bits} bits", {"value": number})
+        return number
+
+    return fit
+
+
+u64, u128 = fitting(64), fitting(128)
+
+
+def i64(value: object) -> Signed:
+    """Convert a number to a field of type `I64`, or refuse it."""
+    number = signed(value)
+    if int(number) not in values.Signed.RANGE:
+        raise Refusal("the number does not fit an I64", {"value": number})
+    return number
+
+
+def where(holds: object, if_true: Any, if_false: Any) -> Any:
+    """See `grail.where`."""
+    is_true = condition(holds)
+    if type(if_true) is Unsigned and type(if_false) is Unsigned:
+        return if_true if is_true else if_false
+    if is_signed(if_true) or is_signed(if_false):
+        sides = signed(if_true), signed(if_false)
+    else:
+        sides = used(unsigned(if_true)), used(unsigned(if_false))
+    return sides[not is_true]
+
+
+def isqrt(number: object) -> Any:
+    """See `grail.isqrt`."""
+    return Unsigned(math.isqrt(used(unsigned(number))))
+
+
+def narrow_quotient(dividend: Any, divisor: Any) -> Any:
+    """Return `dividend // divisor`, and refuse a result above 64 bits."""
+    quotient = unsigned(dividend) // divisor
+    if quotient.bit_length() > 64:
+        operands = {"dividend": dividend, "divisor": divisor}
+        raise Refusal("the quotient does not fit 64 bits", operands)
+    return quotient
+
+
+def mul_div(a: Any, b: Any, c: Any, *, round_up: bool, has_wide: bool) -> Any:
+    """See `grail.mul_div`. `has_wide` says whether the app has a `U128` or an `I64`."""
+    with_sign = is_signed(a) or is_signed(b) or is_signed(c)
+    if not with_sign and not has_wide:
+        quotient = narrow_quotient(unsigned(a) * b, c)
+        return rounded_up(quotient) if round_up else quotient
+    x, y, z = map(int, map(signed if with_sign else used, (a, b, c)))
+    if not z:
+        raise Refusal(BY_ZERO, {"dividend": x * y, "divisor": z})
+    whole, rest = divmod(x * y, z)
+    whole += bool(round_up and rest)
+    if with_sign:
+        return signed(whole)
+    if whole > MOST:
+        raise Refusal(TOO_LARGE, {"left": x, "right": y, "divisor": z})
+    return Quotient(whole) if rest and not round_up else Unsigned(whole)
+
+
+def ceil_div(left: Any, right: Any) -> Any:
+    """See `grail.ceil_div`."""
+    if is_signed(left) or is_signed(right):
+        return -(-signed(left) // right)
+    return rounded_up(unsigned(left) // right)
