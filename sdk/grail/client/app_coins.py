@@ -22,27 +22,29 @@ from grail.contract.maps.journal import Column
 from grail.contract.values import NUMBERS, Signed, loaded
 from grail.contract.values import text_of as text_of_number
 from grail.display import Cell, Renderable, Table, amount, text_of
-from grail.draft.app_call import AppOnChain, Planned
+from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import OpenEscrow
 from grail.errors import InvalidInput, escaped
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.protocol.charms.fact_list import Fact, Name
-from grail.types import OutPoint
+from grail.types import OutPoint, TxOut
 from grail.wallet.coins import Coin
+from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 from grail.wallet.payee import scripts
 
 Answer = int | bool | str | None
-"""A method's return value. Owners and tokens are texts, as in the fields of a `CoinView`."""
+"""A method's return value. Owners and tokens are names, as in the fields of a `CoinView`."""
 
 
 @dataclass(frozen=True, repr=False)
 class CoinView(Renderable):
     """A guarded coin of an app, such as its pool or a loan; or an escrow that waits for the app.
 
-    Each field is also an attribute, such as `loan.debt`. `holds` has the units by token. A field
-    with the name of another attribute, such as `what`, is only in `fields`.
+    Each field is also an attribute, such as `loan.debt`. A field with the name of another
+    attribute, such as `what`, is only in `fields`. `holds` has the units by token or by its name.
+    An owner or a token is a name that also equals the thing itself: `loan.owner == alice`.
     """
 
     what: str
@@ -106,6 +108,7 @@ class CoinViews:
         self._session = session
         self._app = app
         self._name = name
+        self._owners: dict[int, OwnerName] = {}
 
     def of(self, coin: Coin) -> CoinView:
         """The view of a coin on the chain."""
@@ -113,13 +116,21 @@ class CoinViews:
         return self._view(coin.charms[self._app.contract.nft], units, coin.sats, coin)
 
     def after(self, outcome: Outcome) -> list[CoinView]:
-        """The views of the app's guarded coins after an action. The pool is the first."""
-        pool = self._pool(outcome)
+        """The views of the app's guarded coins after an action. The pool is the first.
+
+        Their handles have seen a coin at `NO_COIN`, so they follow that coin through later changes.
+        """
+        app, pool = self._app, self._pool(outcome)
         return [
-            self._view(
-                self._app.state(outcome, coin.kind, coin.fields),
-                self._app.units(outcome, coin.units, pool),
-                outcome.value(coin.sats),
+            self.of(
+                Coin(
+                    NO_COIN,
+                    TxOut(outcome.value(coin.sats), b""),
+                    {
+                        app.contract.nft: app.state(outcome, coin.kind, coin.fields),
+                        **app.units(outcome, coin.units, pool),
+                    },
+                )
             )
             for coin in outcome.way.coins
         ]
@@ -186,29 +197,32 @@ class CoinViews:
     def gets(self, planned: Planned) -> dict[str, int]:
         """What the sender of an action receives, by token; negative for what the sender pays."""
         gets = dict(sorted((self._app.shown(app), n) for app, n in planned.flows.items()))
-        return gets | ({"sats": planned.sats} if planned.sats else {})
+        return self._gets(gets | ({"sats": planned.sats} if planned.sats else {}))
+
+    def _gets(self, units: Mapping[str, int]) -> Gets:
+        return Gets(units, self._session.labels)
 
     def paid(
         self, outcome: Outcome, answered: Sequence[OpenEscrow], sender: bytes | None = None
     ) -> dict[str, dict[str, int]]:
         """What people receive from an action, by receiver and token.
 
-        Payments to the script `sender` are left out, because `gets` has them.
+        Payments and payouts to the script `sender` are left out, because `gets` has them.
         """
         own = None if sender is None else script_fe(sender)
         way, pool = outcome.way, self._pool(outcome)
         owners = [script_fe(escrow.terms.owner_script) for escrow in answered]
         outputs: list[tuple[int, PaymentOut | Payout]] = [*zip(owners, way.payouts, strict=False)]
-        outputs += [(to, each) for each in way.payments if (to := outcome.value(each.to)) != own]
+        outputs += [(outcome.value(each.to), each) for each in way.payments]
         found: dict[str, dict[str, int]] = {}
-        for owner, output in outputs:
-            gets = found.setdefault(self._owner(owner), {})
+        for owner, output in (each for each in outputs if each[0] != own):
+            gets = found.setdefault(self._owner(owner), self._gets({}))
             held = self._app.units(outcome, output.units, pool)
             sats = outcome.value(output.sats)
             # without tokens, no sats are set aside to carry them, so all sats count
             for token, units in (self._held(held, sats) if held else {"sats": sats}).items():
                 gets[token] = gets.get(token, 0) + units
-        return found
+        return ByOwner(found)
 
     @staticmethod
     def _pool(outcome: Outcome) -> list[int]:
@@ -216,7 +230,7 @@ class CoinViews:
         return [outcome.value(terms) for terms in outcome.way.coins[0].fields]
 
     def _view(
-        self, state: Sequence[Any], units: Mapping[App, int], sats: int, seen: Coin | None = None
+        self, state: Sequence[Any], units: Mapping[App, int], sats: int, seen: Coin
     ) -> CoinView:
         app, kind = self._app, state[0]
         held = app.description.coins[kind]
@@ -239,33 +253,35 @@ class CoinViews:
             return shown
         number = int.from_bytes(value, "big")
         if means == "Token" and number in self._app.tokens:
-            return self._app.shown(self._app.tokens[number])
+            token = self._app.tokens[number]
+            return TokenName(self._app.shown(token), token)
         if means == "Hash":
             return Digest(number)
         if means == "Owner":
             return self._owner(number)
         return text_of_number(number) if means == "Text" else value.hex()
 
-    def _owner(self, number: int) -> str:
+    def _owner(self, number: int) -> OwnerName:
         if not number:
-            return "nobody"
-        if number in self._wallets:
-            return self._wallets[number]
-        script, hrp = self._session.ledger.owner_script(number), self._session.network.chain.hrp
-        if script is not None:
-            with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
-                return addresses.to_address(script, hrp)
-        return f"{number:064x}"
+            return OwnerName("nobody", 0)
+        if number not in self._owners:
+            name, script = self._wallets.get(number, ("", None))
+            script, address = script or self._session.ledger.owner_script(number), ""
+            if script is not None:
+                with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
+                    address = addresses.to_address(script, self._session.network.chain.hrp)
+            self._owners[number] = OwnerName(name or address or f"{number:064x}", number, address)
+        return self._owners[number]
 
     @cached_property
-    def _wallets(self) -> dict[int, str]:
+    def _wallets(self) -> dict[int, tuple[str, bytes | None]]:
         found = scripts(self._session.store, self._session.network.chain)
-        return {script_fe(script): name for script, name in found.items()}
+        return {script_fe(script): (name, script) for script, name in found.items()}
 
     def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
         found = {self._app.shown(app): n for app, n in units.items()}
-        return found | ({"sats": sats - CARRIER} if sats > CARRIER else {})
+        return self._gets(found | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
 
 
 def serial_of(coin: CoinView) -> tuple[int, int]:

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -16,16 +17,21 @@ from typing import Any
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import Answer, CoinViews, Positions, beside, coin_told, serial_of
 from grail.client.maps.views import Published, plain
+from grail.contract.maps.hashes import Digest
 from grail.display import Cell, text_of
+from grail.draft.app_call import NO_COIN, only_carrier
 from grail.errors import escaped
 from grail.payments.block_state import charms_at
 from grail.payments.flow import Flow, Part
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
-from grail.protocol.charms.app import App
+from grail.protocol.charms import spell
+from grail.protocol.charms.app import TOKEN, App, Contract
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
+from grail.wallet.named_values import Gets, OwnerName, TokenName
+from grail.wallet.names import Labels
 
 RETURNED = "returned"
 """The folder of a wallet's store that holds the return values."""
@@ -37,7 +43,8 @@ class AppReceipt(Published, Receipt):
 
     - `gets`: what the sender received, in units by token; negative for what the sender paid.
     - `opened`: the guarded coins that the action created.
-    - `returned`: the return value of the app's method. Owners and tokens come as their names.
+    - `returned`: the return value of the app's method. Owners and tokens come as their names,
+      which also equal the wallets and tokens themselves.
     """
 
     gets: Mapping[str, int] = field(default_factory=dict)
@@ -62,22 +69,19 @@ def returned_rows(value: Answer) -> list[Sequence[Cell]]:
     return [] if value is None else [("returned", escaped(text_of(value)))]
 
 
-class Renamed(dict[str, int]):
+class Renamed(Gets):
     """Amounts by token, with a name in place of one token's id. The id still works as a key."""
 
-    def __init__(self, amounts: Mapping[str, int], id_: str, name: str) -> None:
-        super().__init__((name if key == id_ else key, n) for key, n in amounts.items())
-        self._names = {id_: name}
-
-    def __missing__(self, key: str) -> int:
-        return self[self._names[key]]
-
-    def __contains__(self, key: object) -> bool:
-        return key in self._names or super().__contains__(key)
-
-    def get(self, key: str, default: Any = None, /) -> Any:
-        """The amount of a token, given by its name or by its id."""
-        return super().get(self._names.get(key, key), default)
+    def __init__(
+        self,
+        amounts: Mapping[str, int],
+        id_: str = "",
+        name: str = "",
+        labels: Labels | None = None,
+    ) -> None:
+        units = dict(amounts).items()
+        super().__init__(((name if key == id_ else key, n) for key, n in units), labels)
+        self._renamed = {id_: name}
 
 
 def with_name(flow: Flow, token: App, name: str) -> Flow:
@@ -100,13 +104,12 @@ class Returned:
     def keep(self, tx: Tx, value: Answer) -> None:
         """Store the return value of a transaction that may not have its proof yet."""
         if value is not None:
-            self._session.store.write(self._name(tx), json.dumps(value).encode())
+            self._session.store.write(self._name(tx), json.dumps(_stored(value)).encode())
 
     def of(self, tx: Tx) -> Answer:
         """Return the stored value for this transaction, or None."""
         with suppress(ValueError):  # the file is damaged
-            found: Answer = json.loads(self._session.store.read(self._name(tx)) or b"null")
-            return found
+            return _loaded(json.loads(self._session.store.read(self._name(tx)) or b"null"))
         return None
 
     def forget(self, tx: Tx) -> None:
@@ -120,8 +123,78 @@ class Returned:
         return f"{RETURNED}/{hashlib.sha256(about).hexdigest()}"
 
 
+def _stored(value: Answer) -> object:
+    """Return a value for JSON, with its type where JSON has none for it."""
+    if isinstance(value, Digest):
+        return {"hash": repr(value)}
+    if isinstance(value, OwnerName):
+        return {"name": value, "owner": f"{value.number:x}", "address": value.address}
+    if isinstance(value, TokenName):
+        return {"name": value, "token": str(value.token)}
+    return value
+
+
+def _loaded(stored: object) -> Answer:
+    """The inverse of `_stored`. Raises `ValueError`."""
+    match stored:
+        case {"hash": str(digits)}:
+            return Digest(int(digits, 16))
+        case {"name": str(name), "owner": str(digits), "address": str(address)}:
+            return OwnerName(name, int(digits, 16), address)
+        case {"name": str(name), "token": str(id_)}:
+            return TokenName(name, App.from_text(id_))
+        case int() if stored >= 1 << 128:  # 0.4.0 stored a hash as a number; no number is so large
+            return Digest(stored)
+        case int() | str():
+            return stored
+    return None
+
+
 def _spent(session: Session, nft: App, tx: Tx) -> list[OutPoint]:
     return [txin.outpoint for txin in tx.inputs if nft in charms_at(session, txin.outpoint)]
+
+
+def spent_coins(session: Session, tx: Tx) -> dict[int, Coin]:
+    """The coins that a transaction spends, by input index. Leaves out those of unknown parents."""
+    return {
+        index: Coin(at, parent.outputs[at.vout], charms_at(session, at), signed_by_quorum=True)
+        for index, at in enumerate(txin.outpoint for txin in tx.inputs)
+        if (parent := session.ledger.ever_seen(at.txid)) is not None
+    }
+
+
+def gained_by(
+    session: Session, contract: Contract, tx: Tx, sender: bytes
+) -> tuple[dict[str, int], int]:
+    """What an app's action gave the script `sender`, read from the chain: `gets`, and `carrier`.
+
+    That is what left the app's coins and escrows, less what the app paid to others, plus the units
+    that it minted. See `Planned` for `carrier`.
+    """
+    spelled = spell.parse(tx)
+    assert spelled is not None  # every action has one
+    inputs, spent, nft = spelled.inputs(contract), spent_coins(session, tx), contract.nft
+    made = {i: Coin(tx.outpoint(i), tx.outputs[i], held) for i, held in enumerate(spelled.outs)}
+    escrows = {row.input for row in inputs.rows}
+    payouts = {row.output for row in inputs.rows if row.owner_script != sender}
+    away = {i for i in inputs.pays if made[i].output.script != sender}
+    before = [c for i, c in spent.items() if nft in c.charms or i in escrows]
+    after = [c for i, c in made.items() if nft in c.charms or i in payouts | away]
+    units, own = _units(before), contract.token
+    units.subtract(_units(after))
+    units[own] += _units(made.values())[own] - _units(spent.values())[own]
+    sats = sum(coin.sats for coin in before) - sum(coin.sats for coin in after)
+    opened = sum(nft in c.charms or (i in away and bool(c.charms)) for i, c in made.items())
+    carrier = only_carrier(sats, len(before) - len(payouts) - opened)
+    named = sorted((session.labels.show(token), n) for token, n in units.items())
+    return {name: n for name, n in [*named, ("sats", sats - carrier)] if n}, carrier
+
+
+def _units(coins: Iterable[Coin]) -> Counter[App]:
+    found = Counter[App]()
+    for coin in coins:
+        found.update({token: n for token, n in coin.charms.items() if token.tag == TOKEN})
+    return found
 
 
 def opened_by(session: Session, views: CoinViews, nft: App, tx: Tx) -> Positions:
@@ -135,5 +208,5 @@ def opened_by(session: Session, views: CoinViews, nft: App, tx: Tx) -> Positions
 
     before = {serial_of(views.of(each)) for each in map(coin, _spent(session, nft, tx)) if each}
     made = (coin(tx.outpoint(vout)) for vout in range(len(tx.outputs)))
-    after = (views.of(each) for each in made if each)
+    after = (views.of(replace(each, outpoint=NO_COIN)) for each in made if each)
     return Positions(each for each in after if serial_of(each) not in before)

@@ -217,7 +217,7 @@ class Api:
                 try:
                     for event in await self._run(look, {}, None):
                         name = event.__struct_config__.tag.encode()
-                        yield b"event: %s\ndata: %s\n\n" % (name, msgspec.json.encode(event))
+                        yield b"event: %s\ndata: %s\n\n" % (name, _encode(event))
                 except GrailError:
                     yield b": the network does not answer\n\n"
                 await anyio.sleep(POLL_SECONDS)
@@ -285,4 +285,14 @@ def refusal(status: int, message: str, hint: str = "", **headers: str) -> Respon
 
 def _json(value: object, status: int = 200) -> Response:
     wait = {"Retry-After": "1"} if status == HTTPStatus.TOO_MANY_REQUESTS else {}
-    return Response(msgspec.json.encode(value), status, wait, media_type="application/json")
+    return Response(_encode(value), status, wait, media_type="application/json")
+
+
+def _text(value: object) -> str:
+    """Convert a subclass of `str`, such as an owner's name. msgspec encodes only `str` itself."""
+    if not isinstance(value, str):
+        raise NotImplementedError(f"JSON cannot hold a {type(value).__name__}")
+    return str(value)
+
+
+_encode = msgspec.json.Encoder(enc_hook=_text).encode

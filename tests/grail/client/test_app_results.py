@@ -118,7 +118,8 @@ def test_questions_answer_as_fields_are_shown(played, with_class) -> None:
     net, app, _, _ = played
     app = net.app(app.contract, Pieces if with_class else None)
     got = app.owner_of(1), app.asset(), app.any_made(), app.made_or_not(), app.title(), app.below()
-    assert typed(*got) == typed("alice", "GOLD", True, 1, "", 1)
+    assert list(got[:2]) == ["alice", "GOLD"]
+    assert typed(*got[2:]) == typed(True, 1, "", 1)
     assert app.positions[0].owner_of == "alice"
 
 

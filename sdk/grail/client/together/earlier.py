@@ -12,14 +12,13 @@ from dataclasses import replace
 
 from grail import codec
 from grail.bitcoin.tx import Tx
+from grail.client.app_results import spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.draft.app_call import AppOnChain
 from grail.draft.escrow import OpenEscrow, Terms
 from grail.payments import hints
-from grail.payments.block_state import charms_at
 from grail.payments.operation import intent_of, key_of
 from grail.payments.send import Payer
-from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
@@ -51,15 +50,6 @@ def may_complete(wallet: Payer, name: str, identity: Sequence[object], once: str
     session = wallet.session
     jobs = session.outbox.find(wallet.account.script, intent_of(name, identity, once))
     return any(session.outbox.status(job, session.ledger).by is None for job in jobs)
-
-
-def spent_coins(session: Session, tx: Tx) -> dict[int, Coin]:
-    """The coins that a transaction spends, by input index. Leaves out those of unknown parents."""
-    return {
-        index: Coin(at, parent.outputs[at.vout], charms_at(session, at), signed_by_quorum=True)
-        for index, at in enumerate(txin.outpoint for txin in tx.inputs)
-        if (parent := session.ledger.ever_seen(at.txid)) is not None
-    }
 
 
 def as_found(app: AsyncDeployedApp, tx: Tx) -> Iterator[AsyncDeployedApp]:

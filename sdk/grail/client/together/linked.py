@@ -13,8 +13,7 @@ from dataclasses import dataclass
 from numbers import Integral
 from typing import Any, Self
 
-from grail.errors import GrailError
-from grail.wallet.names import Labels
+from grail.wallet.named_values import Gets as Gets  # noqa: PLC0414 -- exports it
 
 RESULT = ""
 """In place of a token's name: the value that the step's action returns."""
@@ -109,33 +108,3 @@ class Linked(int):
 def formula_of(value: object, scope: object) -> Formula | None:
     """The formula of a value that came from a step of the transaction `scope`, or else None."""
     return value.formula if isinstance(value, Linked) and value.scope is scope else None
-
-
-class Gets(dict[str, int]):
-    """Units by the names of tokens. A token itself works as a key too."""
-
-    def __init__(self, units: Mapping[str, int], labels: Labels | None = None) -> None:
-        """Without `labels`, as in a copy by `dataclasses.asdict`, only names are keys."""
-        super().__init__(units)
-        self._labels = labels
-
-    def __missing__(self, key: Any) -> int:
-        if self._labels is None:
-            raise KeyError(key)
-        try:
-            name = self._labels.show(self._labels.token(key))
-        except GrailError:
-            raise KeyError(key) from None
-        if name not in self:
-            raise KeyError(name)
-        return self[name]
-
-    def get(self, key: Any, default: Any = None, /) -> Any:
-        """The units of a token, given in any form, or `default`."""
-        try:
-            return self[key]
-        except KeyError:
-            return default
-
-    def __reduce__(self) -> tuple[type[dict[str, int]], tuple[dict[str, int]]]:
-        return dict, (dict(self),)

@@ -1,0 +1,170 @@
+"""Results that show owners and tokens by name, and still know the wallets and tokens themselves.
+
+A user passes `alice` and `gold` to an app. So `event.who == alice` and `gets[gold]` work too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any, Self, TypeVar
+
+from grail.contract.held import Sats
+from grail.contract.values import NOBODY
+from grail.protocol.charms.app import App, script_fe
+from grail.wallet.names import Labels
+
+V = TypeVar("V")
+
+
+class _Name(str):
+    """A name that also equals the thing that it names. It hashes as its text."""
+
+    __slots__ = ()
+    __hash__ = str.__hash__
+
+    def _names(self, other: object) -> bool | None:
+        """Whether this is the name of `other`; None if only the texts can be compared."""
+        raise NotImplementedError
+
+    def __eq__(self, other: object) -> bool:
+        named = self._names(other)
+        return super().__eq__(other) if named is None else named
+
+    def __ne__(self, other: object) -> bool:
+        named = self._names(other)
+        return super().__ne__(other) if named is None else not named
+
+
+class OwnerName(_Name):
+    """An owner as a text. It also equals the owner's wallet, its address, or `grail.NOBODY`.
+
+    `number` is the hash of the owner's script, as apps store it. `address` is empty if unknown.
+    """
+
+    number: int
+    address: str
+
+    def __new__(cls, name: str, number: int, address: str = "") -> Self:
+        """Attach an owner to a name."""
+        made = super().__new__(cls, name)
+        made.number, made.address = number, address
+        return made
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return OwnerName, (str(self), self.number, self.address)
+
+    def _names(self, other: object) -> bool | None:
+        if isinstance(other, OwnerName):
+            return self.number == other.number
+        if isinstance(other, str):
+            return True if self.address and other == self.address else None
+        if other is NOBODY:
+            return not self.number
+        script = getattr(other, "script", None)
+        return script_fe(script) == self.number if isinstance(script, bytes) else None
+
+
+class TokenName(_Name):
+    """A token as a text. It also equals the token, and whatever has it, such as its issue."""
+
+    token: App
+
+    def __new__(cls, name: str, token: App) -> Self:
+        """Attach a token to a name."""
+        made = super().__new__(cls, name)
+        made.token = token
+        return made
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return TokenName, (str(self), self.token)
+
+    def _names(self, other: object) -> bool | None:
+        token = _token_of(other)
+        return None if token is None else token == self.token
+
+
+def _token_of(value: object) -> App | None:
+    found = value if isinstance(value, App) else getattr(value, "token", None)
+    return found if isinstance(found, App) else None
+
+
+class _ByName(dict[str, V]):
+    """A dict with names as keys, in which the named things find their entries too."""
+
+    def _key(self, given: object) -> object:
+        """Return the name under which `given` is stored, or else a key that is not stored."""
+        raise NotImplementedError
+
+    def _has(self, key: object) -> bool:
+        return isinstance(key, str) and super().__contains__(key)
+
+    def __missing__(self, given: object) -> V:
+        key = self._key(given)
+        if not self._has(key):
+            raise KeyError(key)
+        return super().__getitem__(str(key))
+
+    def __contains__(self, given: object) -> bool:
+        return self._has(given) or self._has(self._key(given))
+
+    def get(self, key: Any, default: Any = None, /) -> Any:
+        """The value for a name or for the named thing, or `default`."""
+        return self[key] if key in self else default  # noqa: SIM401 -- this is `get`
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, dict):
+            return NotImplemented
+        named = {key if self._has(key) else self._key(key): each for key, each in other.items()}
+        return len(named) == len(other) and super().__eq__(named)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = None
+
+
+class Gets(_ByName[int]):
+    """Units by the names of tokens. A token itself, or `grail.SATS`, works as a key too."""
+
+    def __init__(
+        self,
+        units: Mapping[str, int] | Iterable[tuple[str, int]] = (),
+        labels: Labels | None = None,
+    ) -> None:
+        """Without `labels`, as in a copy by `dataclasses.asdict`, tokens are known only by id."""
+        super().__init__(units)
+        self._labels = labels
+        self._renamed: Mapping[str, str] = units._renamed if isinstance(units, Gets) else {}  # noqa: SLF001 -- the same class
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle the ids of these tokens in place of all names of this machine."""
+        labels = self._labels
+        ids = {str(app): name for name in self if labels and (app := labels.known(name))}
+        return Gets, (dict(self),), {"_renamed": {**ids, **self._renamed}}
+
+    def _key(self, given: object) -> object:
+        if isinstance(given, Sats):
+            return "sats"
+        labels, token = self._labels, _token_of(given)
+        if token is None and labels is not None and isinstance(given, str):
+            token = labels.known(given)
+        id_ = str(given if token is None else token)
+        if id_ in self._renamed:
+            return self._renamed[id_]
+        if token is None:
+            return given
+        # the token may have got its name after these amounts were made
+        return id_ if labels is None or self._has(id_) else labels.show(token)
+
+
+class ByOwner(_ByName[V]):
+    """Values by the names of owners. A wallet or its address works as a key too."""
+
+    def __init__(self, values: Mapping[str, V] | Iterable[tuple[str, V]] = ()) -> None:
+        """Keys that are an `OwnerName` can be found by their owners."""
+        given = dict(values)
+        super().__init__({str(name): value for name, value in given.items()})
+        self._owners = list(given)
+
+    def _key(self, given: object) -> object:
+        return next((str(name) for name in self._owners if name == given), given)
