@@ -3,7 +3,7 @@
 A chain certifies a root, a region, a zone, an EC2 instance, and a key that signs attestations. Each
 devnet generates its own root (threat A17), and the certificates' names say that they belong to a
 devnet. Keys, extensions and path lengths are the same as AWS's, so the same code verifies both. AWS
-renews the certificates below the root within days. Here they are valid for a year.
+renews the certificates below the root within days. Here only the leaf expires.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from __future__ import annotations
 import json
 import secrets
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from ipaddress import ip_address
 from pathlib import Path
@@ -29,10 +29,12 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from grail.errors import InvalidInput
+from grail.protocol.attestation.emulated import ROOT_NAME
 from grail.storage.private_files import write_private
 
-ROOT_DAYS = 3_650
-LOWER_DAYS = 365
+NO_END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
+"""The end of a certificate that never expires (RFC 5280, section 4.1.2.5)."""
+
 LEAF_HOURS = 3
 DOMAIN = "grail-devnet"
 
@@ -133,9 +135,9 @@ def builder(
 
 def draw_root(now: datetime) -> Holder:
     """Generate a root certificate with its key. Its validity began an hour before `now`."""
-    key, name = draw_key(), subject(f"{DOMAIN}.nitro-enclaves")
+    key, name = draw_key(), subject(ROOT_NAME)
     made = (
-        builder(name, name, key.public_key(), _from(now, timedelta(days=ROOT_DAYS)))
+        builder(name, name, key.public_key(), _from(now))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(usage(CA_USAGE), critical=True)
@@ -155,7 +157,7 @@ def issue(above: Holder, common_name: str, path_length: int, now: datetime) -> H
         subject(common_name),
         above.certificate.subject,
         key.public_key(),
-        _from(now, timedelta(days=LOWER_DAYS)),
+        _from(now),
     )
     for extension, critical in (
         (x509.BasicConstraints(ca=True, path_length=path_length), True),
@@ -193,7 +195,7 @@ def issue_server(above: Holder, now: datetime) -> Holder:
             subject(f"kms.{DOMAIN}"),
             above.certificate.subject,
             key.public_key(),
-            _from(now, timedelta(days=LOWER_DAYS)),
+            _from(now),
         )
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(
@@ -250,5 +252,5 @@ class Authority:
         return cls(Holder.from_dict(body))
 
 
-def _from(now: datetime, span: timedelta) -> tuple[datetime, datetime]:
-    return now - timedelta(hours=1), now + span
+def _from(now: datetime) -> tuple[datetime, datetime]:
+    return now - timedelta(hours=1), NO_END

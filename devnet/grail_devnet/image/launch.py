@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+from importlib.resources import files
 from pathlib import Path
 
 from grail.errors import InvalidInput, Unavailable
@@ -32,6 +33,9 @@ SECONDS = 60.0
 
 ENVIRONMENT = {"LC_ALL": "C", "OPENSSL_CONF": "etc/openssl.cnf", "OPENSSL_MODULES": "lib"}
 """Environment variables of an enclave. The last two are paths in the image."""
+
+WITHOUT_EXPIRY = "app/grail/protocol/attestation/emulated.py"
+"""Images without this file refuse a devnet's expired authorities, and need `no_expiry`."""
 
 
 def made(folder: Path) -> Image:
@@ -77,8 +81,12 @@ def _roots() -> list[str]:
 def command(image: Image, root: Path, *arguments: str) -> list[str]:
     """Return the command that runs the image's Python with these arguments.
 
-    `root` is the path at which the command sees the image's folder.
+    `root` is the path at which the command sees the image's folder. In an image of release 0.3.0 or
+    0.4.0, `-m MODULE` runs the module through `no_expiry`.
     """
+    if arguments[:1] == ("-m",) and all(each.path != WITHOUT_EXPIRY for each in image.entries):
+        source = (files("grail_devnet.image") / "no_expiry.py").read_text("utf-8")
+        arguments = ("-c", source, *arguments[1:])
     (loader,) = (
         each.path
         for each in image.entries

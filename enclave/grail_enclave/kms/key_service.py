@@ -19,6 +19,7 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey, generat
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from grail.errors import DecodeError, InvalidInput, Unavailable
+from grail.protocol.attestation.emulated import NO_CHECK_TIME
 from grail.protocol.attestation.root import Root
 from grail.protocol.links.identity import Attestor
 from grail_enclave.kms import amazon_roots, envelope, key_policy
@@ -186,4 +187,5 @@ def _trust(access: KeyAccess, root: Root, region: str) -> tuple[str, ssl.SSLCont
             "the key service's root certificate is not the one that the configuration names"
         )
     context.load_verify_locations(cadata=access.root)
+    context.verify_flags |= NO_CHECK_TIME
     return "localhost", context

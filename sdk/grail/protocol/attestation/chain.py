@@ -2,8 +2,9 @@
 
 The checks follow RFC 5280, section 6.1, for one kind of chain: P-384 keys, ECDSA with SHA-384, no
 policies and no name constraints. All certificates must be valid at the time that the document
-states. The path validation of `cryptography` cannot be used here. It is made for web certificates,
-and requires names and key usages that Nitro's leaf certificates do not have.
+states, but the authorities of emulated hardware do not expire (`emulated`). The path validation of
+`cryptography` cannot be used here. It is made for web certificates, and requires names and key
+usages that Nitro's leaf certificates do not have.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import ExtensionOID, SignatureAlgorithmOID
 
 from grail.errors import AttestationInvalid
+from grail.protocol.attestation.emulated import ROOT_NAME
 from grail.protocol.attestation.root import AWS, AWS_ROOT, Root  # noqa: F401 -- re-exported
 
 MAX_AUTHORITIES: Final = 256
@@ -287,7 +289,9 @@ class Chain:
             link = self.leaf if depth == last else ChainLink(der, place)
             if above is not None:
                 link.check_issued_by(above, authority=depth < last)
-            link.check(signs=depth < last, below=max(0, last - depth - 1), time=time)
             names.append(link.name)
+            signs, end = depth < last, link.certificate.not_valid_after_utc
+            moment = min(time, end) if signs and names[0] == ROOT_NAME else time
+            link.check(signs=signs, below=max(0, last - depth - 1), time=moment)
             above = link
         return tuple(names)
