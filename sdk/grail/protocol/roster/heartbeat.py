@@ -52,7 +52,8 @@ class SigningDomain:
 class Heartbeat(Serializable):
     """A member's heartbeat. The newest heartbeat of a member replaces the earlier ones.
 
-    - `instance`: how many times the member's enclave has started.
+    - `instance`: how many times the member's enclave has started. After a restore from a backup,
+      it is one more than in the member's last heartbeat.
     - `count`: how many heartbeats the enclave has sent since its last start.
     - `roster`: the digest of the newest list of members (roster) that the sender knows.
     - `best`: the tip of the heaviest chain that the sender knows.

@@ -31,6 +31,7 @@ two seconds, they cover eight minutes."""
 AGE: Final = 12
 """Number of bytes that identify a heartbeat: its `instance`, its `count`, and the first four bytes
 of its signature."""
+MAX_INSTANCE: Final = 2**32 - 1
 
 Item = TypeVar("Item")
 
@@ -58,11 +59,13 @@ class LivenessTracker:
     _seated: dict[XOnlyKey, float] = field(default_factory=dict)
     _proofs: dict[XOnlyKey, Equivocation] = field(default_factory=dict)
     _count: int = 0
+    _instance: int = 0
     leaving: bool = False
 
     def beat(self, keys: KeyPair, instance: int, best: BestHeader) -> Heartbeat:
-        """Make, sign and store this enclave's next heartbeat."""
+        """Make, sign and store this enclave's next heartbeat. `instance` counts its starts."""
         self._count += 1
+        self._instance = instance = max(instance, self._instance)
         echoes = b"".join(map(self._echo, self.members))
         made = Heartbeat(
             keys.public, instance, self._count, self._start, self.roster, best, echoes, self.leaving
@@ -81,7 +84,10 @@ class LivenessTracker:
         signed the heartbeat.
         """
         key, known = heartbeat.key, self._newest.get(heartbeat.key)
-        if key not in self.members or key == self.own or key in self._proofs:
+        if key not in self.members or key in self._proofs:
+            return False
+        if key == self.own:
+            self._overtake(heartbeat)
             return False
         if known is not None and (known.age > heartbeat.age or known == heartbeat):
             return False
@@ -98,6 +104,16 @@ class LivenessTracker:
             if made is not None:
                 self._alive[key] = max(made, self._alive.get(key, made))
         return True
+
+    def _overtake(self, earlier: Heartbeat) -> None:
+        """Number the next heartbeats above one that another process has made with this key.
+
+        A store that was restored from a backup has too low a number of starts. The members would
+        ignore this enclave's heartbeats as old, and send it the newest that they know.
+        """
+        if earlier.start != self._start and earlier.age >= (self._instance, self._count):
+            earlier.verify(self.ground)
+            self._instance = min(earlier.instance + 1, MAX_INSTANCE)
 
     def follow(self, roster: bytes, members: Sequence[XOnlyKey]) -> None:
         """Set the newest roster, and delete the data of keys that are not in it."""

@@ -193,3 +193,27 @@ def test_R6_one_that_was_started_again_is_no_liar() -> None:
     assert second.age == said.age
     assert not pulse.take(second)
     assert pulse.guilty == frozenset()
+
+
+@pytest.mark.parametrize("starts", [1, 2, 50])
+def test_one_that_was_restored_from_a_backup_is_heard_again(starts: int) -> None:
+    """Its store says that this is its first start. The others have heard a later or equal one."""
+    net = beating(4, 10)
+    member = net.members[0]
+    for _ in range(100):
+        member.pulse.beat(member.pair, starts, BEST)
+    net.rounds_until_equal()
+    restored = LivenessTracker(GROUND, member.pair.public, lambda: net.now)
+    restored.follow(member.pulse.roster, member.pulse.members)
+    member.pulse = restored
+    net.now += 3_600
+    around(net, 10)
+    assert all(len(each.pulse.alive()) == 4 and not each.pulse.guilty for each in net.members)
+    assert member.beat().instance == starts + 1
+
+
+def test_R8_a_forged_heartbeat_of_its_own_does_not_renumber_an_enclave() -> None:
+    member = beating(4, 11).members[0]
+    with pytest.raises(SignatureInvalid):
+        member.pulse.take(replace(member.beat(), instance=9, start=bytes(16)))
+    assert member.beat().instance == 1
