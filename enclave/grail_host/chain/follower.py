@@ -29,6 +29,10 @@ DEEPEST = 100
 """Maximum number of blocks to search back for a fork. No reorganisation has been that deep."""
 
 
+class NodeBehind(Unavailable):
+    """The node lacks a block that the enclave already has."""
+
+
 def frame_end(first: int, last: int) -> int:
     """The last height in the frame (message to the enclave) whose headers begin at `first`.
 
@@ -107,7 +111,7 @@ class Follower:
                 )
                 if reply.refusal is None:
                     return height
-        raise Unavailable(
+        raise NodeBehind(
             f"the node does not know the enclave's block {best.hash}",
             hint="wait until the node has caught up with the chain",
         )

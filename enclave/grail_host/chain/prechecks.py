@@ -18,6 +18,7 @@ from functools import lru_cache
 from grail.bitcoin.sizes import KEY_PATH, vsize_with
 from grail.bitcoin.tx import Tx
 from grail.errors import Incorrect, InvalidInput, NodeError, Refused, RuleBroken
+from grail.node import clusters
 from grail.node.node import NOT_FOUND, Coin, MempoolEntry, Node
 from grail.protocol.charms import spell
 from grail.protocol.charms.user_signatures import check_compressed
@@ -27,6 +28,7 @@ from grail.protocol.requests.signing_job import quorum_roots, spent_outputs
 from grail.protocol.rounds.certificates import family_of
 from grail.runtime.lru import Bounded
 from grail.types import OutPoint, Txid
+from grail_host.chain.missed_parents import MissedParents
 from grail_host.runtime.off_loop import off_loop
 
 REMEMBERED = 64
@@ -81,8 +83,16 @@ class Prechecks:
         if key not in self._valid:
             self._valid.put(key, await off_loop(len(request), readable, request))
         asked = self._valid.get(key)
-        if asked is not None:
-            await self._pays(asked, await self._unspent(asked))
+        if asked is None:
+            return
+        try:
+            confirmed = await self._unspent(asked)
+        except Refused as exc:
+            missed = MissedParents(self._node, asked.ancestors, MAX_TRACED)
+            if exc.rule != "InputSpent" or not await missed.submit(asked.tx):
+                raise
+            confirmed = await self._unspent(asked)
+        await self._pays(asked, confirmed)
 
     async def check_named(self, txid: Txid, vk: bytes) -> None:
         """Raise `Refused` AppUnknown unless the node has this transaction and it names the app."""
@@ -99,6 +109,10 @@ class Prechecks:
             f"the node has no transaction {txid} of the app",
             hint="publish that transaction first",
         )
+
+    async def cluster(self, body: bytes) -> bytes:
+        """Show a caller the rival that `check` has named, with its unconfirmed relatives."""
+        return await clusters.answer(self._node, body)
 
     def spent(self, request: bytes) -> tuple[OutPoint, ...]:
         """The outpoints that a checked request spends. Empty if the request could not be read."""

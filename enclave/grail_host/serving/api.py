@@ -16,9 +16,11 @@ import msgspec
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 
-from grail.errors import DecodeError, GrailError, Refused, TooLarge, Unavailable
+from grail.errors import DecodeError, GrailError, NodeError, Refused, TooLarge, Unavailable
+from grail.node import clusters
 from grail.protocol.requests import apps, frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame
+from grail_host.chain.follower import NodeBehind
 from grail_host.serving.access_checks import ADDRESS, KNOWN, Callers
 from grail_host.serving.enclave_turns import EnclaveTurns
 from grail_host.serving.error_responses import answer_to, problem
@@ -62,7 +64,8 @@ RATIONED = frozenset({frames.ATTEST, frames.KEYSTORE_ASK})
 RATION = 60
 """Maximum number of requests per minute from a stranger's IP address, for each of `RATIONED`."""
 
-DOWN = "the host's enclave or node does not answer"
+DOWN = "the host's enclave does not answer"
+NODE_DOWN = "the host's Bitcoin node does not answer"
 """What strangers are told in place of an error that names the operator's sockets and URLs."""
 
 S = TypeVar("S", bound=msgspec.Struct)
@@ -118,8 +121,9 @@ class Endpoint:
             return Response(await self.handler(request), media_type=self.gives)
         except GrailError as exc:
             answer = answer_to(exc)
-            is_private = isinstance(exc, Unavailable) and _is_stranger(request)
-            return problem(answer.status_code, "Unavailable", DOWN) if is_private else answer
+            if isinstance(exc, Unavailable) and _is_stranger(request):
+                return problem(answer.status_code, "Unavailable", _public_cause(exc))
+            return answer
         except TimeoutError:
             return problem(408, "BodySlow", f"the body took longer than {BODY_SECONDS:g} s")
         except ClientDisconnect:
@@ -190,6 +194,13 @@ class Api:
                 "Store an app that is used by a transaction which the enclave or the node knows.",
                 self.service.keep_app,
                 callers=Callers.ANYBODY,
+            ),
+            self.route(
+                clusters.PATH,
+                "A transaction in the mempool with its unconfirmed relatives, parents first.",
+                self.service.prechecks.cluster,
+                callers=Callers.ANYBODY,
+                most=64,
             ),
             *(
                 _post(kind, summary, self._relay(kind), callers=_callers_of(kind))
@@ -328,6 +339,13 @@ class Api:
         if _is_stranger(request):
             self.strangers.charge(_account(request), len(answer))
         return answer
+
+
+def _public_cause(error: Unavailable) -> str:
+    """Return which part of the operator has failed, without an address or a path."""
+    if isinstance(error, NodeBehind):
+        return "the host's Bitcoin node is behind the chain"
+    return NODE_DOWN if isinstance(error, NodeError) or str(error).startswith("node ") else DOWN
 
 
 def _callers_of(kind: str) -> Callers:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
@@ -10,7 +11,8 @@ import anyio
 
 from grail.bitcoin.psbt import Psbt
 from grail.draft.assembled import Assembled
-from grail.errors import NodeError, QuorumNotReached, Refused
+from grail.errors import GrailError, NodeError, QuorumNotReached, Refused
+from grail.node import clusters
 from grail.payments.known_apps import needed_bundles
 from grail.payments.request_evidence import request_for
 from grail.payments.request_log import LoggedRequest
@@ -20,7 +22,8 @@ from grail.protocol.requests.evidence import SigningRequest
 from grail.protocol.requests.signing_job import SigningJob
 from grail.protocol.rounds.messages import Scope
 from grail.quorum.client import Collected, collect, show
-from grail.quorum.report import Report
+from grail.quorum.report import REFUSED, Report
+from grail.types import Txid
 from grail.wallet.account import Account
 
 BEHIND = frozenset(
@@ -112,6 +115,8 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
             pause = LAG_PAUSE if rule in BEHIND else TAKEOVER_PAUSE
         except Refused as exc:
             session.request_log.keep(log_entry(why=str(exc)))
+            if exc.rule == "OutpointTaken":
+                await _fetch_rival(session, scope, report, exc.got)
             raise
         else:
             shares = {scope.keys.index(key): given for key, given in collected.shares.items()}
@@ -120,6 +125,19 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
         await anyio.sleep(pause)
         await session.refresh()
         request = await renewed(session, request, of_change=bool(switches % 2))
+
+
+async def _fetch_rival(session: SendContext, scope: Scope, report: Report, rival: str) -> None:
+    """Give this wallet's node a rival that it has missed, from the hosts that have named it."""
+    naming = [at for at, a in report.latest.items() if a.verdict == REFUSED and rival in a.text]
+    for operator in naming[: scope.spare + 1]:  # one of these is honest
+        with contextlib.suppress(GrailError), anyio.move_on_after(session.limits.opener):
+            txid = Txid.from_hex(rival)
+            with contextlib.suppress(NodeError):
+                await session.node.getmempoolentry(txid)
+                return
+            asking = session.ranked(scope.keys).post(operator, clusters.PATH, clusters.ask(txid))
+            await clusters.take(session.node, await asking)
 
 
 def _patience(session: SendContext, rule: str) -> float:

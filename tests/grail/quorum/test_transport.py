@@ -171,3 +171,18 @@ def test_nothing_is_sent_to_the_placeholder_of_an_unknown_host():
     with pytest.raises(Unavailable):
         asyncio.run(transport.ask(0, frames.vote_frame(b"r")))
     assert not sent
+
+
+def test_a_report_says_why_hosts_do_not_answer_and_who_has_refused():
+    report = Report()
+    report.add("voted", 0, SILENT, "host https://a:1: wrong certificate", 0.1)
+    for operator in (1, 2):
+        report.add("voted", operator, SILENT, "host https://b: HTTP 503: Unavailable: no node", 0.1)
+    report.add("voted", 3, REFUSED, "InputSpent: unknown", 0.1)
+    for operator in range(4, 10):
+        report.add("voted", operator, "voted", "", 0.1)
+    error = report.failure("voted", 6, 7)
+    assert error.rule == "QuorumNotReached"
+    for fact in ("operator 0: wrong certificate", "operator 1: no node", "operator 3: InputSpent"):
+        assert fact in str(error)
+    assert str(error).count("no node") == 1

@@ -1,0 +1,66 @@
+"""Copies a cluster of dependent unconfirmed transactions from a host's node to a wallet's node.
+
+Nodes do not exchange their mempools. A wallet whose node was down builds on a pool's spent coin,
+and hosts refuse that. With the spend's cluster, its node knows the pool's newest coin. The node
+checks each transaction as if a peer had relayed it, so the host is trusted for nothing.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Annotated, Final
+
+from grail import codec
+from grail.bitcoin.tx import Tx
+from grail.errors import NodeError
+from grail.node.node import NOT_FOUND, Node
+from grail.types import Txid
+from grail.wire import Max, read
+
+PATH: Final = "cluster"
+"""The URL path on a host."""
+
+MAX_COUNT: Final = 64
+MAX_BYTES: Final = 404_000
+"""The limits of a cluster in Bitcoin Core 31: 64 transactions, and 101,000 vB."""
+
+Cluster = Annotated[tuple[bytes, ...], Max(MAX_COUNT)]
+
+
+def ask(txid: Txid) -> bytes:
+    """Return the body of a request for a transaction's cluster."""
+    return codec.encode(bytes(txid))
+
+
+async def answer(node: Node, body: bytes) -> bytes:
+    """Return the cluster, parents first. It is empty if the mempool lacks the transaction.
+
+    Raises `DecodeError` or `Unavailable`.
+    """
+    txids = [read(Txid, codec.decode(body, max_bytes=64), PATH)]
+    found, size = list[tuple[int, bytes]](), 0
+    for txid in txids:
+        try:
+            entry, raw = await node.getmempoolentry(txid), await node.getrawtransaction(txid)
+        except NodeError as exc:
+            if exc.code != NOT_FOUND:
+                raise
+            continue
+        if len(found) == MAX_COUNT or (size := size + len(raw)) > MAX_BYTES:
+            break
+        found.append((entry.ancestors, raw))
+        txids += [each for each in (*entry.depends, *entry.spent_by) if each not in txids]
+    return codec.encode([raw for _, raw in sorted(found)])
+
+
+async def take(node: Node, body: bytes) -> None:
+    """Submit a host's answer to a node, but replace no transaction of its mempool.
+
+    Raises `DecodeError` or `Unavailable`.
+    """
+    said = codec.decode(body, max_bytes=MAX_BYTES + 1_000)
+    for raw in read(Cluster, said, PATH):
+        spent = [txin.outpoint for txin in Tx.parse(raw).inputs]
+        if all(await node.gettxouts(spent)):
+            with contextlib.suppress(NodeError):
+                await node.submitpackage([raw])

@@ -1,0 +1,85 @@
+"""A node that has missed a pool's unconfirmed swaps shuts the pool for no host and no user."""
+
+from contextlib import contextmanager
+from unittest.mock import patch
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from unreliable_nodes import HostLine, Nodes
+
+import grail
+from grail import codec
+from grail.errors import DecodeError
+from grail.node import clusters
+
+
+@pytest.fixture(scope="module")
+def market():
+    with grail.local(1, 1, proofs=False) as net:
+        alice, bob = net.wallet("alice"), net.wallet("bob")
+        for token in "AB":
+            alice.issue(10**9, token)
+        alice.transfer("A", 10**6, bob)
+        alice.create_pool("A", 10**6, "B", 10**6, name="AB")
+        net.mine()
+        yield net, net.snapshot()
+
+
+@pytest.fixture
+def waiting(market):
+    """The network, its nodes, and alice's two swaps, which wait for a block. Nobody resends them."""
+    net, start = market
+    with Nodes(net.network) as nodes, patch("grail_host.chain.rebroadcaster.Rebroadcaster.look"):
+        net.revert(start)
+        swaps = [net.wallet("alice").swap("AB", "A", units).txid for units in (100, 200)]
+        for txid in swaps:
+            net.session.outbox.drop(txid)
+        yield net, nodes, swaps
+
+
+@contextmanager
+def wallets_miss(net, txids):
+    line = HostLine(net.network.line)
+    line.missed |= set(txids)
+    with patch.object(net.network.node, "_line", line):
+        yield line
+
+
+def test_a_host_gives_its_node_the_ancestors_that_a_request_shows(waiting):
+    net, nodes, _ = waiting
+    nodes.miss([0])
+    assert net.wallet("alice").swap("AB", "A", 3_000).signers == 1
+    assert not nodes.hosts[0].missed
+
+
+def test_a_wallet_gets_the_swaps_that_its_node_has_missed_from_a_host(waiting):
+    net, _, swaps = waiting
+    with wallets_miss(net, swaps) as line:
+        receipt = net.wallet("bob").swap("AB", "A", 3_000)
+    assert not line.missed
+    entry = net.network.portal.call(net.network.node.getmempoolentry, receipt.txid)
+    assert entry.depends == (swaps[-1],)
+
+
+def test_a_cluster_lists_parents_first_whichever_member_is_named(waiting, monkeypatch):
+    net, _, swaps = waiting
+    call, node = net.network.portal.call, net.network.node
+    raws = [call(node.getrawtransaction, txid) for txid in swaps]
+    for txid in swaps:
+        assert codec.decode(call(clusters.answer, node, clusters.ask(txid))) == raws
+    assert codec.decode(call(clusters.answer, node, codec.encode(bytes(32)))) == []
+    monkeypatch.setattr(clusters, "MAX_COUNT", 1)
+    assert codec.decode(call(clusters.answer, node, clusters.ask(swaps[0]))) == raws[:1]
+
+
+@settings(max_examples=50)
+@given(st.binary(max_size=80) | st.lists(st.binary(max_size=80), max_size=3).map(codec.encode))
+def test_other_bytes_are_refused_as_a_request_and_as_a_cluster(market, body):
+    network = market[0].network
+    for read in (clusters.answer, clusters.take):
+        try:
+            network.portal.call(read, network.node, body)
+        except DecodeError:
+            continue
+        assert codec.decode(body) == [] or len(codec.decode(body)) == 32
