@@ -203,6 +203,7 @@ def run(
 
     To run a charter is to agree to it. Its cards, builds, keys and limits are checked first.
     """
+    from grail.protocol.founding.card import Card
     from grail.protocol.founding.charter import Charter, Invite
     from grail.protocol.founding.text import kind_of
     from grail_host.process import log_to_stderr
@@ -210,14 +211,17 @@ def run(
 
     folder = _folder(home)
     given: Charter | Invite | None = None
+    known = _cards(cards)
     if network is not None:
         text = texts.text_of(network)
         if kind_of(text) == "invite":
             given = texts.read(Invite, network, text)
+        elif kind_of(text) == "card" and folder.charter() is not None:
+            known.append(texts.read(Card, network, text))
         else:
             given = texts.read(Charter, network, text)
     inputs = chartering.FounderInputs(
-        _cards(cards), keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
+        known, keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
     )
     start = running.Start(given, inputs, settings, afresh)
     if prepare:
@@ -260,7 +264,8 @@ def status(
         if timeout is not None and time.monotonic() - begun > timeout:
             raise Unavailable(f"after {timeout:g} s: {found.stage.text}", hint=found.stage.hint)
         if found.stage.text != said:
-            note(f"waiting: {(said := found.stage.text)}")
+            said, hint = found.stage.text, found.stage.hint
+            note(f"waiting: {said}" + (f"\nnext: {hint}" if hint else ""))
         time.sleep(PAUSE if time.monotonic() - begun < 60 else 8 * PAUSE)
     show(found, as_json=as_json)
 

@@ -9,9 +9,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import time
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
+
+import msgspec
 
 from grail.bitcoin.addresses import Roster
 from grail.contract.keys.key_file import zkey_hashes
@@ -49,6 +53,9 @@ MOVE_PAUSE = 15.0
 """Least number of seconds between two changes of one member's card. Each change makes the host dial
 the card's URL, and open its connections to all peers again."""
 
+CALLED_SECONDS: Final = 45.0
+"""Seconds for which a call shows that others reach this host. Each peer calls thrice as often."""
+
 ANSWER_SECONDS: Final = 15.0
 FILES_PAUSE, SETTLE_PAUSE = 10.0, 1.0
 
@@ -61,7 +68,10 @@ log = logging.getLogger("grail_host")
 class Exchange:
     """Keeps an operator's board current. The host runs `run`, `settle` and `fetch_keys`."""
 
-    def __init__(self, folder: Folder) -> None:
+    def __init__(self, folder: Folder, cards: Iterable[Card] = ()) -> None:
+        """`cards` name other URLs to try for peers whose hosts do not answer."""
+        self._given = {card.key: card for card in cards}
+        self._called = -math.inf
         self._folder, self._key = folder, folder.key()
         self.board = Board.load(folder)
         self._stored = self.board.known
@@ -79,6 +89,7 @@ class Exchange:
         given = notices.unpacked(body)
         if len(given) > 1:
             raise DecodeError(f"notices: got {len(given)}, expected at most the caller's own")
+        self._called = time.monotonic()
         self._hear(given)
         return notices.packed(self.board.notices)
 
@@ -139,8 +150,9 @@ class Exchange:
         except Exception:  # a bug: the host continues
             log.exception("notices")
         proposal = self.board.proposal
+        is_called = time.monotonic() - self._called < CALLED_SECONDS
         self._report = Report(
-            trouble, self._report.others, proposal.digest.hex() if proposal else ""
+            trouble, self._report.others, proposal.digest.hex() if proposal else "", is_called
         )
         if self._report != self._reported:
             with contextlib.suppress(Unavailable):
@@ -241,7 +253,21 @@ class Exchange:
                     self._note(card, "")
                 except GrailError as exc:
                     self._note(card, str(exc))
-                await _until(changed, QUIET_PAUSE if self._is_quiet() else BUSY_PAUSE)
+                    await self._try_given(card)
+                is_sought = card.name in self._report.others and card.key in self._given
+                is_quiet = self._is_quiet() and not is_sought
+                await _until(changed, QUIET_PAUSE if is_quiet else BUSY_PAUSE)
+
+    async def _try_given(self, known: Card) -> None:
+        """Exchange notices at the URL of a card that the operator gave, if that is another card.
+
+        The card itself changes nothing. Only a newer notice moves a peer: an old card is harmless.
+        """
+        if (card := self._given.get(known.key, known)) == known:
+            return
+        with contextlib.suppress(GrailError):
+            async with HttpTransport([self._host(card)], timeout=ANSWER_SECONDS) as transport:
+                self._hear(await notices.ask(transport, 0, self.board.known.own))
 
     def _check_own_notice(self, card: Card, heard: list[Notice]) -> None:
         """Raise `FoundingInvalid` if the host's own notice does not fit the card and charter."""
@@ -263,7 +289,7 @@ class Exchange:
         if others.get(card.name, "") != trouble:
             log.info("%s: %s", card.name, trouble or "no trouble any more")
             others = {n: text for n, text in (others | {card.name: trouble}).items() if text}
-            self._report = Report(self._report.own, others, self._report.proposal)
+            self._report = msgspec.structs.replace(self._report, others=others)
 
     async def settle(self, enclave: EnclaveClient, peers: Peers) -> None:
         """Note when this member has taken over from the last roster. That may take long."""

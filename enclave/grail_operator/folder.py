@@ -75,12 +75,14 @@ class Trouble(msgspec.Struct, frozen=True):
 class Report(msgspec.Struct, frozen=True):
     """What hinders the running host: in its own steps, and with other hosts, by operator's name.
 
-    `proposal` is the digest in hex of the proposal that the host has last worked on.
+    `proposal` is the digest in hex of the proposal that the host has last worked on. `is_called`
+    says that another host has called this one lately, so its URL can be reached.
     """
 
     own: Trouble | None = None
     others: dict[str, str] = {}
     proposal: str = ""
+    is_called: bool = False
 
 
 @dataclass(frozen=True)

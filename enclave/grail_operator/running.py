@@ -21,7 +21,8 @@ from grail.protocol.founding.notice import MAX_NOTICE
 from grail.quorum import notices
 from grail.storage.private_files import private_folder, write_private
 from grail_host.process import HostProcess, Loop
-from grail_host.runtime.settings import NodeSettings
+from grail_host.runtime.certificate import read_certificate
+from grail_host.runtime.settings import NodeSettings, Settings
 from grail_host.serving.access_checks import Callers
 from grail_operator import chartering, emulated
 from grail_operator.afresh import start_afresh
@@ -38,6 +39,7 @@ class Start:
     """What `run` is told.
 
     - `network`: needed at the first start only
+    - `inputs`: at later starts only its cards count, as the new URLs of members who have moved
     - `settings`: a JSON file with settings of the host that replace the usual ones. On AWS Nitro,
       it names the enclave's sockets, store and key
     - `afresh`: whether the enclave gets an empty store
@@ -128,6 +130,20 @@ def _settings(folder: Folder, charter: Charter) -> dict[str, Any]:
     }
 
 
+def check_certificate(folder: Folder, settings: Settings) -> None:
+    """Raise `InvalidInput` if the host would show another certificate than that on its card."""
+    public = settings.public
+    if public is None or not public.key:  # a proxy shows the certificate
+        return
+    if read_certificate(Path(public.certificate)) != folder.card().certificate:
+        raise InvalidInput(
+            f"{public.certificate} is not the certificate on this operator's card, so no user and "
+            "no peer would accept the host",
+            hint="restore the earlier certificate and its key: they never expire. Or run `grail "
+            "operator init` again, which puts tls.pem on a new card",
+        )
+
+
 def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
     """Run the operator until a signal stops it. Raises `GrailError` if it cannot start."""
     overrides, is_emulated = _overrides(start.settings), folder.choices().emulated
@@ -138,7 +154,7 @@ def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
         )
     with folder.running(), contextlib.ExitStack() as stack:
         charter = asyncio.run(_checked(folder, start, say))
-        settings, exchange = _settings(folder, charter), Exchange(folder)
+        settings, exchange = _settings(folder, charter), Exchange(folder, start.inputs.cards)
         loops: list[Loop] = [exchange.fetch_keys]
         if is_emulated:
             hardware = emulated.Hardware(folder, charter)
@@ -148,6 +164,7 @@ def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
             overrides["public"] = settings["public"] | public
         folder.keep_json("host.json", settings | overrides)
         used = folder.settings()
+        check_certificate(folder, used)
         host = HostProcess(used, folder / "host.json", peers=exchange.peers)
         route = host.api.route(
             notices.ROUTE,

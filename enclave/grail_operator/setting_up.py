@@ -27,6 +27,8 @@ from grail_operator.folder import FORMAT, Choices, Folder
 
 EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
 
+TLS_FILES: Final = ("tls.key", "tls.pem")
+
 
 @dataclass(frozen=True)
 class InitOptions:
@@ -74,7 +76,8 @@ def listening(url: str, listen: str | None) -> tuple[str, int]:
 async def init(folder: Folder, options: InitOptions) -> tuple[Card, Chain | None]:
     """Make the operator, or change his URL or node. Returns his card and his node's chain.
 
-    The keys in a folder are never replaced. Raises `InvalidInput`, `NodeUnfit` or `Unavailable`.
+    The keys in a folder are never replaced, but a lost TLS key or certificate is made anew. Raises
+    `InvalidInput`, `NodeUnfit` or `Unavailable`.
     """
     url = options.url.strip().lower().rstrip("/")
     check_name(options.name)
@@ -91,7 +94,7 @@ async def init(folder: Folder, options: InitOptions) -> tuple[Card, Chain | None
             build = last.build
         node, chain = await _node(folder, options)
         build = build or emulated.make_image(folder)
-        if last is None:
+        if last is None or not all((folder / name).exists() for name in TLS_FILES):
             _make_keys(folder, urlsplit(url).hostname or "")
         zones = tuple(options.zones) or (last.zones if last else ("unnamed",))
         pinned = read_certificate(folder / "tls.pem")
@@ -144,7 +147,6 @@ def _check_change(
         "name": options.name != last.name,
         "zones": bool(options.zones) and tuple(options.zones) != last.zones,
         "build": build not in (None, last.build) or is_emulated != (build is None),
-        "URL": url != last.url and Board(folder.accepted(), last, Known.load(folder)).is_founding,
     }
     for what, changed in changes.items():
         if changed:
@@ -152,6 +154,17 @@ def _check_change(
                 f"{last.name} has accepted a charter, so the {what} cannot change",
                 hint="for another operator, name another folder with --home",
             )
+    has_tls = all((folder / name).exists() for name in TLS_FILES)
+    is_same = (
+        url == last.url and has_tls and read_certificate(folder / "tls.pem") == last.certificate
+    )
+    if not is_same and Board(folder.accepted(), last, Known.load(folder)).is_founding:
+        raise InvalidInput(
+            f"the charter has {last.name}'s card, so his URL and certificate cannot change before "
+            "the deploy",
+            hint="finish the founding, and change them then. Or make a new card in another folder "
+            "(--home), and a new charter with it",
+        )
 
 
 async def _node(folder: Folder, options: InitOptions) -> tuple[NodeSettings | None, Chain | None]:
@@ -171,7 +184,7 @@ async def _node(folder: Folder, options: InitOptions) -> tuple[NodeSettings | No
 
 def _make_keys(folder: Folder, host: str) -> None:
     identity = new_identity(host)
-    with contextlib.suppress(FileExistsError):  # left by an `init` that was interrupted
+    with contextlib.suppress(FileExistsError):  # an earlier `init` has made it
         create_private(folder / "card.key", secrets.token_hex(32).encode())
     write_private(folder / "tls.key", identity.key, lasting=True)
     write_private(folder / "tls.pem", identity.certificate_pem, lasting=True)

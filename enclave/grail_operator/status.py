@@ -14,16 +14,23 @@ from grail.protocol.requests.frames import ROSTER_VIEW, Status
 from grail.protocol.requests.key_frames import KeyTerms
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.private_files import read_private
-from grail.types import OutPoint
+from grail.types import OutPoint, XOnlyKey
 from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import Missing, ask
 from grail_operator import wallet
 from grail_operator.board import Board
 from grail_operator.changes import own_enclave
 from grail_operator.folder import Folder, Report
+from grail_operator.readiness import Readiness, readiness_of
 
 INVITE_URLS: Final = 4
 """Number of hosts in an invite. One that answers is enough."""
+
+UNHEARD_MILLISECONDS: Final = 10_000
+"""Age of a link after which its member should have echoed one of this enclave's heartbeats."""
+
+MAX_NAMED: Final = 3
+"""Maximum number of members whose trouble a stage's text gives. The table has all of them."""
 
 
 @dataclass(frozen=True)
@@ -42,6 +49,7 @@ class Facts:
 
     - `depth`: the confirmations of a deploy or roster that the enclave does not have yet, or None
     - `publishes`: whether this operator made the charter or the proposal that is at stake
+    - `readiness`: what the members' hosts answer. They are asked once the enclave has its share
     """
 
     board: Board
@@ -51,11 +59,18 @@ class Facts:
     has_share: bool = False
     depth: int | None = None
     publishes: bool = False
+    readiness: Readiness | None = None
 
     def is_alive(self, sight: Sight) -> bool:
         """Whether the enclave has a heartbeat of this member that lets it sign."""
         fresh = 1_000 * self.board.charter.attesting.fresh_seconds
-        return sight.alive is not None and sight.alive <= fresh
+        is_fresh = sight.alive is not None and sight.alive <= fresh
+        return is_fresh and sight.key not in self.shown.guilty
+
+    def trouble(self, key: XOnlyKey) -> str:
+        """Why a member's host cannot serve a request, or "" if nothing is known against it."""
+        is_member = key in self.enclave.keys
+        return self.readiness.trouble(key) if self.readiness and is_member else ""
 
 
 def _lacking(name: str, missing: Missing) -> Stage:
@@ -128,11 +143,65 @@ def _seated(facts: Facts) -> Stage:
     enclave = facts.enclave
     if not (facts.has_share and enclave.seats[-1].begun):
         return Stage("handover", "the enclave waits for its share of the group key")
-    alive = sum(facts.is_alive(sight) for sight in facts.shown.sights if sight.key in enclave.keys)
-    counts = f"{alive} of {len(enclave.keys)} members are alive, and {enclave.quorum} must sign"
-    if alive < enclave.quorum:
-        return Stage("alone", f"the enclave cannot sign: {counts}")
-    return Stage("signing", f"the enclave signs in epoch {enclave.epoch}: {counts}", waits=False)
+    if own := _own_fault(facts):
+        return own
+    alive = {sight.key for sight in facts.shown.sights if facts.is_alive(sight)}
+    lacking = {
+        key: why
+        for key in enclave.keys
+        if (why := facts.trouble(key) or ("" if key in alive else "no heartbeat"))
+    }
+    ready, needed = len(enclave.keys) - len(lacking), enclave.quorum
+    counts = f"{ready} of {len(enclave.keys)} members are ready, and {needed} must sign"
+    if ready >= needed:
+        return Stage(
+            "signing", f"the enclave signs in epoch {enclave.epoch}: {counts}", waits=False
+        )
+    if _is_unheard(facts):
+        text = "the enclave hears other members, but they ignore its heartbeats"
+        hint = (
+            "if its store is an older copy from a backup, stop and start the operator once for "
+            "each start since then. Or all other members stop at the same time, and start again"
+        )
+        return Stage("unheard", text, hint)
+    names = {notice.enclave: notice.card.name for notice in facts.board.notices}
+    causes = sorted(f"{names.get(key, key)}: {why}" for key, why in lacking.items())
+    hint = (
+        "ask them to run `grail operator status`. If one has a new URL, get his new card, and "
+        "start again with it: grail operator run CARD..."
+    )
+    return Stage("alone", "; ".join([f"no quorum: {counts}", *causes[:MAX_NAMED]]), hint)
+
+
+def _own_fault(facts: Facts) -> Stage | None:
+    """Return the stage of a member whose own host or node keeps users from his enclave."""
+    found, key = facts.readiness, facts.enclave.key
+    if found is None or key not in found.probes:
+        return None
+    if trouble := found.probes[key].trouble:
+        return Stage(
+            "unreachable", f"the host cannot serve users: {trouble}", "read the host's log"
+        )
+    if found.lag(key):
+        hint = "if this lasts, connect the node to the other operators' nodes (-addnode)"
+        return Stage("behind", f"{found.trouble(key)} the other members", hint)
+    if found.outside:
+        text = f"{facts.board.card.url} does not answer, and no member has called: {found.outside}"
+        hint = "check the name, the router and the firewall. For another URL: grail operator init"
+        return Stage("unreachable", text, hint)
+    return None
+
+
+def _is_unheard(facts: Facts) -> bool:
+    """Whether members send heartbeats on working links, but none has ever echoed this enclave's.
+
+    Enclaves of release 0.4.0 stay so after their store was restored from a backup.
+    """
+    others = [sight for sight in facts.shown.sights if sight.key != facts.enclave.key]
+    return all(sight.alive is None for sight in others) and any(
+        sight.linked and sight.height is not None and (sight.attested or 0) > UNHEARD_MILLISECONDS
+        for sight in others
+    )
 
 
 def _unseated(facts: Facts) -> Stage:
@@ -210,7 +279,7 @@ def _operators(facts: Facts) -> list[tuple[str, str, str]]:
             "has lied" if seat.key in facts.shown.guilty else "",
             "asks to leave" if sight and sight.leaving else "",
             "has agreed" if agreed else "",
-            troubles.get(seat.owner, ""),
+            facts.trouble(seat.key) or troubles.get(seat.owner, ""),
         ]
         rows.append((seat.owner, notice.card.url if notice else "", ", ".join(filter(None, said))))
     return sorted(rows)
@@ -239,8 +308,7 @@ async def _depth(node: Node, spent: OutPoint, k: int) -> int | None:
     return k
 
 
-async def _facts(folder: Folder, board: Board, script: bytes) -> Facts:
-    network = board.charter.policy.network
+async def _enclave_facts(folder: Folder, board: Board) -> Facts:
     async with own_enclave(folder) as enclave:
         status = await enclave.status()
         shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
@@ -248,8 +316,13 @@ async def _facts(folder: Folder, board: Board, script: bytes) -> Facts:
         if status.epoch is not None and status.index is not None:
             terms = KeyTerms(status.keys, status.quorum)
             facts = replace(facts, has_share=await enclave.has_share(terms))
+    return facts
+
+
+async def _with_chain(facts: Facts, folder: Folder, script: bytes) -> Facts:
+    board, network = facts.board, facts.board.charter.policy.network
     async with folder.node() as node:
-        depth = await _depth(node, status.port or network.grail_outpoint, network.k)
+        depth = await _depth(node, facts.enclave.port or network.grail_outpoint, network.k)
         coin = await node.gettxout(network.grail_outpoint)
     if board.pending is not None:
         publishes = read_private(folder / "proposed") == board.pending.digest
@@ -273,11 +346,19 @@ async def look(folder: Folder) -> OperatorStatus:
     if not folder.is_locked():
         return made
     try:
-        facts = await _facts(folder, board, account.script)
+        facts = await _enclave_facts(folder, board)
     except GrailError as exc:
         hint = "if this lasts, read the host's log. On a standby machine, this is normal"
         return replace(made, stage=Stage("starting", str(exc), hint))
     try:
+        facts = await _with_chain(facts, folder, account.script)
+    except GrailError as exc:
+        hint = "start the node, or name another one with `grail operator init`"
+        stage = Stage("no-node", f"his Bitcoin node does not answer: {exc}", hint)
+        return replace(made, stage=stage, operators=_operators(facts), invite=_invite(facts))
+    try:
+        if facts.has_share:
+            facts = replace(facts, readiness=await readiness_of(folder, board, facts.enclave))
         stage = stage_of(facts)
     except GrailError as exc:
         stage = Stage("stuck", str(exc), exc.hint, waits=False)

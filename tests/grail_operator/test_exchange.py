@@ -1,11 +1,15 @@
 """What one member's notices can make another host do."""
 
+import asyncio
 import math
 
 import anyio
+import pytest
 from charter_world import card_of, charter_of, folder_of, key_of, notice_of
 
+from grail.errors import Unavailable
 from grail.quorum import notices
+from grail.quorum.transport import Host
 from grail_operator import exchange
 from grail_operator.board import Known
 
@@ -28,3 +32,31 @@ def test_R20_a_member_cannot_have_the_host_dial_one_address_after_another(tmp_pa
     assert kept_after(4, "b") == [4]  # other news is not delayed
     monkeypatch.setattr(exchange, "MOVE_PAUSE", 0)
     assert kept_after(5, "c") == [5]
+
+
+def test_a_peer_who_has_moved_is_found_by_his_new_card(tmp_path, monkeypatch):
+    charter, enclave = charter_of(*map(card_of, ("ann", "bob"))), key_of("bob's enclave")
+    old, new = card_of("bob"), card_of("bob", url="https://moved.invalid")
+    folder = folder_of(tmp_path, "ann", charter)
+    Known(0, (enclave.public,), others=(notice_of(charter, old, enclave),)).keep(folder)
+
+    async def ask(transport, *_):
+        if transport.hosts[0].url != new.url:
+            raise Unavailable("nobody listens")
+        return [notice_of(charter, new, enclave, 2)]
+
+    async def contacts_with(*cards):
+        async def stop(*_):
+            raise TimeoutError
+
+        monkeypatch.setattr(exchange, "_until", stop)
+        host = exchange.Exchange(folder, cards)
+        with pytest.raises(TimeoutError):
+            await host._follow(old, asyncio.Event())
+        return host.board.contacts()
+
+    monkeypatch.setattr(notices, "ask", ask)
+    monkeypatch.setattr(exchange.Exchange, "_host", lambda _, card: Host(card.url))
+    assert anyio.run(contacts_with) == [old]
+    assert anyio.run(contacts_with, card_of("bob", key="thief", url=new.url)) == [old]
+    assert anyio.run(contacts_with, new) == [new]

@@ -13,10 +13,12 @@ from grail.bitcoin.network import REGTEST
 from grail.connection.invites import NO_SPARE
 from grail.errors import InsufficientFunds, InvalidInput, Unavailable
 from grail.protocol.founding.proposal import Proposal
+from grail.protocol.roster.shown import RosterShown, Sight
 from grail.protocol.roster.state import RosterState
 from grail.storage.private_files import private_folder
 from grail.wallet.account import Account
-from grail_operator import afresh, changes, emulated, setting_up, wallet
+from grail_host.runtime.certificate import new_identity
+from grail_operator import afresh, changes, emulated, running, setting_up, wallet
 from grail_operator.board import Board, Known
 from grail_operator.chartering import CharterShown
 from grail_operator.folder import Report, Trouble
@@ -135,7 +137,8 @@ def facts_of(board, depth=None, alive=OLD, trouble=None, alarm=None):
         seats=[SimpleNamespace(begun=True)],
         alarm=alarm,
     )
-    shown = SimpleNamespace(sights=[SimpleNamespace(key=key, alive=0) for key in keys(alive)])
+    sights = tuple(Sight(key, 0, 0) for key in keys(alive))
+    shown = RosterShown(0, None, bytes(32), (), sights)
     report = Report(trouble, proposal=board.proposal.digest.hex() if board.proposal else "")
     return Facts(board, report, status, shown, has_share=True, depth=depth)
 
@@ -191,3 +194,32 @@ def test_a_withdrawal_pays_all_but_the_charters_coin_and_burns_no_token():
         net.mine()
         got = call(wallet.Faucet(node, payee).confirmed)
         assert [coin.sats for coin in got] == [rest.sats, paid.sats]
+
+
+def test_a_certificate_that_is_not_the_cards_is_refused_until_init_takes_it(tmp_path, monkeypatch):
+    async def no_node(*_):
+        return None, None
+
+    def init(**changes):
+        options = setting_up.InitOptions("ann", "https://ann.invalid", NODE[0])
+        return anyio.run(setting_up.init, folder, replace(options, **changes))[0]
+
+    monkeypatch.setattr(setting_up, "_node", no_node)
+    monkeypatch.setattr(emulated, "make_image", lambda _: card_of("ann").build)
+    folder = folder_of(tmp_path, "ann")
+    (folder / "card").unlink()
+    folder.keep(replace(charter_of(first := init(), card_of("bob")), authority=b"emulated"))
+    used = SimpleNamespace(public=SimpleNamespace(key="tls.key", certificate=folder / "tls.pem"))
+    running.check_certificate(folder, used)
+    with pytest.raises(InvalidInput):
+        init(url="https://moved.invalid")  # the founders know him by the charter's card
+    (folder / "tls.pem").write_bytes(new_identity().certificate_pem)
+    for refused in (init, lambda: running.check_certificate(folder, used)):
+        with pytest.raises(InvalidInput):
+            refused()
+    Known(0).keep(folder)  # the deploy
+    renewed = init()
+    running.check_certificate(folder, used)
+    (folder / "tls.key").unlink()
+    assert len({card.certificate for card in (first, renewed, init())}) == 3
+    assert folder.card().key == first.key

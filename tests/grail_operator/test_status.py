@@ -1,0 +1,103 @@
+"""`status` says "signing" only if a user could get a signature from the operator now."""
+
+import asyncio
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from charter_world import card_of, charter_of, folder_of, key_of, notice_of
+from enclave_world import World
+from public_world import public_host
+
+from grail.errors import Unavailable
+from grail.protocol.roster.shown import RosterShown, Sight
+from grail_host.runtime.certificate import new_identity
+from grail_operator import status
+from grail_operator.board import Board, Known
+from grail_operator.folder import Folder, Report
+from grail_operator.readiness import Probe, Readiness, probe
+from grail_operator.status import Facts, stage_of
+
+NAMES = "ann", "bob", "cat", "dan"
+KEYS = {name: key_of(f"enclave of {name}") for name in NAMES}
+DOWN = Probe(trouble="node down")
+
+
+@pytest.fixture(scope="module")
+def board():
+    charter = charter_of(*map(card_of, NAMES))
+    own, *others = (notice_of(charter, card_of(name), key) for name, key in KEYS.items())
+    return Board(charter, own.card, Known(0, own=own, others=tuple(others)))
+
+
+def facts_of(board, outside="", sights=None, **probes):
+    """Ann's facts. Three of four must sign, and hosts are at block 100 unless `probes` differ."""
+    keys = tuple(key.public for key in KEYS.values())
+    seats = [SimpleNamespace(begun=True)]
+    enclave = SimpleNamespace(
+        key=keys[0], epoch=0, index=0, keys=keys, quorum=3, seats=seats, alarm=None, port=None
+    )
+    seen = (Sight(keys[0], 0, None), *(Sight(key, *(sights or (0, 0))) for key in keys[1:]))
+    found = {key.public: probes.get(name, Probe(100)) for name, key in KEYS.items()}
+    shown = RosterShown(3, None, bytes(32), (), seen)
+    return Facts(board, Report(), enclave, shown, True, readiness=Readiness(found, 1, outside))
+
+
+@pytest.mark.parametrize(
+    ("given", "name", "named"),
+    [
+        ({}, "signing", "4 of 4"),
+        ({"bob": DOWN}, "signing", "3 of 4"),
+        ({"bob": Probe(10**6)}, "signing", "4 of 4"),  # one host may lie, or mine alone
+        ({"bob": DOWN, "cat": Probe(90)}, "alone", "bob: node down; cat: his node is 10 blocks"),
+        ({"ann": Probe(90)}, "behind", "10 blocks"),
+        ({"ann": Probe(trouble="wrong certificate")}, "unreachable", "wrong certificate"),
+        ({"outside": "ConnectError"}, "unreachable", "https://ann.invalid"),
+        ({"sights": (None, None)}, "alone", "bob: no heartbeat"),
+        ({"sights": (None, 500, False, 100, False, None, True)}, "alone", "no heartbeat"),
+        ({"sights": (None, 30_000, False, 100, False, None, True)}, "unheard", "backup"),
+        ({"sights": (90_000, 30_000, False, 100, False, None, True)}, "alone", "no heartbeat"),
+    ],
+    ids=str,
+)
+def test_each_cause_has_its_stage_and_a_next_step(board, given, name, named):
+    stage = stage_of(facts_of(board, **given))
+    assert stage.name == name
+    assert named in f"{stage.text} {stage.hint}"
+    assert bool(stage.hint) == stage.waits == (name != "signing")
+
+
+def test_an_operator_whose_node_is_down_is_not_called_starting(board, tmp_path, monkeypatch):
+    async def enclave_facts(*_):
+        return facts_of(board)
+
+    def node(_):
+        raise Unavailable("node http://node.invalid: ConnectError")
+
+    monkeypatch.setattr(status, "_enclave_facts", enclave_facts)
+    monkeypatch.setattr(Folder, "node", node)
+    folder = folder_of(tmp_path, "ann", board.charter)
+    with folder.running():
+        stage = asyncio.run(status.look(folder)).stage
+    assert stage.name == "no-node"
+    assert "http://node.invalid" in stage.text
+
+
+def test_a_probe_needs_the_hosts_certificate_and_its_node(tmp_path):
+    async def down():
+        raise Unavailable("node http://node.invalid: ConnectError")
+
+    async def main():
+        async with public_host(world, tmp_path) as host:
+            seen = host.seen_by()
+            assert await probe(seen) == Probe(world.chain.height)
+            other = replace(seen, certificate=new_identity().certificate)
+            assert "certificate" in (await probe(other)).trouble
+            host.process.node.getbestblockhash = down
+            told = (await probe(seen)).trouble  # as a stranger
+            assert "node" in told
+            assert "enclave" not in told
+            assert "node.invalid" not in told
+
+    world = World.begun()
+    asyncio.run(main())
