@@ -45,6 +45,8 @@ class CallContext:
     - `begun`: the transactions that may complete even if the call is stopped. Each txid maps to the
       message that the user then gets.
     - `pays`: whether the call can make payments
+    - `cancelled`: the task that awaits the call was cancelled
+    - `stop`: cancels the part of the call that runs in the event loop now
 
     The caller's thread sets `acknowledged` or `failed` as its last step.
     """
@@ -56,8 +58,15 @@ class CallContext:
         self.paid: list[str] = []
         self.begun: dict[str, str] = {}
         self.pays = False
+        self.cancelled = False
+        self.stop: Step = lambda: None
         self._if_acknowledged: list[Step] = []
         self._at_end: list[Step] = []
+
+    def cancel(self) -> None:
+        """Stop the call from another thread, as Ctrl-C does in the caller's own thread."""
+        self.cancelled = True
+        self.stop()
 
     def sent(self, txid: str) -> None:
         """Record a published transaction. Later errors of the call mention its txid."""

@@ -7,7 +7,8 @@ from types import FrameType, FunctionType, TracebackType
 
 from grail.errors import Unsatisfied
 
-_LIBRARIES = frozenset({"grail", "grail_devnet", "anyio", "contextlib", "concurrent"})
+LIBRARIES = frozenset({"grail", "grail_devnet", "anyio", "contextlib", "concurrent"})
+"""The packages whose frames are not the user's."""
 
 
 def shorten(error: BaseException) -> None:
@@ -19,7 +20,7 @@ def shorten(error: BaseException) -> None:
         return
     kept, step = [], error.__traceback__
     while step is not None:
-        if str(step.tb_frame.f_globals.get("__name__")).partition(".")[0] not in _LIBRARIES:
+        if str(step.tb_frame.f_globals.get("__name__")).partition(".")[0] not in LIBRARIES:
             kept.append((step.tb_frame, step.tb_lasti, step.tb_lineno))
         step = step.tb_next
     places = [(frame.f_code.co_filename, line) for frame, _, line in kept]
