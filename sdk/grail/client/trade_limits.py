@@ -8,7 +8,8 @@ the same amount, but a smaller part of it may end up in his new guarded coin, su
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,11 +19,26 @@ from grail.client.maps.views import entry_name, told
 from grail.display import amount, text_of
 from grail.draft.app_call import Planned
 from grail.errors import LimitMissed, Refused
-from grail.protocol.charms.app import script_fe
+from grail.payments.block_state import charms_at
+from grail.payments.session import Session
+from grail.protocol.charms.app import App, script_fe
+from grail.protocol.charms.state import kind_of
+from grail.types import OutPoint
 
 Value = int | bool | str | list[Any]
 Units = Mapping[tuple[str, str], int]
 """Units by receiver and token. The sender has an empty name."""
+
+AGAIN = "make the same call again to accept the present result"
+NEW_PREVIEW = "make a new preview with this wallet, and send that"
+NEXT_BLOCK = "wait for the next block, which settles the price, and call again"
+"""The advice after a missed limit: without a preview, with one, and for a price just moved."""
+
+FASTER = "others were faster"
+_OWN = "this wallet has used the app since"
+_UNDONE = "an earlier call of the app was undone or displaced"
+
+MOST_SLIPPAGE = 10_000
 
 
 @dataclass(frozen=True)
@@ -47,6 +63,7 @@ class Quoted:
     - `others`: what other people get, and how the contents of existing coins change.
     - `fields`: the fields of all these coins.
     - `written`: what the action writes to maps, by names such as `balances[bob]`.
+    - `sender`, `pools`: the sender's script and the apps' pools, for which this is the result.
     """
 
     height: int
@@ -54,6 +71,8 @@ class Quoted:
     others: Units
     fields: Mapping[tuple[str, str], Value]
     written: Mapping[str, Written] = field(default_factory=dict)
+    sender: bytes = field(default=b"", compare=False)
+    pools: Mapping[App, OutPoint] = field(default_factory=dict, compare=False)
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
@@ -77,15 +96,31 @@ class Quoted:
                 (own if held is None else others)[called, token] = more
             shown = {name: value for name, value in coin.fields.items() if name != "serial"}
             fields |= {(called, name): value for name, value in shown.items()}
-        return cls(planned.app.height, own, others, fields, dict(_written(planned, views)))
+        app, written = planned.app, dict(_written(planned, views))
+        pools = {} if app.pool is None else {app.contract.nft: app.pool.outpoint}
+        return cls(app.height, own, others, fields, written, planned.sender, pools)
 
-    def check(self, now: Quoted, action: str, slippage: int) -> None:
+    def cause(self, now: Quoted, session: Session) -> str:
+        """Why the result may be another one `now`, for the start of an error's message."""
+        if self.sender != now.sender:
+            return "the preview was made for another wallet"
+        calls = {
+            _calls_between(session, nft, at, now.pools.get(nft), now.sender)
+            for nft, at in self.pools.items()
+        }
+        if found := [each for each in (FASTER, _UNDONE, _OWN) if each in calls]:
+            return found[0]
+        if (blocks := now.height - self.height) > 0:
+            return "a block has passed" if blocks == 1 else f"{blocks:,} blocks have passed"
+        return "blocks were undone" if blocks else "the wallet's coins or the fee have changed"
+
+    def check(self, now: Quoted, action: str, slippage: int, cause: str = FASTER) -> None:
         """Raise `LimitMissed` if the sender's result is worse by more than `slippage`.
 
         A number under the sender's key in a map counts as a balance: the result is worse if the
         action adds less to that number, and also leaves it lower.
         """
-        _check(self.own, now.own, action, slippage)
+        _check(self.own, now.own, f"{cause}, and {action}", slippage)
         for name, was in self.written.items():
             if was.is_own and was.change is not None:
                 entry = now.written.get(name)
@@ -93,12 +128,12 @@ class Quoted:
                 is_lower = entry is None or entry.value < was.value
                 if is_lower and change < was.change - abs(was.change) * slippage // 10_000:
                     comes = f"changes {name} by {change:+,} in place of {was.change:+,}"
-                    raise stale(f"others were faster, and {action} now {comes}", change, was.change)
+                    raise stale(f"{cause}, and {action} now {comes}", change, was.change)
 
-    def check_all(self, now: Quoted, action: str, slippage: int) -> None:
+    def check_all(self, now: Quoted, action: str, slippage: int, cause: str = FASTER) -> None:
         """As `check`, but also compares payments to other people, fields of coins, and writes."""
-        self.check(now, action, slippage)
-        _check(self.others, now.others, action, slippage)
+        self.check(now, action, slippage, cause)
+        _check(self.others, now.others, f"{cause}, and {action}", slippage)
         for (coin, name), was in self.fields.items():
             value = now.fields.get((coin, name), "gone")
             if not self._same(was, value, slippage, now.height - self.height):
@@ -141,6 +176,48 @@ class Quoted:
         return abs(now - was) <= max(size * slippage // 10_000, blocks)
 
 
+def _calls_between(
+    session: Session, nft: App, at: OutPoint, now: OutPoint | None, sender: bytes
+) -> str:
+    """Return who has made the calls that lead from one pool of an app to a later one; else ""."""
+    ledger, found = session.ledger, ""
+    while at != now:
+        txid = ledger.spender(at)
+        if txid is None or (tx := ledger.ever_seen(txid)) is None:
+            return _UNDONE
+        parents = ((ledger.ever_seen(i.outpoint.txid), i.outpoint.vout) for i in tx.inputs)
+        if not any(made and made.outputs[vout].script == sender for made, vout in parents):
+            return FASTER
+        outputs = map(tx.outpoint, range(len(tx.outputs)))
+        pools = (each for each in outputs if kind_of(charms_at(session, each).get(nft)) == 0)
+        at, found = next(pools, tx.outpoint(0)), _OWN
+    return found
+
+
+def enough_slippage(check: Callable[[int], object]) -> int | None:
+    """Return the smallest slippage with which `check` raises no `Refused`; None if none does."""
+
+    def passes(slippage: int) -> bool:
+        try:
+            check(slippage)
+        except Refused:
+            return False
+        return True
+
+    found = bisect_left(range(MOST_SLIPPAGE + 1), True, key=passes)
+    return found if found <= MOST_SLIPPAGE else None
+
+
+def missed_hint(first: str, check: Callable[[int], object], allow: str = "") -> str:
+    """Return the hint for a missed limit: the advice `first`, and how to `allow` the result.
+
+    By default, that is the slippage with which `check` passes, if there is one.
+    """
+    if not allow and (enough := enough_slippage(check)) is not None:
+        allow = f"allow this result with slippage={enough} or --slippage {enough}"
+    return f"{first}; or {allow}" if allow else first
+
+
 def _written(planned: Planned, views: CoinViews) -> Iterator[tuple[str, Written]]:
     sender = "Owner", script_fe(planned.sender)
     updated = updated_parts(planned.outcome, planned.app.description.maps)
@@ -164,7 +241,7 @@ def _check(before: Units, now: Units, action: str, slippage: int) -> None:
             if units < 0:
                 costs = f"costs {who}".strip()
                 comes = f"{costs} {amount(-units, token)} in place of {-was:,}"
-            raise stale(f"others were faster, and {action} now {comes}", units, was)
+            raise stale(f"{action} now {comes}", units, was)
 
 
 def stale(what: str, got: Value, expected: Value, hint: str = "") -> Refused:

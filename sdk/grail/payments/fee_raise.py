@@ -18,6 +18,7 @@ from typing import Literal
 from grail.bitcoin import script
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx, verify_inputs
+from grail.calls.user_warnings import PrivacyWarning, warn
 from grail.display import amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Payment
@@ -25,6 +26,7 @@ from grail.draft.fee_limit import ANY_USUAL, SMALL_FEE, FeeLimit
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import MempoolEntry
 from grail.payments.ancestor_fees import size_and_fees
+from grail.payments.block_state import charms_at
 from grail.payments.operation import intent_of
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, request_of
@@ -34,7 +36,7 @@ from grail.payments.session import Session
 from grail.payments.status import CONFLICTED, DROPPED, REPLACED, WAITING
 from grail.protocol.charms import spell as spells
 from grail.protocol.charms.anchor import spent_by_quorum
-from grail.protocol.charms.app import Contract
+from grail.protocol.charms.app import NFT, Contract
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.wallet.account import Account
@@ -48,6 +50,12 @@ INCREMENT = 1
 BUILD_ON_IT = (
     "spend its guarded output first, by a use of the same app or a peg-out. Then this call raises "
     "the fee of both transactions"
+)
+
+LINKS = (
+    "{txid} is a private call, but its output is too small for this fee, so the raise also spends "
+    "an earlier coin of this wallet. Everybody can see that both have one owner: ask for a lower "
+    "rate, or wait. Next time, give the call itself a fee_rate="
 )
 
 By = Literal["child", "replacement"]
@@ -256,6 +264,8 @@ class _FeeBump:
             built = self._child(first, spare[:count])
             if built is not None:
                 self._check(built.fee, self.entry.ancestor_vsize + built.vsize)
+                if count and (private := self._private_ancestor()):
+                    warn(PrivacyWarning(LINKS.format(txid=private)))
                 most = FeeLimit(built.fee)
                 return await self.session.complete(
                     WHAT, built, self.account, fee_limit=most, intent=self.intent
@@ -266,6 +276,20 @@ class _FeeBump:
             "vB and for the child transaction",
             hint="add sats to the wallet, or ask for a lower rate",
         )
+
+    def _private_ancestor(self) -> Txid | None:
+        """Return this transaction or an unconfirmed ancestor, if it is the wallet's private call.
+
+        Such a call pays the wallet, and spends only coins with an app's state.
+        """
+        session, own = self.session, self.account.script
+        ancestors = map(session.ledger.ever_seen, session.ledger.unconfirmed_ancestors(self.tx))
+        for tx in (self.tx, *ancestors):
+            if tx is not None and any(out.script == own for out in tx.outputs):
+                spent = (charms_at(session, txin.outpoint) for txin in tx.inputs)
+                if all(any(app.tag == NFT for app in charms) for charms in spent):
+                    return tx.txid
+        return None
 
     def _child(self, first: Coin, extra: Sequence[Coin]) -> Assembled | None:
         """Return the child that spends these coins, or None if they do not cover its fee."""

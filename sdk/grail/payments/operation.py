@@ -61,6 +61,8 @@ class Operation:
     - `check`: raises `Refused` if the user's limits no longer allow the call.
     - `app`: the app whose coin the transaction spends. The app's users queue for this coin.
     - `other_apps`: further such apps, if the transaction uses several.
+    - `chosen`: gets the transaction that will be sent, before it is proved. `build` may have made
+      other drafts before and after it. It may warn, or raise an error.
     """
 
     name: str
@@ -71,6 +73,7 @@ class Operation:
     coins: Coins = Coins.USABLE
     app: Contract | None = None
     other_apps: Sequence[Contract] = field(default=(), kw_only=True)
+    chosen: Callable[[Assembled], object] | None = field(default=None, kw_only=True)
 
 
 def intent_of(what: str, details: Sequence[object], once: str | None = None) -> bytes:

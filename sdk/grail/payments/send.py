@@ -69,6 +69,8 @@ BLOCK_PAUSE = 0.1
 CONFLICTS = frozenset({"InputSpent", "OutpointTaken"})
 """The refusals by which hosts report a rival in a block, or in their mempools."""
 
+NEW_BLOCK = "a new block"
+
 T = TypeVar("T")
 
 
@@ -225,6 +227,7 @@ async def _turns(
 async def _rebuilding_if_overtaken(call: _Call) -> Receipt:
     """Build the transaction again if somebody else was faster, or if it must cancel others."""
     session, script, winner = call.session, call.account.script, ""
+    faster = "new blocks"
     for _ in range(REBASES + 1):
         try:
             outcome = await waiting_for_coins(session, script, partial(_attempt, call))
@@ -238,9 +241,10 @@ async def _rebuilding_if_overtaken(call: _Call) -> Receipt:
         if isinstance(outcome, Receipt):
             return outcome
         winner = outcome.by
+        faster = faster if winner == NEW_BLOCK else "others"
     raise Refused(
         "StaleTip",
-        f"others were faster {REBASES + 1} times; the last attempt lost to {winner}",
+        f"{faster} were faster {REBASES + 1} times; the last attempt lost to {winner}",
         hint="try again: this call had no effect",
     )
 
@@ -322,6 +326,8 @@ async def _build(call: _Call) -> Assembled:
         built = await ancestor_fees.built(ledger, operation.build, purse, operation.fee_limit, last)
     coin_selection.check_conflicts(built.tx, earlier)
     await _check_no_twin(session, built.tx, [attempt.job.txid for attempt in earlier])
+    if operation.chosen is not None:
+        operation.chosen(built)
     if not call.warned:
         call.warned = True
         hints.warn_of_others(session, script, call.intent, built)
@@ -356,7 +362,7 @@ async def _overtaken(
     if isinstance(refusal, QuorumNotReached) and refusal.rule not in CONFLICTS:
         if refusal.rule != "HeightStale":
             raise refusal
-        return _Overtaken("a new block")
+        return _Overtaken(NEW_BLOCK)
     named = refusal.got if isinstance(refusal, Refused) and refusal.rule == "OutpointTaken" else ""
     deadline = anyio.current_time() + (RIVAL_SECONDS if named else 0.0)
     while True:

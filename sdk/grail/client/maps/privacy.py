@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-import warnings
-from collections.abc import Iterator
-
 from grail.bitcoin.tx import Tx
+from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
+from grail.calls.user_warnings import warn
 from grail.client.maps.reads import finds_a_hash
 from grail.draft.app_call import Planned
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
+from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.state import kind_of
-
-
-class PrivacyWarning(UserWarning):
-    """A call that hides its caller from the app would show him on the chain."""
 
 
 def warn_if_named(session: Session, planned: Planned, what: str) -> None:
@@ -40,26 +36,46 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
             f"{why}, so it spends a coin of this wallet. Everybody can see whose coin that is: use "
             "a new wallet, with sats that do not come from yours"
         )
-    elif not {out.script for out in planned.built.tx.outputs}.isdisjoint(_users(session, planned)):
-        said = (
+    elif not (said := _reuse(session, planned)):
+        return
+    warn(PrivacyWarning(f"{what} is a private call, but it {said}"))
+
+
+def _reuse(session: Session, planned: Planned) -> str:
+    """Return how a call pays an address that an earlier call of the app has used; else ""."""
+    payers, payees = _earlier(session, planned)
+    if any(out.script in payers for out in planned.built.tx.outputs):
+        return (
             "pays an address that has paid for an earlier call of this app. Everybody can see "
             "that: use a new wallet, which needs no coins"
         )
-    else:
-        return
-    warnings.warn(f"{what} is a private call, but it {said}", PrivacyWarning, stacklevel=2)
+    if payees & _paid_for_caller(planned):
+        return (
+            "pays an address that an earlier call of this app has paid. Everybody can see that "
+            "the two calls belong together: use a new wallet for each, which needs no coins"
+        )
+    return ""
 
 
-def _users(session: Session, planned: Planned) -> Iterator[bytes]:
-    """Yield the scripts of all coins without the app's state that the app's actions have spent."""
+def _paid_for_caller(planned: Planned) -> set[bytes]:
+    """Return the scripts that a call pays, and that its caller chose: not the app's own payees."""
+    chosen = {script_fe(planned.sender), *planned.asked.private.values()}
+    return {out.script for out in planned.built.tx.outputs if script_fe(out.script) in chosen}
+
+
+def _earlier(session: Session, planned: Planned) -> tuple[set[bytes], set[bytes]]:
+    """Return the scripts that have paid for earlier calls of the app, and those they paid."""
     assert planned.app.pool is not None  # a deployment is never private
     ledger, nft = session.ledger, planned.app.contract.nft
+    payers, payees = set[bytes](), set[bytes]()
     tx: Tx | None = ledger.ever_seen(planned.app.pool.outpoint.txid)
     while tx is not None:
+        payees.update(out.script for out in tx.outputs)
         inputs, tx = tx.inputs, None
         for at in (txin.outpoint for txin in inputs):
             made, state = ledger.ever_seen(at.txid), charms_at(session, at).get(nft)
             if kind_of(state) == 0:
                 tx = made
             elif made is not None and state is None:
-                yield made.outputs[at.vout].script
+                payers.add(made.outputs[at.vout].script)
+    return payers, payees
