@@ -7,12 +7,13 @@ types. `grail.web.access_checks` has checked the host, the origin and the token 
 from __future__ import annotations
 
 import inspect
+import logging
 import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from http import HTTPStatus
-from typing import Annotated, Any, Final, get_type_hints
+from typing import Annotated, Any, Final, TypeVar, get_type_hints
 
 import anyio
 import msgspec
@@ -20,6 +21,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response, StreamingResponse
 from starlette.routing import Route
 
+from grail.calls import open_payments
 from grail.display import notebook
 from grail.errors import (
     GrailError,
@@ -32,6 +34,8 @@ from grail.errors import (
 from grail.payments.joined import fit_hint
 from grail.payments.session import Session
 from grail.web.site import Network
+
+T = TypeVar("T")
 
 PREFIX: Final = "/api/"
 
@@ -60,6 +64,9 @@ class Problem(msgspec.Struct, omit_defaults=True):
     message: str
     hint: Annotated[str, msgspec.Meta(description="What to do next. May be empty.")]
     rule: Annotated[str, msgspec.Meta(description="The operators' rule that refused.")] = ""
+    paid: Annotated[
+        list[str], msgspec.Meta(description="The txids that the call has sent before it failed.")
+    ] = []
 
 
 class NotFound(InvalidInput):
@@ -67,11 +74,26 @@ class NotFound(InvalidInput):
 
 
 class _HttpError(Exception):
-    """A request is refused before its endpoint runs."""
+    """A request is refused before its endpoint runs, or fails after it has paid."""
 
     def __init__(self, status: HTTPStatus, message: str, hint: str) -> None:
         self.status = status
         self.problem = Problem(status.phrase.replace(" ", ""), message, hint)
+
+
+def _after_paying(error: Exception, paid: list[str]) -> _HttpError:
+    """The answer to a call that has paid and then failed. It names the payments."""
+    known = error if isinstance(error, GrailError) else None
+    status = HTTPStatus(status_of(known) if known else HTTPStatus.INTERNAL_SERVER_ERROR)
+    answer = _HttpError(status, "the call has paid, but its answer could not be made", "")
+    if known:
+        answer.problem = problem_of(known)
+    else:
+        logging.getLogger(__name__).error("an endpoint failed after it paid", exc_info=error)
+    if open_payments.REPEATED not in answer.problem.hint:
+        answer.problem.hint = f"{', '.join(paid)} is paid. {open_payments.REPEATED}"
+    answer.problem.paid = paid
+    return answer
 
 
 @dataclass(frozen=True)
@@ -170,7 +192,7 @@ class Api:
                 return StreamingResponse(self._events(route), media_type="text/event-stream")
             given = await _input(route, request)
             once = request.headers.get(KEY) if route.pays else None
-            return _json(await self._run(route.handle, request.path_params, once, *given))
+            return await self._run(_json, route.handle, request.path_params, once, *given)
         except _HttpError as exc:
             return _json(exc.problem, exc.status)
         except GrailError as exc:
@@ -186,9 +208,18 @@ class Api:
             )
 
     async def _run(
-        self, handle: Callable[..., Any], named: Mapping[str, str], once: str | None, *given: object
-    ) -> Any:
-        """Run an endpoint to its end, even if the client goes away. Errors get names for ids."""
+        self,
+        render: Callable[[Any], T],
+        handle: Callable[..., Any],
+        named: Mapping[str, str],
+        once: str | None,
+        *given: object,
+    ) -> T:
+        """Run an endpoint to its end, even if the client goes away. Errors get names for ids.
+
+        A payment counts as received only when its answer is rendered. If that fails, the error
+        names the payment, and a repeated request pays nothing more.
+        """
 
         def run() -> Any:
             net = self._network()
@@ -203,7 +234,16 @@ class Api:
                 exc.hint = fit_hint(net.session.labels.named(exc.hint), net.session.file)
                 raise
 
-        return await anyio.to_thread.run_sync(run, limiter=self._threads)
+        @open_payments.acknowledged_on_return
+        def answer() -> T:
+            try:
+                return render(run())
+            except Exception as exc:
+                if paid := open_payments.paid():
+                    raise _after_paying(exc, list(paid)) from exc
+                raise
+
+        return await anyio.to_thread.run_sync(answer, limiter=self._threads)
 
     async def _events(self, stream: Stream) -> AsyncIterator[bytes]:
         watch = stream.watcher()
@@ -215,9 +255,9 @@ class Api:
         try:
             while not self._ended():
                 try:
-                    for event in await self._run(look, {}, None):
+                    for event in await self._run(list, look, {}, None):
                         name = event.__struct_config__.tag.encode()
-                        yield b"event: %s\ndata: %s\n\n" % (name, _encode(event))
+                        yield b"event: %s\ndata: %s\n\n" % (name, encode(event))
                 except GrailError:
                     yield b": the network does not answer\n\n"
                 await anyio.sleep(POLL_SECONDS)
@@ -283,16 +323,19 @@ def refusal(status: int, message: str, hint: str = "", **headers: str) -> Respon
     return answer
 
 
+def encode(value: object) -> bytes:
+    """Encode an answer as JSON. A subclass of `str` or `int`, such as `Id`, counts as its base."""
+    return msgspec.json.encode(value, enc_hook=_as_base)
+
+
+def _as_base(value: object) -> object:
+    if isinstance(value, str):
+        return "".join(value)  # `str(value)` may return the subclass again
+    if isinstance(value, int):
+        return int(value)
+    raise NotImplementedError(f"{type(value).__name__} has no form in JSON")
+
+
 def _json(value: object, status: int = 200) -> Response:
     wait = {"Retry-After": "1"} if status == HTTPStatus.TOO_MANY_REQUESTS else {}
-    return Response(_encode(value), status, wait, media_type="application/json")
-
-
-def _text(value: object) -> str:
-    """Convert a subclass of `str`, such as an owner's name. msgspec encodes only `str` itself."""
-    if not isinstance(value, str):
-        raise NotImplementedError(f"JSON cannot hold a {type(value).__name__}")
-    return str(value)
-
-
-_encode = msgspec.json.Encoder(enc_hook=_text).encode
+    return Response(encode(value), status, wait, media_type="application/json")

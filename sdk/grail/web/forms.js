@@ -55,15 +55,18 @@ async function call(path, body, key) {
 
 // ---- answers
 
+function warnings(said) {
+  return said.warnings.map((each) => element("p", { class: "bad" }, each));
+}
+
 function receipt(said) {
   const link = element("a", { href: `transactions/${said.txid}` }, "See the transaction");
   const again = said.earlier ? "Done before, and not paid again" : "Done";
-  return [headline(`${again}: ${said.summary}`), facts(said.rows), link];
+  return [headline(`${again}: ${said.summary}`), facts(said.rows), ...warnings(said), link];
 }
 
 function preview(said) {
-  const warnings = said.warnings.map((each) => element("p", { class: "bad" }, each));
-  return [headline("Preview. Nothing is sent yet."), facts(said.rows), ...warnings];
+  return [headline("Preview. Nothing is sent yet."), facts(said.rows), ...warnings(said)];
 }
 
 function quote(said) {
@@ -103,7 +106,9 @@ function problem(said) {
   // The SDK's hints name Python calls. The page has buttons for the common ones.
   let hint = said.hint?.includes("net.mine(") ? "press “Mine a block”, then try again" : said.hint;
   if (said.error === "LimitMissed") hint = "look at the new result, and send that";
-  return [headline(REFUSALS[said.error] ?? "Not done"), element("p", {}, message), facts([["rule", rule], ["what to do", hint]])];
+  if (said.error === "WarningNotAccepted") hint = "preview it again, and read the warning";
+  const title = said.paid ? "Paid, but the answer failed" : (REFUSALS[said.error] ?? "Not done");
+  return [headline(title), element("p", {}, message), facts([["rule", rule], ["what to do", hint]])];
 }
 
 // A call without an answer may have paid. Only sending it again, with its key, can tell.

@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import secrets
-import warnings
+from dataclasses import dataclass
 from typing import Annotated, Any, Literal
 from weakref import WeakKeyDictionary
 
 from msgspec import Meta, Struct
 
+from grail.calls.user_warnings import handled_by
 from grail.client import async_app
 from grail.client.app_coins import CoinView
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.maps.privacy import warn_if_named
+from grail.client.trade_limits import Quoted
 from grail.contract.call import DEPLOY
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE, outpoint
 from grail.draft.app_call import Planned
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 from grail.page.api import words
 from grail.page.api.apps import Changed, Coin, changes, coin_of, opened
 from grail.page.api.arguments import read
@@ -26,6 +27,7 @@ from grail.page.api.values import (
     Change,
     Event,
     Input,
+    Paying,
     Receipt,
     Rows,
     Value,
@@ -49,7 +51,11 @@ PREVIEWS = 200
 """Number of the newest previews that `use` can refer to."""
 
 
-class Trial(Input):
+class WarningNotAccepted(GrailError):
+    """An action would cost its caller's privacy, and the client has not seen the warning."""
+
+
+class Trial(Paying):
     """An action's arguments by name, and the wallet that would send it."""
 
     wallet: WalletName
@@ -57,12 +63,17 @@ class Trial(Input):
 
 
 class Use(Trial):
-    """An action. With the `id` of its `preview`, the result is held to what that preview showed."""
+    """An action. With the `id` of its `preview`, the result is held to what that preview showed.
+
+    An action that would cost the caller's privacy is refused, unless that preview had the same
+    warning, or `accept_warnings` is true.
+    """
 
     preview: str | None = None
     slippage: Annotated[
         int, Meta(ge=0, le=10_000, description="How much worse the result may be; 100 is 1 %.")
     ] = SLIPPAGE
+    accept_warnings: bool = False
 
 
 class Preview(Struct):
@@ -128,8 +139,18 @@ class Theft(Struct):
     checks: list[Check]
 
 
-_SHOWN: WeakKeyDictionary[Session, dict[str, tuple[object, Any]]] = WeakKeyDictionary()
-"""For each preview's id: the call that it was made for, and the result that it showed."""
+@dataclass(frozen=True)
+class _Shown:
+    """The call that a preview was made for, and what the preview showed."""
+
+    call: object = None
+    quoted: Quoted | None = None
+    warnings: tuple[str, ...] = ()
+    fee_rate: int | None = None
+
+
+_SHOWN: WeakKeyDictionary[Session, dict[str, _Shown]] = WeakKeyDictionary()
+"""The previews by their ids."""
 
 
 async def _wanted(call: Call, given: Trial) -> tuple[AsyncDeployedApp, str, dict[str, object]]:
@@ -154,14 +175,15 @@ async def preview(call: Call, given: Trial) -> Preview:
     checked = app.reader.read(method, (), arguments)
 
     async def plan() -> Planned:
-        return app.plan(method, checked, call.session.purse(wallet.script))
+        return app.plan(method, checked, call.session.purse(wallet.script, fee_rate=given.fee_rate))
 
     planned = await waiting_for_coins(call.session, wallet.script, plan)
-    with warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught:
-        warn_if_named(call.session, planned, f"{app.name} {name}")
-        found = app.previewed(checked, planned)
+    found, warned = app.previewed(checked, planned), list[str]()
+    with handled_by(lambda warning: warned.append(str(warning))):
+        app.warn_of_leaks(checked, planned)
     shown, id_ = _SHOWN.setdefault(call.session, {}), secrets.token_hex(8)
-    shown[id_] = (wallet.script, app.contract, name, arguments), found.quoted
+    made_for = wallet.script, app.contract, name, arguments
+    shown[id_] = _Shown(made_for, found.quoted, tuple(warned), given.fee_rate)
     if len(shown) > PREVIEWS:
         del shown[next(iter(shown))]
     return Preview(
@@ -176,7 +198,7 @@ async def preview(call: Call, given: Trial) -> Preview:
         plain(found.returned),
         plain(found.wrote),
         events_of(found),
-        [str(each.message) for each in caught if issubclass(each.category, UserWarning)],
+        warned,
         _in_words(given.wallet, before, found),
     )
 
@@ -203,25 +225,40 @@ async def use(call: Call, given: Use) -> Receipt:
     """Carry out an action of an app."""
     wallet = own_wallet(call.session, given.wallet)
     app, name, arguments = await _wanted(call, given)
-    quoted = None
+    seen, warned = _Shown(), list[str]()
     if given.preview is not None:
-        made_for, quoted = _SHOWN.get(call.session, {}).get(given.preview, (None, None))
-        is_repeat = made_for is None and has_paid(call.session, wallet.script, call.once)
-        if made_for != (wallet.script, app.contract, name, arguments) and not is_repeat:
+        seen = _SHOWN.get(call.session, {}).get(given.preview, seen)
+        is_repeat = seen.call is None and has_paid(call.session, wallet.script, call.once)
+        if seen.call != (wallet.script, app.contract, name, arguments) and not is_repeat:
             raise InvalidInput(
                 "this preview has expired, or was made for another call", hint="make a new preview"
             )
-    # not `wallet.use`: an app's parameter may have the same name as an option of the wallet
-    sent = await app.use(
-        wallet,
-        name,
-        app.reader.read(app.description.method(name), (), arguments),
-        fee_limit=None,
-        slippage=given.slippage,
-        quoted=quoted,
-        once=call.once,
-    )
-    return await receipt_of(wallet, sent)
+
+    def check(warning: Warning) -> None:
+        # A warning in the answer would come too late, so the client must have accepted it before.
+        if not given.accept_warnings and str(warning) not in seen.warnings:
+            raise WarningNotAccepted(
+                str(warning),
+                hint='nothing was sent. To send it anyway, add "accept_warnings": true, or give '
+                "the id of a new preview that shows this warning",
+            )
+        warned.append(str(warning))
+
+    with handled_by(check):
+        # not `wallet.use`: an app's parameter may have the same name as an option of the wallet
+        sent = await app.use(
+            wallet,
+            name,
+            app.reader.read(app.description.method(name), (), arguments),
+            fee_limit=None,
+            slippage=given.slippage,
+            quoted=seen.quoted,
+            once=call.once,
+            fee_rate=seen.fee_rate if given.fee_rate is None else given.fee_rate,
+        )
+    answer = await receipt_of(wallet, sent)
+    answer.warnings += warned
+    return answer
 
 
 async def place(call: Call, given: Escrow) -> Receipt:

@@ -17,6 +17,7 @@ from grail.errors import InvalidInput
 from grail.page.api.values import (
     Amount,
     Input,
+    Paying,
     Receipt,
     TokenName,
     WalletName,
@@ -42,7 +43,7 @@ class Wish(Input):
     pool: Annotated[str, Meta(description="The pool to use. By default, the best route.")] = ""
 
 
-class Swap(Input):
+class Swap(Paying):
     """A swap through `pools`, in order. Take `pools` and `least` from a quote.
 
     It is refused if it would get less than `least`; by default, half a percent below a new quote.
@@ -116,5 +117,7 @@ async def swap(call: Call, given: Swap) -> Receipt:
     wallet, units = own_wallet(call.session, given.wallet), number(given.amount, "amount")
     least = None if given.least is None else number(given.least, "least")
     route = [contract_of(call.session, each) for each in given.pools]
-    sent = await wallet.swap(route, given.give, units, least=least, once=call.once)
+    sent = await wallet.swap(
+        route, given.give, units, least=least, fee_rate=given.fee_rate, once=call.once
+    )
     return await receipt_of(wallet, sent)

@@ -14,6 +14,7 @@ from grail.page.api.values import (
     Amount,
     Input,
     Payee,
+    Paying,
     Receipt,
     TokenName,
     WalletName,
@@ -34,7 +35,9 @@ class Blocking(Protocol):
     def wallet(self, name: str) -> Any:
         """Open or create a wallet."""
 
-    def faucet(self, to: str, sats: int, *, once: str | None = None) -> receipt.Receipt:
+    def faucet(
+        self, to: str, sats: int, *, fee_rate: int | None = None, once: str | None = None
+    ) -> receipt.Receipt:
         """Pay play money."""
 
     def mine(self, blocks: int = 1) -> int:
@@ -77,14 +80,14 @@ class NewWallet(Input):
     name: str
 
 
-class FromFaucet(Input):
+class FromFaucet(Paying):
     """Play money for a wallet or an address."""
 
     to: Payee
     sats: Amount
 
 
-class Payment(Input):
+class Payment(Paying):
     """A payment of sats, or of units of a `token`."""
 
     wallet: WalletName
@@ -93,21 +96,21 @@ class Payment(Input):
     token: TokenName | None = None
 
 
-class NewDeposit(Input):
+class NewDeposit(Paying):
     """Sats that are to become zkBTC."""
 
     wallet: WalletName
     sats: Amount
 
 
-class OfDeposit(Input):
+class OfDeposit(Paying):
     """One of a wallet's deposits, by its outpoint (TXID:VOUT)."""
 
     wallet: WalletName
     deposit: str
 
 
-class PegOut(Input):
+class PegOut(Paying):
     """zkBTC to burn. The sats go to `to`, or by default to the wallet."""
 
     wallet: WalletName
@@ -155,7 +158,9 @@ def create_wallet(call: Call, given: NewWallet) -> Wallet:
 
 def faucet(call: Call, given: FromFaucet) -> Receipt:
     """Get play money, and mine a block that confirms it."""
-    sent = cast(Blocking, call.network).faucet(given.to, number(given.sats, "sats"), once=call.once)
+    sent = cast(Blocking, call.network).faucet(
+        given.to, number(given.sats, "sats"), fee_rate=given.fee_rate, once=call.once
+    )
     payer = AsyncWallet(call.session, call.session.faucet(), shown=False)
     return call.network.portal.call(receipt_of, payer, sent)
 
@@ -164,16 +169,18 @@ async def pay(call: Call, given: Payment) -> Receipt:
     """Pay sats or tokens."""
     wallet, units = own_wallet(call.session, given.wallet), number(given.amount, "amount")
     if given.token is None:
-        sent = await wallet.pay(units, given.to, once=call.once)
+        sent = await wallet.pay(units, given.to, fee_rate=given.fee_rate, once=call.once)
     else:
-        sent = await wallet.transfer(given.token, units, given.to, once=call.once)
+        sent = await wallet.transfer(
+            given.token, units, given.to, fee_rate=given.fee_rate, once=call.once
+        )
     return await receipt_of(wallet, sent)
 
 
 async def deposit(call: Call, given: NewDeposit) -> Receipt:
     """Pay a deposit: the first step of a peg-in. Its outpoint is TXID:0."""
     wallet = own_wallet(call.session, given.wallet)
-    made = await wallet.deposit(number(given.sats, "sats"), once=call.once)
+    made = await wallet.deposit(number(given.sats, "sats"), fee_rate=given.fee_rate, once=call.once)
     session = wallet.session
     tx = await session.known(made.txid)
     _, fee = await size_and_fees(session.ledger, [tx.txid])
@@ -187,7 +194,7 @@ async def peg_in(call: Call, given: OfDeposit) -> Receipt:
     wallet = own_wallet(call.session, given.wallet)
     found = await _deposit(wallet, given.deposit, call.once)
     if isinstance(found, PendingDeposit):
-        found = await wallet.peg_in(found, once=call.once)
+        found = await wallet.peg_in(found, fee_rate=given.fee_rate, once=call.once)
     return await receipt_of(wallet, found)
 
 
@@ -196,7 +203,7 @@ async def recover(call: Call, given: OfDeposit) -> Receipt:
     wallet = own_wallet(call.session, given.wallet)
     found = await _deposit(wallet, given.deposit, call.once)
     if isinstance(found, PendingDeposit):
-        found = await wallet.recover(found, once=call.once)
+        found = await wallet.recover(found, fee_rate=given.fee_rate, once=call.once)
     return await receipt_of(wallet, found)
 
 
@@ -219,5 +226,7 @@ async def _deposit(
 async def peg_out(call: Call, given: PegOut) -> Receipt:
     """Burn zkBTC, and get as many sats from the vault, less the fee."""
     wallet = own_wallet(call.session, given.wallet)
-    sent = await wallet.peg_out(number(given.sats, "sats"), given.to, once=call.once)
+    sent = await wallet.peg_out(
+        number(given.sats, "sats"), given.to, fee_rate=given.fee_rate, once=call.once
+    )
     return await receipt_of(wallet, sent)
