@@ -23,7 +23,7 @@ from grail.calls.sync_calls import SyncWrapper, blocking
 from grail.crypto.schnorr import KeyPair
 from grail.display import Cell, Renderable
 from grail.display.user_input import as_given
-from grail.errors import DecodeError, InvalidInput, QuorumNotReached
+from grail.errors import DecodeError, InvalidInput, QuorumNotReached, WrongArguments
 from grail.payments.session import Session
 from grail.payments.signing import in_names
 from grail.protocol.attestation.verifier import Policy
@@ -152,6 +152,7 @@ class AsyncKeystore:
     async def create(self, name: str, value: bytes, *readers: Reader) -> Kept:
         """As `put`, but always makes a new entry with a new id, even if the name is taken."""
         _check(name, value)
+        _check_kinds(readers)
         policies = [each for each in readers if isinstance(each, Policy)]
         holders: list[Any] = [each for each in readers if not isinstance(each, Policy)]
         if len(policies) > 1 or len(holders) > 1:
@@ -194,6 +195,7 @@ class AsyncKeystore:
         self, name: str, owner: XOnlyKey | None, credentials: Sequence[Any]
     ) -> tuple[Entry, Contents, bytes | None]:
         """Open an entry; returns the entry, its contents, and the secret of the passkey (`prf`)."""
+        _check_kinds(credentials)
         network, group = self._session.network.id, await self._group_key()
         with self._asking() as asking:
             opening = await Opening.begin(asking, group)
@@ -299,6 +301,18 @@ def _check(name: str, value: bytes) -> None:
             f"keystore: got a value of {len(value):,} bytes, expected at most {MAX_VALUE:,}",
             hint="encrypt the value, store it elsewhere, and put only its key in the keystore",
         )
+
+
+def _check_kinds(given: Sequence[object]) -> None:
+    """Raise `WrongArguments` for what is no reader. It may be a password, so it is not shown."""
+    for each in given:
+        is_device = any(hasattr(each, method) for method in ("create", "answer", "document"))
+        if not is_device and not isinstance(each, Policy):
+            raise WrongArguments(
+                f"got a {type(each).__name__}, expected a passkey's device, such as a USB key",
+                hint="the keystore takes no password. Leave the argument out, and the browser asks "
+                "for a passkey. To back up a wallet without one, write down wallet.words()",
+            )
 
 
 async def _shown(

@@ -16,6 +16,7 @@ from grail.connection import connection
 from grail.connection.connection import Connection, Wallet
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments import coin_selection
+from grail.storage.store import DiskStore
 from grail_devnet.security_key import SecurityKey
 
 pytestmark = pytest.mark.devnet
@@ -136,12 +137,43 @@ def test_an_address_of_another_network_says_of_which(quick: Connection) -> None:
         assert name in caught.value.hint
 
 
-def test_issuing_a_name_again_says_what_it_is(life: Life) -> None:
+def test_taking_the_name_of_another_kind_says_what_it_is(life: Life) -> None:
     life.alice.issue(1_000, "GOLD")
     with pytest.raises(InvalidInput, match=r"GOLD is a token here already.* holds 1,000 GOLD"):
-        life.alice.issue(1_000, "gold")
-    with pytest.raises(InvalidInput, match="GOLD is a token here already"):
-        life.alice.create_pool("zkBTC", 1_000, "GOLD", 100, name="GOLD")
+        life.alice.create_pool("zkBTC", 1_000, "GOLD", 100, name="gold")
+    with pytest.raises(InvalidInput, match="zkBTC is a token here already"):
+        life.alice.issue(1_000, "zkBTC")
+
+
+def test_a_cell_that_issues_a_token_and_opens_a_pool_runs_again(
+    quick: Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def cell(**once):
+        token = alice.issue(10**6, "AGAIN", **once).token
+        quick.mine()
+        return token, alice.create_pool("OTHER", 10**5, token, 10**5, name="BOTH").pool
+
+    with quick.undo():
+        alice = quick.wallet("alice")
+        alice.issue(10**6, "OTHER")
+        old, new = cell(once="first"), cell()
+        assert (quick.token("AGAIN.1"), quick.contract("BOTH.1")) == old
+        assert alice.issue(10**6, "AGAIN", once="first").token == old[0]
+        with pytest.raises(InvalidInput):
+            alice.issue(10**6, "AGAIN", fee_limit=1)
+        assert (quick.token("AGAIN"), quick.contract("BOTH")) == new != old
+        monkeypatch.setattr("grail.client.wallet.MemoryStore", DiskStore)  # as on a devnet
+        with pytest.raises(InvalidInput, match="AGAIN is a token here already"):
+            alice.issue(1_000, "again")
+
+
+def test_a_second_name_ends_with_the_undo_around_it(quick: Connection) -> None:
+    alice, bob = quick.wallet("alice"), quick.wallet("bob")
+    with quick.undo():
+        quick.restore("copy", alice.words()).deposit(50_000)
+    assert not [name for name in quick.labels.owners.values() if "copy" in name]
+    with quick.undo():
+        assert alice.pay(5_000, bob).flow.owners == ("alice",)
 
 
 def test_a_copy_of_a_key_is_no_wallet_and_stops_none(net: Connection) -> None:

@@ -11,7 +11,7 @@ import pytest
 import grail
 from grail.crypto.frost import Share
 from grail.display import notebook
-from grail.errors import InvalidInput, QuorumNotReached, Unavailable
+from grail.errors import InvalidInput, QuorumNotReached, Unavailable, WrongArguments
 from grail.protocol.attestation.chain import Root
 from grail.protocol.attestation.verifier import Measurement, Policy
 from grail.protocol.keystore.authenticator import Answered
@@ -226,3 +226,15 @@ def test_restoring_over_a_damaged_file_is_refused_though_its_wallet_is_open(
         with pytest.raises(InvalidInput, match="the file is damaged") as refused:
             net.restore("alice", **how)
         assert "choose another name" in refused.value.hint
+
+
+def test_a_password_in_place_of_a_passkey_is_refused_and_not_shown(net: LocalConnection) -> None:
+    for call in (
+        net.wallet("alice").backup,
+        lambda given: net.restore("bob", passkey=given),
+        lambda given: net.keystore.put("key", b"value", given),
+        lambda given: net.keystore.get("key", given),
+    ):
+        with pytest.raises(WrongArguments) as caught:
+            call("hunter2")
+        assert "hunter2" not in f"{caught.value} {caught.value.hint}"
