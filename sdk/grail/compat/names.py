@@ -128,7 +128,7 @@ NAMES: dict[str, str | tuple[str, str]] = {
     "grail.connection.rosters:left_behind": ("grail.compat.wallets:left_behind", "net.books"),
     "grail.connection.rosters:move_all": ("grail.compat.wallets:move_all", "net.books"),
     "grail.client.founding:FEE_RATE": "grail.wallet.fee_rates:FEE_RATE",
-    "grail.connection.connection:HIDDEN": "grail.connection.wallet:HIDDEN",
+    "grail.connection.connection:HIDDEN": "grail.connection.blocking_wallet:HIDDEN",
     "grail.connection.session:Apps": (
         "grail.compat.wallets:FirstApps",
         "grail.apps.shipped.shipped",
