@@ -31,7 +31,7 @@ def test_pages_of_the_repository_are_there(site: Path) -> None:
     for page in ("README", "docs/quickstart", "docs/protocol", "docs/decisions/README"):
         assert (site / f"{page}.html").is_file(), page
     reference = (site / "docs" / "reference" / "connection.html").read_text()
-    assert "grail.connection.connection.Wallet.peg_in" in reference
+    assert "grail.connection.blocking_wallet.Wallet.peg_in" in reference
 
 
 def test_the_site_shows_what_the_notebook_gave(site: Path) -> None:
