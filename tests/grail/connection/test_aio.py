@@ -13,7 +13,7 @@ from map_apps import PrivatePool
 import grail
 from grail.calls import open_payments
 from grail.calls.user_warnings import PrivacyWarning
-from grail.connection.aio import IMMEDIATE, READS, aio
+from grail.connection.aio import IMMEDIATE, READS
 from grail.errors import InsufficientFunds, WrongArguments
 from grail.payments import steps
 
@@ -44,7 +44,7 @@ def run(started):
     """Runs `main(net, alice, bob)` in an event loop, and undoes it."""
 
     async def undone(main):
-        net = aio(started)
+        net = grail.aio(started)
         async with net.undo():
             await main(net, await net.wallet("alice"), await net.wallet("bob"))
 
@@ -144,7 +144,7 @@ def test_the_listed_names_exist(started):
     kinds = type(started), grail.Wallet, DeployedApp, Together
     assert {name for kind in kinds for name in dir(kind)} >= READS | IMMEDIATE
     with pytest.raises(WrongArguments):
-        aio("alice")
+        grail.aio("alice")
 
 
 def test_with_automine_a_receipt_is_in_a_block_at_once(started):
