@@ -29,7 +29,7 @@ from grail.client.rosters import RosterChanged
 from grail.contract.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
 from grail.display.progress import showing
-from grail.display.user_input import whole
+from grail.display.user_input import limit, whole
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.node import Node, NodeSync
 from grail.node.own_node import is_on_own_node
@@ -368,12 +368,19 @@ class Devnet(Renderable):
         """
         return self.backend.logs(name, lines)
 
-    def faucet(self, address: str, sats: int, *, confirm: bool = True) -> Tx:
+    def faucet(
+        self, address: str, sats: int, *, confirm: bool = True, fee_rate: int | None = None
+    ) -> Tx:
         """Pay sats to an address. With `confirm`, the payment is in a block when this returns.
 
         Raises `InvalidInput` for an address of another chain, or an amount below the dust limit.
         """
-        return self._portal.call(self._faucet().pay, [(address, whole(sats))], confirm=confirm)
+        return self._portal.call(
+            self._faucet().pay,
+            [(address, whole(sats))],
+            confirm=confirm,
+            fee_rate=limit(fee_rate, "sat/vB"),
+        )
 
     def mine(self, blocks: int = 1) -> list[BlockHash]:
         """Mine blocks. Raises `InvalidInput`."""

@@ -263,7 +263,7 @@ def _too_early(missing: Missing | None) -> Unavailable:
     return Unavailable(f"nothing was published: {missing}", hint=hint or "grail operator status")
 
 
-async def publish(folder: Folder) -> Txid:
+async def publish(folder: Folder, fee_rate: int | None = None) -> Txid:
     """Send the deploy, or the roster that a quorum has agreed to. Raises `GrailError`."""
     _check_running(folder)  # otherwise the board may name keys that are lost by now
     board = Board.load(folder)
@@ -276,7 +276,9 @@ async def publish(folder: Folder) -> Txid:
             raise _too_early(first_roster.missing(policy, board.statements, owners))
         apps = shipped().with_bundles(charter.bundles, HashedFiles(folder / "files").get)
         async with folder.node() as node:
-            deployed = await publish_deploy(node, policy, apps.zkbtc, state.roster, account)
+            deployed = await publish_deploy(
+                node, policy, apps.zkbtc, state.roster, account, fee_rate=fee_rate
+            )
         return deployed.tx.txid
     if (proposal := board.pending) is None:
         raise InvalidInput(
@@ -297,7 +299,8 @@ async def publish(folder: Folder) -> Txid:
     try:
         if session.ledger.record.rosters[-1].epoch > proposal.last.epoch:
             raise InvalidInput("the next roster is published already", hint="grail operator status")
-        return (await publish_roster(session, account, proposal.proposed.roster, give_up=True)).txid
+        roster = proposal.proposed.roster
+        sent = await publish_roster(session, account, roster, give_up=True, fee_rate=fee_rate)
     except Refused as exc:
         exc.hint = "see what is missing with `grail operator status`, and publish again"
         raise
@@ -306,3 +309,4 @@ async def publish(folder: Folder) -> Txid:
         raise
     finally:
         await session.close()
+    return sent.txid

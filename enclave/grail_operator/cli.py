@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 
 import typer
 
-from grail.commands.shared_options import example, show
+from grail.commands.shared_options import FeeRate, example, show
 from grail.commands.terminal import ASKING, READING, Json, emit, note
 from grail.commands.verb_groups import grouped
 from grail.errors import InvalidInput, Unavailable
@@ -234,12 +234,12 @@ def run(
 
 
 @verbs.command(epilog=example("operator publish", ASKING))
-def publish(*, home: Home = None, as_json: Json = False) -> None:
+def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = False) -> None:
     """Put the first roster on the chain, or the next one. Your operator's wallet pays the fee."""
     from grail_operator import changes
 
     folder = _folder(home)
-    txid, k = _done(changes.publish(folder)), folder.accepted().policy.network.k
+    txid, k = _done(changes.publish(folder, fee_rate)), folder.accepted().policy.network.k
     text = f"published in transaction {txid}\nThe roster is in charge after {k} blocks."
     emit({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
 
@@ -377,12 +377,13 @@ def withdraw(
         bool,
         typer.Option("--abandon", help="Spend the charter's coin too: it can never be deployed."),
     ] = False,
+    fee_rate: FeeRate = None,
     home: Home = None,
     as_json: Json = False,
 ) -> None:
     """Pay the confirmed sats in your operator's wallet to an address."""
     from grail_operator import wallet
 
-    paid = _done(wallet.withdraw(_folder(home), to, abandon=abandon))
+    paid = _done(wallet.withdraw(_folder(home), to, abandon=abandon, fee_rate=fee_rate))
     text = f"paid {paid.sats:,} sats in transaction {paid.txid}, for a fee of {paid.fee:,} sats"
     emit({"txid": str(paid.txid), "sats": paid.sats, "fee": paid.fee}, as_json=as_json, text=text)

@@ -19,9 +19,10 @@ from grail.storage.network_file import FILE as FILE_NAME
 from grail.storage.private_files import private_folder
 from grail.storage.store import WALLETS, DiskStore
 from grail.types import OutPoint, Sats, Txid, TxOut
+from grail.wallet import fee_rates
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
-from grail_devnet.bootstrap.faucet import FEE_RATE, GRAIL_COIN, Faucet
+from grail_devnet.bootstrap.faucet import GRAIL_COIN, Faucet
 from grail_operator.folder import Folder
 
 FILE: Final = f"{WALLETS}/operator.json"
@@ -100,7 +101,9 @@ async def grail_coin(node: Node, account: Account) -> OutPoint:
     )
 
 
-async def withdraw(folder: Folder, to: str, *, abandon: bool = False) -> Paid:
+async def withdraw(
+    folder: Folder, to: str, *, abandon: bool = False, fee_rate: int | None = None
+) -> Paid:
     """Pay the wallet's sats to an address. `abandon` also spends the coin that the charter names.
 
     Raises `InvalidInput`, `InsufficientFunds`, `NodeUnfit` or `Unavailable`.
@@ -109,10 +112,12 @@ async def withdraw(folder: Folder, to: str, *, abandon: bool = False) -> Paid:
     kept = None if charter is None or abandon else charter.policy.network.grail_outpoint
     async with folder.node() as node:
         chain = (await examine(node, calls=("scantxoutset",))).chain
-        return await pay_all(node, account_of(folder, chain), to, kept)
+        return await pay_all(node, account_of(folder, chain), to, kept, fee_rate)
 
 
-async def pay_all(node: Node, account: Account, to: str, kept: OutPoint | None) -> Paid:
+async def pay_all(
+    node: Node, account: Account, to: str, kept: OutPoint | None, fee_rate: int | None = None
+) -> Paid:
     """Pay all plain coins but `kept` to an address. Raises `InvalidInput`, `InsufficientFunds`."""
     if user_input.link_sats(to) is not None:
         raise InvalidInput("got a link with an amount", hint="give the address: it gets all sats")
@@ -130,7 +135,7 @@ async def pay_all(node: Node, account: Account, to: str, kept: OutPoint | None) 
     def signed(sats: int) -> Tx:
         return account.sign_all(Tx(2, inputs, (TxOut(Sats(sats), script),)), held)
 
-    rate = max(FEE_RATE, -(-(await node.getmempoolinfo()).least // 1_000))
+    rate = await fee_rates.rate_at(node, fee_rate)
     fee = rate * signed(total).vsize if coins else 0
     if total - fee < dust_limit(script):
         raise InsufficientFunds(

@@ -117,7 +117,7 @@ async def publish_deploy(
             ) from None
 
     try:
-        draft = drafted(await fee_rates.usual_at(node) if fee_rate is None else fee_rate)
+        draft = drafted(await fee_rates.rate_at(node, fee_rate))
     except InsufficientFunds:
         if fee_rate is not None:
             raise

@@ -35,6 +35,7 @@ class Merging:
     token: App | None = None
     fee_limit: int | None = None
     once: str | None = None
+    fee_rate: int | None = None
 
     async def run(self) -> Receipts:
         """Merge the coins, in as few transactions as possible.
@@ -52,6 +53,7 @@ class Merging:
             self.wallet.account.script,
             Coins.OLD if self.token is None else Coins.USABLE,
         )
+        purse = self.wallet.session.at_rate(purse, self.fee_rate)
         coins, for_fees = self._worth_merging(purse), Shortlist()
         if self.token is not None:
             for_fees.fill(purse.coins)
@@ -141,7 +143,7 @@ class Merging:
             coins=Coins.PRESELECTED if self.token is None else Coins.USABLE,
         )
         wallet = with_shortlist(self.wallet, for_fees)
-        receipt = await send(wallet, operation, once=self._key(number))
+        receipt = await send(wallet, operation, once=self._key(number), fee_rate=self.fee_rate)
         if not receipt.earlier:
             self.wallet.session.outbox.locks.shrink(batch[0].outpoint)
         return receipt

@@ -130,6 +130,7 @@ if TYPE_CHECKING:
             /,
             *,
             name: str | None = None,
+            fee_rate: int | None = None,
             fee_limit: int | None = None,
             once: str | None = None,
             keys: str | PathLike[str] | None = None,
@@ -141,6 +142,8 @@ if TYPE_CHECKING:
         def __call__(self, app: type[A], /, *, name: str | None, **more: object) -> A: ...
         @overload
         def __call__(self, app: type[A], /, *, fee_limit: int | None, **more: object) -> A: ...
+        @overload
+        def __call__(self, app: type[A], /, *, fee_rate: int | None, **more: object) -> A: ...
         @overload
         def __call__(self, app: type[A], /, *, once: str | None, **more: object) -> A: ...
         @overload
@@ -171,6 +174,7 @@ if TYPE_CHECKING:
             action: ActionCall | Preview,
             /,
             *,
+            fee_rate: int | None = None,
             fee_limit: int | None = None,
             slippage: int = ...,
             once: str | None = None,
@@ -185,6 +189,10 @@ if TYPE_CHECKING:
         @overload
         def __call__(
             self, action: Given, *given: object, fee_limit: int | None, **named: object
+        ) -> AppReceipt: ...
+        @overload
+        def __call__(
+            self, action: Given, *given: object, fee_rate: int | None, **named: object
         ) -> AppReceipt: ...
         @overload
         def __call__(

@@ -119,6 +119,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         app: type[PooledApp] | PooledApp,
         *,
         name: str | None = None,
+        fee_rate: int | None = None,
         fee_limit: int | None = None,
         once: str | None = None,
         **parameters: object,
@@ -145,6 +146,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
             app,
             parameters,
             name=name,
+            fee_rate=fee_rate,
             fee_limit=fee_limit,
             once=once,
         )

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from grail.errors import DecodeError, NodeError, NodeUnfit
+from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit
 from grail.node.node import Node
 from grail.node.rpc_answer import Fields
 
 FEE_RATE = 2
 """The fee rate in sat/vB if the node has no estimate. It is enough while blocks have room."""
+
+MOST = 1_000
+"""The highest rate in sat/vB for a payer without a session, whose network would set the limit."""
 
 TARGET = 6
 """Number of blocks within which a transaction should confirm: the default of Core's wallet."""
@@ -44,6 +47,25 @@ async def estimate(node: Node) -> int | None:
     return found if found > 0 else None
 
 
-async def usual_at(node: Node) -> int:
-    """Ask a node, and return the sat/vB to pay."""
-    return usual((await node.getmempoolinfo()).least, await estimate(node))
+def check(asked: int, least: int, most: int, default: int) -> None:
+    """Raise `InvalidInput` unless the rate that a user has asked for is within these limits."""
+    if not least <= asked <= most:
+        raise InvalidInput(
+            f"fee rate of {asked:,} sat/vB, expected {least:,} (the least that is accepted now) to "
+            f"{most:,}",
+            hint=f"the rate is for each byte. Leave out fee_rate= or --fee-rate to pay the usual "
+            f"{default:,} sat/vB",
+        )
+
+
+async def rate_at(node: Node, asked: int | None = None) -> int:
+    """Return the sat/vB to pay at a node: the user's rate, or the usual one.
+
+    This is for a payer without a session. Raises `InvalidInput` for a rate outside the limits.
+    """
+    minimum = (await node.getmempoolinfo()).least
+    default = min(usual(minimum, await estimate(node)), MOST)
+    if asked is None:
+        return default
+    check(asked, lowest(minimum), MOST, default)
+    return asked

@@ -7,6 +7,8 @@ from decimal import Decimal
 
 import pytest
 
+import grail
+from grail.apps.batch.rules import Exchange
 from grail.errors import InvalidInput
 from grail.payments.ancestor_fees import size_and_fees
 
@@ -22,6 +24,7 @@ def rate_of(net, txid):
 def test_each_call_pays_its_fee_rate(net, alice, bob):
     deposit = alice.deposit(100_000)
     net.mine(net.session.network.k)
+    market = Exchange(asset_a="NEW", asset_b="TOK", fee=30, a=10**5, b=10**5)
     calls = {
         "pay": lambda **o: alice.pay(50_000, bob, **o),
         "faucet": lambda **o: net.faucet(bob, 50_000, **o),
@@ -34,6 +37,17 @@ def test_each_call_pays_its_fee_rate(net, alice, bob):
         "swap": lambda **o: alice.swap("P", "NEW", 1_000, **o),
         "add_liquidity": lambda **o: alice.add_liquidity("P", 1_000, 1_000, **o),
         "remove_liquidity": lambda **o: alice.remove_liquidity("P", 500, **o),
+        "merge": lambda **o: alice.merge(**o)[0],
+        "deploy": lambda **o: (alice.deploy(market, name="X", **o), net.receipts[-1])[1],
+        "use": lambda **o: alice.use(net.app("X").swap, 1_000, True, **o),
+        "a preview": lambda **o: alice.use(
+            net.app("X").preview(alice, net.app("X").swap, 900, True, **o)
+        ),
+        "place": lambda **o: alice.place(net.app("X"), {"NEW": 900}, least=700, delay=144, **o),
+        "take_back": lambda **o: (
+            net.mine(144),
+            alice.take_back(net.app("X"), net.app("X").positions[0], **o),
+        )[1],
     }
     paid = {}
     for name, call in calls.items():
@@ -77,3 +91,43 @@ def test_the_default_is_the_estimate_of_the_users_node(net, alice, bob, monkeypa
     monkeypatch.setattr(net.session, "_estimate", net.session._estimate)
     assert rate_of(net, alice.pay(50_001, bob).txid) == 13
     assert asked == [(6,)], "once for each block"
+
+
+class Market(grail.PooledApp):
+    goods: grail.Token
+    fee_rate: grail.U64
+
+    class Bid(grail.Escrow):
+        fee_rate: grail.U64
+
+    @grail.action
+    def set(self, tx, fee_rate: grail.U64):
+        tx.require(fee_rate < 100)
+        self.fee_rate = fee_rate
+
+    @grail.action
+    def cancel(self, tx, bid: Bid):
+        tx.require(bid.belongs_to(tx.sender))
+
+
+class Fixed(grail.PooledApp):
+    fee_rate: grail.U64 = 30
+
+    @grail.action
+    def lower(self, tx):
+        tx.require(self.fee_rate > 1)
+        self.fee_rate -= 1
+
+
+def test_an_apps_own_fee_rate_wins(net, alice):
+    app = alice.deploy(Market, goods="TOK", fee_rate=30)
+    net.mine()
+    assert (app.state.fee_rate, rate_of(net, net.receipts[-1].txid)) == (30, 2)
+    assert app.preview(alice, app.set, fee_rate=35).state.fee_rate == 35
+    assert (rate_of(net, alice.use(app.set, fee_rate=40).txid), app.state.fee_rate) == (2, 40)
+    net.mine()
+    assert (rate_of(net, alice.use(app.set(50), fee_rate=5).txid), app.state.fee_rate) == (5, 50)
+    assert rate_of(net, alice.place(app, {"TOK": 5}, fee_rate=60).txid) == 2
+    assert app.positions[0].fee_rate == 60
+    with pytest.raises(InvalidInput):  # it must not become the miners' rate without a word
+        alice.deploy(Fixed, fee_rate=50)

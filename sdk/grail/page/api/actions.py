@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from grail.calls.user_warnings import handled_by
 from grail.client import async_app
 from grail.client.app_coins import CoinView
+from grail.client.app_escrows import with_fee_rate
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.trade_limits import Quoted
 from grail.contract.call import DEPLOY
@@ -98,7 +99,7 @@ class Preview(Struct):
     rows: Rows
 
 
-class Escrow(Input):
+class Escrow(Paying):
     """Units of a token to leave for an app, such as an order, and the escrow's fields."""
 
     wallet: WalletName
@@ -107,7 +108,7 @@ class Escrow(Input):
     fields: dict[str, Amount] = {}  # noqa: RUF012 -- msgspec copies it
 
 
-class OfEscrow(Input):
+class OfEscrow(Paying):
     """One of the wallet's escrows, by its outpoint."""
 
     wallet: WalletName
@@ -270,6 +271,7 @@ async def place(call: Call, given: Escrow) -> Receipt:
         raise InvalidInput(f"{escrow.name} has other fields", hint=f"give {', '.join(known)}")
     numbers: dict[str, Any] = {name: number(given.fields[name], name) for name in known}
     holding = {given.token: number(given.amount, "amount")}
+    numbers = with_fee_rate(app, numbers, given.fee_rate)
     sent = await wallet.place(app, holding, once=call.once, **numbers)  # type: ignore[arg-type]
     return await receipt_of(wallet, sent)
 
@@ -280,7 +282,8 @@ async def take_back(call: Call, given: OfEscrow) -> Receipt:
     at = outpoint(given.escrow)
     for each in await app.positions():
         if each.handle == at:
-            return await receipt_of(wallet, await wallet.take_back(app, each, once=call.once))
+            sent = await wallet.take_back(app, each, fee_rate=given.fee_rate, once=call.once)
+            return await receipt_of(wallet, sent)
     if earlier := await spent_under_key(wallet, at, call.once):
         return await receipt_of(wallet, earlier)
     raise NotFound(f"{app.name} has no open escrow {at}", hint="choose one of the app's coins")
