@@ -4,19 +4,33 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from grail.commands.app_arguments import read
+from grail.commands.app_arguments import read, value
 from grail.commands.class_file import loaded, prints_apart
 from grail.commands.map_arguments import entries, read_with_notes
-from grail.commands.shared_options import Network, Once, Result, WalletName, example, opened, show
+from grail.commands.shared_options import (
+    FeeRate,
+    Network,
+    Once,
+    Result,
+    WalletName,
+    amounts,
+    example,
+    opened,
+    show,
+)
 from grail.commands.terminal import READING, Json, emit
 from grail.commands.together import add_steps, read_limits
 from grail.commands.wallet import FeeLimit, Patience
-from grail.display.user_input import SLIPPAGE
+from grail.display.user_input import SLIPPAGE, outpoint
 from grail.errors import InvalidInput
+from grail.types import OutPoint
+
+if TYPE_CHECKING:
+    from grail.client.app_coins import CoinView
 
 AppName = Annotated[
     str, typer.Argument(metavar="APP", help="The app's name on this machine, or identity/vk.")
@@ -32,9 +46,9 @@ Given = Annotated[
     typer.Argument(
         metavar="[VALUE|NAME=VALUE]...",
         help="The app's arguments: numbers, texts, yes or no, names of tokens and wallets, serial "
-        "numbers of coins (1,2), notes of wallets (alice:0), or @FILE: JSON such as a signed "
-        "price, and JSON or CSV for a map. Give a negative number, and a text with an equals sign, "
-        "by name: tick=-60.",
+        "numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes of wallets (alice:0), or "
+        "@FILE: JSON such as a signed price, and JSON or CSV for a map. Give a negative number, "
+        "and a text with an equals sign, by name: tick=-60.",
     ),
 ]
 
@@ -66,6 +80,7 @@ def deploy(
         ),
     ] = None,
     keys: Keys = None,
+    fee_rate: FeeRate = None,
     fee_limit: FeeLimit = None,
     once: Once = None,
     network: Network = None,
@@ -83,10 +98,15 @@ def deploy(
         for shape in describe(found).maps:
             if shape.name in named:
                 named[shape.name] = entries(shape, str(named[shape.name]))
+        if fee_rate and "fee_rate" in describe(found).method(DEPLOY).parameters.keys() - named:
+            raise InvalidInput(
+                "the app's parameter fee_rate is missing: --fee-rate is for the miners",
+                hint="add fee_rate=VALUE",
+            )
         app: Any = found
         options = {} if keys is None else {"keys": keys}
         deployed = net.existing(wallet).deploy(
-            app(**named), name=name, fee_limit=fee_limit, once=once, **options
+            app(**named), name=name, fee_rate=fee_rate, fee_limit=fee_limit, once=once, **options
         )
         said = {"app": deployed.name, "contract": str(deployed.contract)}
     emit(said, as_json=as_json, text=f"{said['app']}: {said['contract']}")
@@ -110,6 +130,7 @@ def use(
             "percent.",
         ),
     ] = SLIPPAGE,
+    fee_rate: FeeRate = None,
     fee_limit: FeeLimit = None,
     once: Once = None,
     network: Network = None,
@@ -123,10 +144,12 @@ def use(
         call = asked(*values, **named)
         wanted: Any = call
         if preview:
-            wanted = seen = found.preview(user, call)
+            wanted = seen = found.preview(user, call, fee_rate=fee_rate)
             if not _confirmed(seen, as_json=as_json):
                 return
-        receipt = user.use(wanted, fee_limit=fee_limit, slippage=slippage, once=once)
+        receipt = user.use(
+            wanted, fee_rate=fee_rate, fee_limit=fee_limit, slippage=slippage, once=once
+        )
     show(receipt, as_json=as_json)
 
 
@@ -191,20 +214,136 @@ def together(
     show(receipt, as_json=as_json)
 
 
+@verbs.command(epilog=example("app place MARKET USD:10000 sats:1500 least=9500 -w bob", READING))
+def place(
+    which: AppName,
+    given: Annotated[
+        list[str],
+        typer.Argument(
+            metavar="TOKEN:UNITS... NAME=VALUE...",
+            help="What the order holds, such as USD:10000 and sats:1500, and its fields.",
+        ),
+    ],
+    *,
+    wallet: WalletName,
+    delay: Annotated[
+        int | None,
+        typer.Option(
+            min=144, max=65_535, metavar="BLOCKS", help="Blocks until take-back can return it."
+        ),
+    ] = None,
+    fee_rate: FeeRate = None,
+    fee_limit: FeeLimit = None,
+    once: Once = None,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Leave an order, or another escrow, for an app.
+
+    An action of the app fills or cancels it: give the order's id to `grail app use`.
+    """
+    from grail.client.app_escrows import with_fee_rate
+    from grail.client.name_clashes import OF_PLACE
+    from grail.contract.held import SATS
+    from grail.draft.escrow import DELAY
+
+    units, fields = _order(given)
+    if options := sorted(OF_PLACE & fields.keys()):
+        raise InvalidInput(
+            f"{options[0]} is no field of an order", hint="see grail app place --help"
+        )
+    with opened(network) as net:
+        user, app = net.existing(wallet), net.app(which)
+        holding: dict[Any, int] = {
+            SATS if name.lower() == "sats" else net.token(name): n for name, n in units
+        }
+        if len(holding) < len(units):
+            raise InvalidInput("one token is given twice", hint="give the sum once")
+        fields = with_fee_rate(app, fields, fee_rate)
+        receipt = user.place(
+            app, holding, delay=delay or DELAY, fee_limit=fee_limit, once=once, **fields
+        )
+    id_ = str(OutPoint(receipt.txid, 0))
+    emit({**receipt.as_dict(), "id": id_}, as_json=as_json, text=f"{receipt}\n\nid: {id_}")
+
+
+def _order(words: list[str]) -> tuple[list[tuple[str, int]], dict[str, Any]]:
+    """Read an order's TOKEN:UNITS and its NAME=VALUE. Raises `InvalidInput`."""
+    units, fields = [amounts(word) for word in words if "=" not in word], dict[str, Any]()
+    for name, _, text in (word.partition("=") for word in words if "=" in word):
+        if name in fields:
+            raise InvalidInput(f"{name} is given twice", hint="give it once")
+        fields[name] = value("U64", text)
+    return units, fields
+
+
+@verbs.command(epilog=example("app take-back MARKET TXID:0 --wallet bob", READING))
+def take_back(
+    which: AppName,
+    order: Annotated[
+        str, typer.Argument(metavar="ORDER", help="The order's id, as `grail app show` prints it.")
+    ],
+    *,
+    wallet: WalletName,
+    fee_rate: FeeRate = None,
+    fee_limit: FeeLimit = None,
+    once: Once = None,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Take back an order after its delay, without the operators."""
+    from grail.payments.hints import RECOVERY
+
+    at = outpoint(order)
+    with opened(network) as net:
+        user, app = net.existing(wallet), net.app(which)
+        found = [each for each in app.positions if each.handle == at]
+        if found:
+            receipt = user.take_back(
+                app, found[0], fee_rate=fee_rate, fee_limit=fee_limit, once=once
+            )
+        elif (earlier := user.earlier(RECOVERY, at, once=once)) and (
+            net.session.ledger.spender(at) == earlier[0].txid
+        ):
+            receipt = earlier[0]
+        else:
+            raise InvalidInput(
+                f"{app.name} has no open order {at}", hint=f"list them: grail app show {which}"
+            )
+    show(receipt, as_json=as_json)
+
+
 @verbs.command("show", epilog=example("app show JAR", READING))
 def show_app(which: AppName, *, network: Network = None, as_json: Json = False) -> None:
     """An app's state, its coins, and what it can do."""
+    from grail.client.app_coins import coin_told
+
     with opened(network) as net:
         found = net.app(which)
         state, positions, about = found.state, found.positions, found.actions
-    value = {
+    said = {
         "state": state.as_dict(),
-        "positions": [each.as_dict() for each in positions],
+        "positions": [_position(each) for each in positions],
         "actions": about,
     }
     maps = [str(state.fields[shape.name]) for shape in found.inner.description.maps]
-    parts = [str(state), *maps, *([str(positions)] if positions else []), "\n".join(about)]
-    emit(value, as_json=as_json, text="\n\n".join(parts))
+    orders = [
+        f"{each.handle}  {each.what}: {coin_told(each)}"
+        for each in positions
+        if isinstance(each.handle, OutPoint)
+    ]
+    ids = "\n".join(
+        ["ids, for `grail app use` and `grail app take-back`", *orders] if orders else []
+    )
+    parts = [str(state), *maps, str(positions) if positions else "", ids, "\n".join(about)]
+    emit(said, as_json=as_json, text="\n\n".join(filter(None, parts)))
+
+
+def _position(coin: CoinView) -> dict[str, Any]:
+    """A coin for JSON. An escrow also has its id, under `id` unless a field has that name."""
+    if not isinstance(coin.handle, OutPoint):
+        return coin.as_dict()
+    return {"escrow id" if "id" in coin.fields else "id": str(coin.handle), **coin.as_dict()}
 
 
 @verbs.command("keys", epilog=example("app keys JAR", READING))

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from grail.commands.input_files import named, read_file
-from grail.display.user_input import advice, saved_json
+from grail.display.user_input import advice, outpoint, saved_json
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -62,6 +62,9 @@ def value(type_: str, text: str) -> object:
         return _object(Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:]))
     if type_ == "Note":  # an error about a number would repeat a secret that was typed here
         return text
+    if ":" in text:  # escrows, such as orders, by their outpoints
+        found = [outpoint(each) for each in text.split(",")]
+        return found if len(found) > 1 else found[0]
     if ", " in type_:  # several coins, by their serial numbers
         return [_number(each.strip()) for each in text.split(",")]
     return _number(text) if re.match(r"[-+.]?\d", text) else text

@@ -12,10 +12,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import typer
 from shell import grail as shell
 from shell import told
 
 import grail
+from grail.apps.batch.rules import Exchange
+from grail.cli import build
 from grail.client.async_app import AsyncDeployedApp
 from grail_devnet.local.connection import LocalConnection
 
@@ -246,3 +249,46 @@ def test_the_shell_pays_a_link(net: LocalConnection) -> None:
     told("pay", link, "-w", "alice")
     net.mine()
     assert net.wallet("bob").balance().sats == 100_001_000
+
+
+def test_the_shell_places_fills_cancels_and_takes_back_orders(net: LocalConnection) -> None:
+    alice = net.wallet("alice")
+    alice.issue(10**8, "USD"), alice.issue(10**8, "EUR")
+    market = alice.deploy(
+        Exchange, asset_a="USD", asset_b="EUR", fee=30, a=10**7, b=10**7, name="X"
+    )
+    net.mine()
+    order = ("app", "place", "X", "USD:10000", "sats:1500", "-w", "alice", "--delay", "144")
+    placed = [told(*order, f"least={9_000 + n}", "--fee-rate", "5") for n in range(4)]
+    assert {each["fee"] // each["vsize"] for each in placed} == {5}
+    net.mine()
+    ids = [each["id"] for each in placed]
+    assert {each["id"] for each in told("app", "show", "X")["positions"]} == set(ids)
+    assert all(each in shell("app", "show", "X").stdout for each in ids)
+    assert told("app", "use", "X", "cancel", ids[0], "-w", "alice")["gets"]["USD"] == 10_000
+    told("app", "use", "X", "clear", ",".join(ids[1:3]), "-w", "bob")
+    net.mine(144)
+    back = ("app", "take-back", "X", ids[3], "-w", "alice")
+    assert [told(*back, "--once", "key")["earlier"] for _ in range(2)] == [False, True]
+    assert not market.positions
+    for wrong in (
+        back,
+        order,
+        (*order, "least=1", "least=2"),
+        (*order, "least=9000", "usd:5"),
+        (*order, "least=9000", "fee_rate=5"),
+        (*order, "least=9000", "once=5"),
+        ("app", "use", "X", "cancel", "abc:0", "-w", "alice"),
+    ):
+        assert shell(*wrong).returncode == 2, wrong
+
+
+def test_each_verb_that_pays_takes_a_fee_rate() -> None:
+    def verbs(command: Any) -> Iterator[Any]:
+        yield command
+        for each in getattr(command, "commands", {}).values():
+            yield from verbs(each)
+
+    options = {v.name: {p.name for p in v.params} for v in verbs(typer.main.get_command(build()))}
+    lacking = {name for name, has in options.items() if "once" in has and "fee_rate" not in has}
+    assert lacking == {"raise-fee", "together"}
