@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from grail.zk.circuit import Circuit, Field
-from grail.zk.program import _OPERATION, _apply, evaluate
+from grail.zk.program import OPERATION, _apply, evaluate
 from grail.zk.r1cs import R1cs, value_of
 from grail.zk.soundness import solutions
 
@@ -85,13 +85,13 @@ def forged(circuit: Circuit, inputs: Sequence[int], changed: Mapping[int, int]) 
     (n_constants,) = struct.unpack_from("<I", program, 8)
     at = 12 + 32 * n_constants
     (n_operations,) = struct.unpack_from("<I", program, at)
-    end = at + 4 + n_operations * _OPERATION.size
+    end = at + 4 + n_operations * OPERATION.size
     (n_wires,) = struct.unpack_from("<I", program, end)
     registers_of = struct.unpack_from(f"<{n_wires}I", program, end + 4)
     forced = {registers_of[wire]: value for wire, value in changed.items()}
     constants = range(12, at, 32)
     registers = [*inputs, *(int.from_bytes(program[i : i + 32], "little") for i in constants)]
-    for op, a, b, c in _OPERATION.iter_unpack(program[at + 4 : end]):
+    for op, a, b, c in OPERATION.iter_unpack(program[at + 4 : end]):
         honest = _apply(op, registers, a, b, c)
         registers.append(forced.get(len(registers), honest))
     return [forced.get(register, registers[register]) for register in registers_of]

@@ -19,7 +19,7 @@ from functools import cache, cached_property, partial
 from pathlib import Path
 
 from grail import codec, native
-from grail.contract.action_spec import ActionSpec
+from grail.contract.compiling.circuit_bytes import CircuitBytes, TracedBytes
 from grail.contract.key_cache import Cache
 from grail.contract.keys.key_file import DEVNET_SETUP as DEVNET_SETUP  # noqa: PLC0414 -- exports it
 from grail.contract.keys.key_file import KeyFile, ZkeyProver, seed_setup
@@ -46,9 +46,6 @@ class Files:
     to find the line of a rule that fails.
     """
 
-    _hashed = (b"", hashlib.sha256().digest())
-    """The constraint system that was hashed last, and its SHA-256."""
-
     def __init__(self, trace: Callable[[], TracedAction], seed: bytes, cache: Cache) -> None:
         self._trace = trace
         self._setup_seed = seed
@@ -60,31 +57,33 @@ class Files:
         return self._trace()
 
     @cached_property
+    def raw(self) -> CircuitBytes:
+        """The circuit's bytes, which are made when they are needed."""
+        return TracedBytes(self.traced.circuit)
+
+    @property
     def made(self) -> tuple[bytes, bytes]:
         """The constraint system and the witness program, which computes a witness from inputs."""
-        circuit = self.traced.circuit
-        return circuit.r1cs().serialize(), circuit.program()
+        return self.raw.r1cs, self.raw.program
 
     @property
     def digest(self) -> bytes:
         """The hash that identifies the circuit, over its constraints and witness program."""
-        r1cs, program = self.made
-        return tagged_hash("grail/circuit", self._hash(r1cs) + program)
+        return self.raw.digest
 
     def _hash(self, r1cs: bytes) -> bytes:
-        """Return the SHA-256 of a constraint system. Cached, because it has megabytes."""
-        hashed = self._hashed
-        if hashed[0] is not r1cs:
-            hashed = self._hashed = r1cs, hashlib.sha256(r1cs).digest()
-        return hashed[1]
+        """Return the SHA-256 of a constraint system. That of this circuit is computed once."""
+        is_own = "raw" in vars(self) and r1cs is self.raw.r1cs
+        return self.raw.sha256 if is_own else hashlib.sha256(r1cs).digest()
 
     def circuit(self, digest: bytes) -> tuple[bytes, bytes]:
         """Return constraint system and witness program, from the cache if it has them."""
-        if "made" not in vars(self):
+        if "raw" not in vars(self):
             parts = [self._cache.load(f"{digest.hex()}.{kind}") for kind in ("r1cs", "gwp")]
             if parts[0] is not None and parts[1] is not None:
-                return parts[0], parts[1]
-            self.keep()
+                self.raw = CircuitBytes(parts[0], parts[1])
+            else:
+                self.keep()
         return self.made
 
     def keep(self) -> None:
@@ -99,7 +98,26 @@ class Files:
 
     def circuit_seed(self, r1cs: bytes) -> bytes:
         """Return the seed for the secrets of this circuit's setup."""
-        return tagged_hash("grail/setup", self._hash(r1cs) + self._setup_seed)
+        return self._seed(self._hash(r1cs))
+
+    def _seed(self, sha256: bytes) -> bytes:
+        return tagged_hash("grail/setup", sha256 + self._setup_seed)
+
+    def compiled(self) -> CompiledCircuit:
+        """Trace the action, and make its verifying key. That needs no whole constraint system."""
+        traced, raw = self.traced, self.raw
+        assert isinstance(raw, TracedBytes)  # nothing has loaded the circuit from the cache
+        return CompiledCircuit(
+            name=traced.spec.name,
+            constraints=len(traced.circuit.constraints),
+            wires=traced.circuit.n_wires,
+            facts=traced.facts,
+            private=traced.private,
+            free=traced.free,
+            digest=raw.digest,
+            vk=groth16.verifying_key(raw.public_part(), self._seed(raw.sha256), sha256=raw.sha256),
+            _files=self,
+        )
 
     def pk(self, r1cs: bytes, *, anew: bool = False) -> bytes:
         """Return the proving key. If the cache lacks the key, making it takes a second."""
@@ -125,7 +143,7 @@ class KnownFiles(Files):
     """An action's circuit that was received as data, without the app's Python code."""
 
     def __init__(self, r1cs: bytes, program: bytes) -> None:
-        self.made = r1cs, program
+        self.raw = CircuitBytes(r1cs, program)
         self._setup_seed = DEVNET_SETUP
         self._cache = Cache()
 
@@ -154,9 +172,12 @@ class CompiledCircuit(Immutable):
     _files: Files
     key_file: KeyFile | None = None
 
-    @cached_property
-    def _circuit(self) -> tuple[bytes, bytes]:
-        return self._files.circuit(self.digest)
+    @property
+    def raw(self) -> CircuitBytes:
+        """The circuit's bytes, their hashes and their short form."""
+        if "raw" not in vars(self._files):
+            self._files.circuit(self.digest)
+        return self._files.raw
 
     @property
     def traced(self) -> TracedAction:
@@ -166,12 +187,12 @@ class CompiledCircuit(Immutable):
     @property
     def r1cs(self) -> bytes:
         """The constraint system (iden3 `.r1cs`)."""
-        return self._circuit[0]
+        return self.raw.r1cs
 
     @property
     def program(self) -> bytes:
         """The program that computes a witness, in the format GWP1 of `grail.zk.program`."""
-        return self._circuit[1]
+        return self.raw.program
 
     @property
     def pk(self) -> bytes:
@@ -332,9 +353,9 @@ def compile_app(
     known = read_manifest(store.load(name), app.__name__, parts.__getitem__) if name else None
     if known is not None:
         return known
-    circuits = {spec.name: _compiled(spec, parts) for spec, parts in files.items()}
-    bundle = _bundle(app, {name: circuit.vk for name, circuit in circuits.items()}, setup_seed)
-    compiled = CompiledApp(app.__name__, Bundle.parse(bundle.serialize()), circuits)
+    compiled = assembled(
+        app, {action: each.compiled() for action, each in parts.items()}, setup_seed
+    )
     if name:
         for each in files.values():
             each.keep()
@@ -342,26 +363,14 @@ def compile_app(
     return compiled
 
 
-def _compiled(spec: ActionSpec, files: Files) -> CompiledCircuit:
-    traced = files.traced
-    r1cs, _ = files.made
-    return CompiledCircuit(
-        name=spec.name,
-        constraints=len(traced.circuit.constraints),
-        wires=traced.circuit.n_wires,
-        facts=traced.facts,
-        private=traced.private,
-        free=traced.free,
-        digest=files.digest,
-        vk=files.vk(r1cs),
-        _files=files,
-    )
-
-
-def _bundle(app: type[ZkApp], vks: Mapping[str, bytes], seed: bytes) -> Bundle:
+def assembled(
+    app: type[ZkApp], circuits: Mapping[str, CompiledCircuit], seed: bytes = DEVNET_SETUP
+) -> CompiledApp:
+    """Return the app that has these circuits. Raises as `compile_app` does."""
     kinds = {number: kind.described() for number, kind in app.kinds().items()}
-    actions = {spec.number: replace(spec, vk=vks[spec.name]) for spec in app.actions()}
-    return Bundle(kinds, actions, seed_setup(seed), app.backed)
+    actions = {spec.number: replace(spec, vk=circuits[spec.name].vk) for spec in app.actions()}
+    bundle = Bundle(kinds, actions, seed_setup(seed), app.backed)
+    return CompiledApp(app.__name__, Bundle.parse(bundle.serialize()), circuits)
 
 
 # ---------------------------------------------------------------------- the compiled app on disk

@@ -27,9 +27,10 @@ def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
         return Bundle.parse(bundle), about
     from grail.contract.pooled_compiler import describe, packed_description
 
-    about = packed_description(app)
-    cache.store(name, codec.encode([describe(app).compiled.bundle.serialize(), about]))
-    return describe(app).compiled.bundle, about
+    described = describe(app)
+    bundle, about = described.compiled.bundle, packed_description(described)
+    cache.store(name, codec.encode([bundle.serialize(), about]))
+    return bundle, about
 
 
 MAX_KEPT = 1_000_000_000

@@ -64,26 +64,6 @@ def value_of(function: FunctionType, name: str) -> object:
     return function.__globals__.get(name)
 
 
-def read_by(app: type[Pooled]) -> list[object]:
-    """Return the code of the app's functions, and the constants that they read.
-
-    The app is compiled again when this result changes, as after editing a constant in a notebook.
-    """
-    return [[function.__code__, *map(_plain, used_by(function))] for _, function in functions(app)]
-
-
-def _plain(value: object, levels: int = 5) -> object:
-    """Copy a number, a string, or collections of these. Returns None for all other values.
-
-    The copy ends at a depth of `levels`, because a collection may contain itself.
-    """
-    if isinstance(value, dict):
-        value = [*value.items()]
-    if isinstance(value, list | tuple | set | frozenset):
-        return [_plain(each, levels - 1) for each in value] if levels else None
-    return value if isinstance(value, int | float | str | bytes) else None
-
-
 def _is_filled(cell: CellType) -> bool:
     try:
         return cell.cell_contents is not None

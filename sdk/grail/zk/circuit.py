@@ -20,22 +20,31 @@ docs/threats.md).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from bisect import bisect_right
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass
+from functools import cache
+from itertools import chain
 from types import TracebackType
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 from grail.errors import InvalidInput, Unsatisfied
+from grail.zk.blocks import Constraints, R1csFile, Template
 from grail.zk.location import app_line, centered, refuse, unsatisfied
-from grail.zk.program import Op, Program, evaluate
-from grail.zk.r1cs import MODULUS, ONE, Constraint, R1cs, inverse, value_of
+from grail.zk.program import OPERATION, Op, Program, ProgramFile, evaluate
+from grail.zk.r1cs import MODULUS, ONE, Constraint, R1cs, Terms, inverse, value_of
 from grail.zk.soundness import free_signals
+from grail.zk.unused_wires import restricted
 
 MAX_TERMS = 128
 """Maximum number of terms in a sum. A longer sum is replaced by one new wire."""
 
 MAX_NAME = 100
 """Maximum number of characters in the name of a computed value. Longer names are left out."""
+
+size_check: ContextVar[Callable[[Circuit], None] | None] = ContextVar("size_check", default=None)
+"""A function that new circuits call before each statement. It raises to stop a runaway loop."""
 
 
 class Provable:
@@ -320,21 +329,48 @@ class Comparison:
     statement: Statement
 
 
+class Gadget:
+    """A computation that was traced once, and that `Circuit.apply` adds to a circuit as a block.
+
+    `outputs` are values of a circuit of its own. That circuit begins with `lookback` wires that
+    stand for the last wires of the other circuit. Those that it reads are its private inputs. Then
+    come only products, each with a new wire. Other gadgets must have another `name`.
+    """
+
+    def __init__(self, name: str, outputs: Sequence[Field], lookback: int) -> None:
+        circuit = existing_circuit(*outputs)
+        self.outputs, self.program = [each.terms for each in outputs], circuit.operations
+        own = range(1 + lookback, circuit.n_wires)
+        self.registers = [circuit.register(Field({wire: 1})) for wire in own]
+        used = sorted({wire for terms in self.outputs for wire in terms})
+        self.template = Template(name, circuit.constraints.single, own, sorted(circuit.given), used)
+
+
+@cache
+def _booleans(n: int) -> Template:
+    """Return the constraints that each of n wires is 0 or 1."""
+    zero: Terms = {}
+    rows = [({wire: 1}, {wire: 1, ONE: MODULUS - 1}, zero) for wire in range(1, n + 1)]
+    return Template(f"{n} booleans", rows, range(1, n + 1))
+
+
 class Circuit:
     """A circuit under construction. Public wires come first, in the order of their creation."""
 
     def __init__(self) -> None:
         self.n_public = 0
         self.input_names: list[str] = []
-        self.constraints: list[Constraint] = []
+        self.constraints = Constraints()
         self.statements: list[Statement] = []
         self.comparisons: list[Comparison] = []
         self.auxiliary: set[int] = set()
         self.given: set[int] = set()
         self._program = Program()
         self._registers: list[int | None] = [self._program.constant(1)]
-        self._of_constraint: list[int] = []
-        self._typing: set[int] = set()
+        self._firsts: list[int] = []  # of each statement, the index of its first constraint
+        self._typing: set[int] = set()  # the index of a constraint, or of a block's first one
+        self._touched: tuple[object, set[int]] = None, set()
+        self._check_size = size_check.get()
         self._in_typing = False
         self._open: Statement | None = None
 
@@ -390,23 +426,8 @@ class Circuit:
         The first call records the operations that compute this value.
         """
         if field.register is None:
-            field.register = self._combine(field.terms)
+            field.register = self._program.combine(field.terms, self._registers)
         return field.register
-
-    def _combine(self, terms: Mapping[int, int]) -> int:
-        program, total = self._program, None
-        for wire, coefficient in terms.items():
-            register = self._registers[wire]
-            assert register is not None  # `bind` must set a reserved wire before it is read
-            if wire == ONE:
-                register = program.constant(coefficient)
-            elif coefficient == MODULUS - 1 and total is not None:
-                total = program.emit(Op.SUB, total, register)
-                continue
-            elif coefficient != 1:
-                register = program.emit(Op.MUL, register, program.constant(coefficient))
-            total = register if total is None else program.emit(Op.ADD, total, register)
-        return program.constant(0) if total is None else total
 
     def compute(self, op: Op, a: Field, b: Field | int = 0, c: Field | None = None) -> int:
         """Record an operation without a constraint. Returns the register of its result."""
@@ -439,12 +460,67 @@ class Circuit:
             with self.statement("does not hold", a=a, b=b, c=c):
                 self.enforce(a, b, c)
             return
+        self._add([(a.terms, b.terms, c.terms)], len(a.terms) + len(b.terms) + len(c.terms))
+
+    def _add(self, rows: list[Constraint], terms: int) -> None:
+        constraints = self.constraints
+        if self._in_typing:
+            self._typing.update(range(len(constraints), len(constraints) + len(rows)))
         if not self.statements or self.statements[-1] is not self._open:
-            self.statements.append(self._open)
+            self._begin()
+        constraints.single += rows
+        constraints.terms += terms
+
+    def _add_block(self, template: Template, shift: int) -> None:
         if self._in_typing:
             self._typing.add(len(self.constraints))
-        self._of_constraint.append(len(self.statements) - 1)
-        self.constraints.append((a.terms, b.terms, c.terms))
+        if not self.statements or self.statements[-1] is not self._open:
+            self._begin()
+        self.constraints.add_block(template, shift)
+
+    def _begin(self) -> None:
+        """Record the open statement, before its first constraint."""
+        assert self._open is not None  # gadgets open a statement
+        if self._check_size is not None:
+            self._check_size(self)
+        self.statements.append(self._open)
+        self._firsts.append(len(self.constraints))
+
+    def bits(self, value: Field, n: int) -> range:
+        """Add wires that are 0 or 1, and that the prover sets to the lowest n bits of a value.
+
+        Call this inside a statement. The caller must constrain the wires to spell the value.
+        """
+        first = len(self._registers)
+        self._registers += self._program.bits(self.register(value), n)
+        self._add_block(_booleans(n), first - 1)
+        return range(first, first + n)
+
+    def fifth_power(self, value: Field) -> int:
+        """Add wires for a value's square, fourth and fifth power, inside a statement.
+
+        Returns the last of these wires.
+        """
+        emit, base, wire = self._program.emit, self.register(value), len(self._registers)
+        squared = emit(Op.MUL, base, base)
+        self._registers += squared, emit(Op.MUL, squared, squared), emit(Op.MUL, squared + 1, base)
+        x, square, fourth = value.terms, {wire: 1}, {wire + 1: 1}
+        rows: list[Constraint] = [(x, x, square), (square, square, fourth)]
+        self._add([*rows, (fourth, x, {wire + 2: 1})], 3 * len(x) + 6)
+        return wire + 2
+
+    def apply(self, gadget: Gadget) -> int:
+        """Add a gadget that reads the last wires, inside a statement.
+
+        Returns the number that is added to each of the gadget's wires.
+        """
+        template, registers = gadget.template, self._registers
+        shift = len(registers) - template.wires.start
+        inputs = [cast(int, registers[wire + shift]) for wire in template.inputs]
+        start = self._program.call(gadget.program, inputs)
+        registers += [start + register for register in gadget.registers]
+        self._add_block(template, shift)
+        return shift
 
     def include(self, value: Field, inputs: Sequence[Field]) -> Field:
         """Copy the circuit of `value` into this circuit. Returns the copy of `value`.
@@ -460,7 +536,7 @@ class Circuit:
         places = self._program.include(program, [self.register(field) for field in inputs])
         self._registers += [None if each is None else places[each] for each in registers[own:]]
         moved: dict[int, Field] = {}  # a cache: one combination may be in several constraints
-        for constraint in part.constraints:
+        for constraint in [*part.constraints]:  # in a list, no two combinations get the same id
             for terms in constraint:
                 if id(terms) not in moved:
                     moved[id(terms)] = Field({wires[wire]: c for wire, c in terms.items()}, self)
@@ -501,31 +577,69 @@ class Circuit:
         """Number of wires, including the wire that is always 1."""
         return len(self._registers)
 
+    @property
+    def sizes(self) -> tuple[int, int]:
+        """The numbers of bytes that the `.r1cs` file and the witness program have so far."""
+        wires, program = len(self._registers), self._program
+        operations = 32 * len(program.constants) + OPERATION.size * program.length
+        return 112 + self.constraints.size + 8 * wires, 20 + operations + 4 * wires
+
     def r1cs(self) -> R1cs:
         """Return the constraints so far."""
         return R1cs(self.n_wires, self.n_public, tuple(self.constraints))
 
+    def r1cs_file(self) -> R1csFile:
+        """Return the pieces of `r1cs().serialize()`, in a fraction of its time."""
+        return R1csFile(self.constraints, self.n_wires, self.n_public)
+
+    @property
+    def operations(self) -> Program:
+        """The witness program under construction."""
+        return self._program
+
+    def program_file(self) -> ProgramFile:
+        """Return the pieces of `program()`."""
+        if None in self._registers[: 1 + self.n_public]:
+            raise InvalidInput("a reserved public wire was never bound")
+        return ProgramFile(self._program, cast(list[int], self._registers))
+
     def program(self) -> bytes:
         """Return the bytes of the witness program (`grail.zk.program`)."""
-        registers = [register for register in self._registers if register is not None]
-        if len(registers) != len(self._registers):
-            raise InvalidInput("a reserved public wire was never bound")
-        return self._program.serialize(registers)
+        return b"".join(self.program_file())
+
+    def outline(self) -> tuple[object, ...]:
+        """Return plain data that determines the constraints, the program and the unused wires."""
+        constraints, program = self.constraints, self._program
+        return (
+            (self.n_public, self.input_names, self._registers, sorted(self._typing)),
+            constraints.single,
+            [(block.template.name, *block[1:]) for block in constraints.blocks],
+            [(each.wire, each.first_use) for each in self.comparisons],
+            (program.inputs, program.constants, program.numbers, program.codes, program.operands),
+            [call[1:] for call in program.calls],
+        )
 
     def stated(self) -> list[tuple[int, Statement]]:
         """Return the statements, each with the index of its first constraint."""
-        found: dict[int, int] = {}
-        for constraint, index in enumerate(self._of_constraint):
-            found.setdefault(index, constraint)
-        return [(first, self.statements[index]) for index, first in found.items()]
+        return [*zip(self._firsts, self.statements, strict=True)]
 
     def explain(self, constraint: int, witness: Sequence[int]) -> Unsatisfied:
         """Return the error for a constraint that a witness breaks, with its line and values."""
-        return self.statements[self._of_constraint[constraint]].failed(witness)
+        return self.statements[bisect_right(self._firsts, constraint) - 1].failed(witness)
 
     def rules(self) -> Iterator[Constraint]:
         """Yield all constraints except those that only check an input's type."""
-        return (each for i, each in enumerate(self.constraints) if i not in self._typing)
+        typing = set(self._typing)
+        for template, _, first, _ in self.constraints.blocks:
+            typing.update(range(first, first + len(template.rows)) if first in typing else ())
+        return (each for i, each in enumerate(self.constraints) if i not in typing)
+
+    def single_rules(self) -> list[Constraint]:
+        """Return the `rules` outside blocks. No block has a wire that is an input."""
+        constraints = self.constraints
+        of_blocks = {block.first for block in constraints.blocks}
+        typing = {constraints.singles_before(index) for index in self._typing - of_blocks}
+        return [each for i, each in enumerate(constraints.single) if i not in typing]
 
     def touched(self, given: Collection[int]) -> set[int]:
         """Return the wires that the constraints really restrict.
@@ -537,33 +651,23 @@ class Circuit:
           if it is not in `given`, and no other constraint uses it. Examples are a product that
           nothing uses, and a private input whose only constraint is to equal a public input.
         """
-        live = {i: c for i, c in enumerate(self.constraints) if i not in self._typing}
-        uses: dict[int, set[int]] = {}
-        for index, constraint in live.items():
-            for wire in {wire for part in constraint for wire in part}:
-                uses.setdefault(wire, set()).add(index)
-        loose = [w for w, at in uses.items() if len(at) == 1 and w not in given and w != ONE]
-        while loose:
-            wire = loose.pop()
-            if len(uses[wire]) != 1:
-                continue
-            (index,) = uses[wire]
-            if not _always_solvable(live[index], wire):
-                continue
-            for other in {w for part in live.pop(index) for w in part}:
-                uses[other].discard(index)
-                if len(uses[other]) == 1 and other not in given and other != ONE:
-                    loose.append(other)
-        return {wire for wire, at in uses.items() if at}
+        key = len(self.constraints), frozenset(given)
+        if self._touched[0] != key:  # the compiler asks twice
+            blocks = [block for block in self.constraints.blocks if block.first not in self._typing]
+            self._touched = key, restricted(self.single_rules(), blocks, given)
+        return set(self._touched[1])
 
     def unused_comparisons(self) -> list[Statement]:
         """Return the comparisons without effect, because no later constraint uses their result."""
-        last_use: dict[int, int] = {}
-        for index, constraint in enumerate(self.constraints):
-            for part in constraint:
-                for wire in part:
-                    last_use[wire] = index
-        return [c.statement for c in self.comparisons if last_use[c.wire] < c.first_use]
+        constraints, later, unused = self.constraints, set[int](), []
+        end = len(constraints.single)  # no block reads the result of a comparison
+        for comparison in reversed(self.comparisons):
+            start = constraints.singles_before(comparison.first_use)
+            later.update(*chain.from_iterable(constraints.single[start:end]))
+            end = start
+            if comparison.wire not in later:
+                unused.append(comparison.statement)
+        return unused[::-1]
 
     def free_signals(self, inputs: Sequence[int]) -> tuple[int, ...]:
         """Return wires that a prover could change at these inputs without breaking a constraint.
@@ -584,15 +688,6 @@ class Circuit:
         if failed is not None:
             raise self.explain(failed, witness)
         return witness
-
-
-def _always_solvable(constraint: Constraint, wire: int) -> bool:
-    """Return whether this wire can satisfy the constraint for any values of the other wires."""
-    a, b, c = constraint
-    if wire in c:
-        return wire not in a and wire not in b
-    factor, other = (a, b) if wire in a else (b, a)
-    return wire in factor and wire not in other and set(other) == {ONE}
 
 
 class _Stating:

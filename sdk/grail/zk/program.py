@@ -20,15 +20,18 @@ from __future__ import annotations
 
 import math
 import struct
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum
+from functools import lru_cache
+from itertools import count
+from typing import NamedTuple
 
 from grail.errors import InvalidInput
-from grail.zk.r1cs import MODULUS
+from grail.zk.r1cs import MODULUS, ONE
 
 MAGIC = b"GWP1"
 
-_OPERATION = struct.Struct("<BIII")
+OPERATION = struct.Struct("<BIII")
 
 
 class Op(IntEnum):
@@ -68,82 +71,209 @@ class Op(IntEnum):
 _UNUSED = -1
 """The register of the plain number 0. It stands for operands that an operation does not use."""
 
+_ADD, _SUB, _MUL, _MINUS_ONE = Op.ADD.value, Op.SUB.value, Op.MUL.value, MODULUS - 1
+
+
+class Call(NamedTuple):
+    """The operations of the program `part`, as they stand in another program from `start` on.
+
+    `distances` tells for each input of `part` how far before `start` its value is computed.
+    `after` counts the other program's own operations before them.
+    """
+
+    part: Program
+    distances: tuple[int, ...]
+    start: int
+    after: int
+
 
 class Program:
     """The operations of a program under construction.
 
-    Until `serialize` numbers all registers anew, the result of operation i has register i. Inputs,
-    constants and plain numbers have negative registers. BIT, SHR and LOWBITS take plain numbers.
+    Until `ProgramFile` numbers all registers anew, the result of operation i has register i.
+    Inputs, constants and plain numbers have negative registers. BIT, SHR and LOWBITS take plain
+    numbers. `codes` and `operands` lack the operations of `calls`.
     """
 
-    __slots__ = ("_codes", "_constants", "_inputs", "_numbers", "_operands")
+    __slots__ = (
+        "_lowest",
+        "_parts",
+        "calls",
+        "codes",
+        "constants",
+        "inputs",
+        "length",
+        "numbers",
+        "operands",
+    )
 
     def __init__(self) -> None:
-        self._inputs: list[int] = []
-        self._constants: dict[int, int] = {}
-        self._numbers: dict[int, int] = {0: _UNUSED}
-        self._codes = bytearray()
-        self._operands: list[int] = []  # three for each operation
+        self.inputs: list[int] = []
+        self.constants: dict[int, int] = {}
+        self.numbers: dict[int, int] = {0: _UNUSED}
+        self.codes = bytearray()
+        self.operands: list[int] = []  # three for each operation
+        self.calls: list[Call] = []
+        self.length = 0
+        self._parts: set[Program] = set()
+        self._lowest = count(_UNUSED - 1, -1)
 
     def input(self) -> int:
         """Return the register of the next input."""
-        self._inputs.append(self._next())
-        return self._inputs[-1]
+        self.inputs.append(next(self._lowest))
+        return self.inputs[-1]
 
     def constant(self, value: int) -> int:
         """Return the register of a constant. Equal constants share a register."""
-        return self._constants.setdefault(value % MODULUS, self._next())
+        value %= MODULUS
+        return self.constants.get(value) or self.constants.setdefault(value, next(self._lowest))
 
     def number(self, value: int) -> int:
         """Return the register of a plain number."""
-        return self._numbers.setdefault(value, self._next())
-
-    def _next(self) -> int:
-        return -1 - len(self._inputs) - len(self._constants) - len(self._numbers)
+        return self.numbers.get(value) or self.numbers.setdefault(value, next(self._lowest))
 
     def emit(self, op: Op, a: int, b: int = _UNUSED, c: int = _UNUSED) -> int:
         """Record an operation, and return the register of its result."""
-        self._codes.append(op)
-        self._operands += (a, b, c)
-        return len(self._codes) - 1
+        self.codes.append(op)
+        self.operands += (a, b, c)
+        self.length += 1
+        return self.length - 1
 
-    def include(self, part: Program, inputs: Sequence[int]) -> list[int]:
+    def combine(self, terms: Mapping[int, int], registers: Sequence[int | None]) -> int:
+        """Record a sum whose wire w is in `registers[w]`, and return its register."""
+        code, operands, at, total = self.codes.append, self.operands, self.length, None
+        for wire, coefficient in terms.items():  # `emit` would take twice the time
+            register, op = registers[wire], _ADD
+            assert register is not None  # `bind` must set a reserved wire before it is read
+            if wire == ONE:
+                register = self.constant(coefficient)
+            elif coefficient == _MINUS_ONE and total is not None:
+                op = _SUB
+            elif coefficient != 1:
+                code(_MUL)
+                operands += (register, self.constant(coefficient), _UNUSED)
+                register, at = at, at + 1
+            if total is not None:
+                code(op)
+                operands += (total, register, _UNUSED)
+                register, at = at, at + 1
+            total = register
+        self.length = at
+        return self.constant(0) if total is None else total
+
+    def bits(self, register: int, n: int) -> range:
+        """Record the operations for the lowest n bits of a register. Returns their registers."""
+        operands = [register, _UNUSED, _UNUSED] * n
+        operands[1::3] = map(self.number, range(n))
+        self.codes += bytes([Op.BIT]) * n
+        self.operands += operands
+        self.length += n
+        return range(self.length - n, self.length)
+
+    def call(self, part: Program, inputs: Sequence[int]) -> int:
+        """Add the operations of a finished program, without copying them. Returns where they start.
+
+        `part` has no calls and no plain numbers. `inputs` are results of operations.
+        """
+        if part not in self._parts:
+            self._parts.add(part)
+            new = [value for value in part.constants if value not in self.constants]
+            self.constants.update(zip(new, self._lowest, strict=False))
+        start = self.length
+        self.calls.append(Call(part, tuple([start - r for r in inputs]), start, len(self.codes)))
+        self.length += part.length
+        return start
+
+    def include(self, part: Program, inputs: Sequence[int]) -> dict[int, int]:
         """Copy the operations of another program, with these registers as its inputs.
 
-        Returns a list that maps each register of the other program to its new register.
+        Returns the new register of each register of the other program.
         """
-        first = len(self._codes)
-        results = range(first, first + len(part._codes))
-        constants = map(self.constant, part._constants)
-        numbers = map(self.number, part._numbers)
-        places = part._listed(results, [*inputs, *constants, *numbers])
-        self._codes += part._codes
-        self._operands += map(places.__getitem__, part._operands)
+        start = self.length
+        places = dict(enumerate(range(start, start + part.length)))
+        places.update(zip(part.inputs, inputs, strict=True))
+        places |= {register: self.constant(value) for value, register in part.constants.items()}
+        places |= {register: self.number(value) for value, register in part.numbers.items()}
+        for own, call in part.runs():
+            self.codes += part.codes[own]
+            self.operands += map(places.__getitem__, part.operands[3 * own.start : 3 * own.stop])
+            self.length += own.stop - own.start
+            if call is not None:
+                self.call(call.part, [places[call.start - each] for each in call.distances])
         return places
 
-    def _listed(self, results: Iterable[int], others: Iterable[int]) -> list[int]:
-        """Return a list that registers can index. The items of negative ones are at its end."""
-        below = (*self._inputs, *self._constants.values(), *self._numbers.values())
-        listed = [*results, *below]
-        for register, item in zip(below, others, strict=True):
-            listed[register] = item
-        return listed
+    def runs(self) -> Iterator[tuple[slice, Call | None]]:
+        """Yield each call with the part of `codes` before it, and at last the rest with None."""
+        at = 0
+        for call in self.calls:
+            yield slice(at, call.after), call
+            at = call.after
+        yield slice(at, len(self.codes)), None
 
-    def serialize(self, wires: Sequence[int]) -> bytes:
-        """Return the program's GWP1 bytes. The value of wire i is in the register `wires[i]`."""
-        first, count = len(self._inputs) + len(self._constants), len(self._codes)
-        places = self._listed(range(first, first + count), [*range(first), *self._numbers])
-        place = places.__getitem__
-        operands = struct.pack(f"<{3 * count}I", *map(place, self._operands))
-        operations = bytearray(_OPERATION.size * count)
-        operations[:: _OPERATION.size] = self._codes
-        for i in range(12):  # interleave: each 1-byte code is followed by 12 bytes of operands
-            operations[i + 1 :: _OPERATION.size] = operands[i::12]
-        parts = [MAGIC, struct.pack("<II", len(self._inputs), len(self._constants))]
-        parts += [value.to_bytes(32, "little") for value in self._constants]
-        parts += [struct.pack("<I", count), bytes(operations)]
-        parts.append(struct.pack(f"<I{len(wires)}I", len(wires), *map(place, wires)))
-        return b"".join(parts)
+
+class ProgramFile:
+    """The GWP1 bytes of a finished program, piece by piece. They may have many megabytes.
+
+    - `first`: the register of the first operation's result.
+    - `head`: the bytes before the operations.
+    - `operands`: those of the operations that are in no call.
+    - `wires`: the register of each wire.
+    """
+
+    def __init__(self, program: Program, wires: Sequence[int]) -> None:
+        """The value of wire i is in the register `wires[i]` of `program`."""
+        self.program = program
+        self.first = first = len(program.inputs) + len(program.constants)
+        self._below = dict(zip((*program.inputs, *program.constants.values()), count()))
+        self._below |= {register: value for value, register in program.numbers.items()}
+        constants = [value.to_bytes(32, "little") for value in program.constants]
+        counts = struct.pack("<II", len(program.inputs), len(constants))
+        self.head = b"".join([MAGIC, counts, *constants, struct.pack("<I", program.length)])
+        self.operands = _numbered(program.operands, first, self._below)
+        self.wires = _numbered(wires, first, self._below)
+
+    def operands_of(self, call: Call) -> list[int]:
+        """Return the operands of a call's operations."""
+        part, constants, start = call.part, self.program.constants, self.first + call.start
+        below = {r: self._below[constants[value]] for value, r in part.constants.items()}
+        below |= {r: start - d for r, d in zip(part.inputs, call.distances, strict=True)}
+        return _numbered(part.operands, start, below | {_UNUSED: 0})
+
+    def __iter__(self) -> Iterator[bytes]:
+        at_zero: dict[object, int] = {}
+        single = operations(self.program.codes, self.operands)
+        yield self.head
+        for own, call in self.program.runs():
+            yield single[OPERATION.size * own.start : OPERATION.size * own.stop]
+            if call is None:
+                break
+            key, shift = (call.part, call.distances), call.start * _results(call.part)
+            if key not in at_zero:  # all such calls have the same bytes, but for their shift
+                raw = operations(call.part.codes, self.operands_of(call))
+                at_zero[key] = int.from_bytes(raw, "little") - shift
+            yield (at_zero[key] + shift).to_bytes(OPERATION.size * call.part.length, "little")
+        yield struct.pack(f"<I{len(self.wires)}I", len(self.wires), *self.wires)
+
+
+def _numbered(registers: Sequence[int], first: int, below: Mapping[int, int]) -> list[int]:
+    return [first + register if register >= 0 else below[register] for register in registers]
+
+
+@lru_cache(maxsize=64)
+def _results(part: Program) -> int:
+    """Return the number that adds 1 to each operand that is an input or an operation's result."""
+    inputs = set(part.inputs)
+    ones = [register >= 0 or register in inputs for register in part.operands]
+    return int.from_bytes(operations(bytes(part.length), ones), "little")
+
+
+def operations(codes: bytes | bytearray, operands: Sequence[int]) -> bytes:
+    """Return the bytes of operations. Each has a code and three operands."""
+    packed, found = struct.pack(f"<{len(operands)}I", *operands), bytearray(13 * len(codes))
+    found[:: OPERATION.size] = codes
+    for i in range(12):  # interleave: each 1-byte code is followed by 12 bytes of operands
+        found[i + 1 :: OPERATION.size] = packed[i::12]
+    return bytes(found)
 
 
 def evaluate(program: bytes, inputs: Sequence[int]) -> list[int]:
@@ -164,8 +294,8 @@ def evaluate(program: bytes, inputs: Sequence[int]) -> list[int]:
         at += 32
     (n_operations,) = struct.unpack_from("<I", program, at)
     at += 4
-    end = at + n_operations * _OPERATION.size
-    for op, a, b, c in _OPERATION.iter_unpack(program[at:end]):
+    end = at + n_operations * OPERATION.size
+    for op, a, b, c in OPERATION.iter_unpack(program[at:end]):
         registers.append(_apply(op, registers, a, b, c))
     (n_wires,) = struct.unpack_from("<I", program, end)
     return [registers[r] for r in struct.unpack_from(f"<{n_wires}I", program, end + 4)]

@@ -13,6 +13,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 from grail.errors import InvalidInput
 from grail.native import R
@@ -27,6 +28,9 @@ Terms = Mapping[int, int]
 """Maps wires to coefficients. Wire 0 has the value 1."""
 
 Constraint = tuple[Terms, Terms, Terms]
+
+TERM = 36
+"""Bytes of a term in an `.r1cs` file: a wire, then a coefficient."""
 
 _PRIME = MODULUS.to_bytes(32, "little")
 
@@ -56,22 +60,10 @@ class R1cs:
 
     def serialize(self) -> bytes:
         """Return the `.r1cs` file. The label of each wire in the file is the wire's number."""
-        header = struct.pack("<I", 32) + _PRIME
-        header += struct.pack(
-            "<IIIIQI",
-            self.n_wires,
-            0,  # public outputs: all our public wires are inputs
-            self.n_public,
-            self.n_wires - 1 - self.n_public,
-            self.n_wires,
-            len(self.constraints),
-        )
-        parts = [part for constraint in self.constraints for part in constraint]
-        # serialize each combination only once: a squared combination appears several times
-        written = {id(part): _terms(part) for part in {id(part): part for part in parts}.values()}
-        body = [written[id(part)] for part in parts]
-        labels = struct.pack(f"<{self.n_wires}Q", *range(self.n_wires))
-        return _file(b"r1cs", 1, ((1, [header]), (2, body), (3, [labels])))
+        body = sums_bytes(self.constraints)
+        counts = self.n_wires, self.n_public, len(self.constraints)
+        head, tail = file_frame(*counts, sum(map(len, body)))
+        return b"".join([head, *body, tail])
 
 
 def inverse(value: int) -> int:
@@ -92,17 +84,38 @@ def witness_file(witness: Sequence[int]) -> bytes:
         raise InvalidInput("witness: a value is not in [0, r)")
     header = struct.pack("<I", 32) + _PRIME + struct.pack("<I", len(witness))
     body = [value.to_bytes(32, "little") for value in witness]
-    return _file(b"wtns", 2, ((1, [header]), (2, body)))
+    start = b"wtns" + struct.pack("<II", 2, 2) + _section(1, len(header)) + header
+    return b"".join([start, _section(2, 32 * len(body)), *body])
 
 
-def _terms(terms: Terms) -> bytes:
-    entries = [(terms[wire] << 32 | wire).to_bytes(36, "little") for wire in sorted(terms)]
-    return struct.pack("<I", len(terms)) + b"".join(entries)
+def sum_bytes(terms: Terms) -> bytes:
+    """Return a combination as it stands in an `.r1cs` file."""
+    if len(terms) == 1:  # as most are
+        [(wire, factor)] = terms.items()
+        return (factor << 64 | wire << 32 | 1).to_bytes(4 + TERM, "little")
+    entries = [(terms[wire] << 32 | wire).to_bytes(TERM, "little") for wire in sorted(terms)]
+    return len(terms).to_bytes(4, "little") + b"".join(entries)
 
 
-def _file(magic: bytes, version: int, sections: Sequence[tuple[int, list[bytes]]]) -> bytes:
-    """Return a file in iden3's format. Sections are lists of parts, which saves a copy."""
-    parts = [magic, struct.pack("<II", version, len(sections))]
-    for kind, body in sections:
-        parts += [struct.pack("<IQ", kind, sum(map(len, body))), *body]
-    return b"".join(parts)
+def sums_bytes(constraints: Sequence[Constraint]) -> list[bytes]:
+    """Return the bytes of each combination, three for a constraint."""
+    parts = [*chain.from_iterable(constraints)]
+    # serialize each combination only once: a squared combination appears several times
+    distinct = dict(zip(map(id, parts), parts, strict=True))
+    written = dict(zip(distinct, map(sum_bytes, distinct.values()), strict=True))
+    return [*map(written.__getitem__, map(id, parts))]
+
+
+def file_frame(n_wires: int, n_public: int, count: int, size: int) -> tuple[bytes, bytes]:
+    """Return an `.r1cs` file's bytes before and after its `count` constraints of `size` bytes."""
+    outputs = 0  # all our public wires are inputs
+    numbers = n_wires, outputs, n_public, n_wires - 1 - n_public, n_wires, count
+    header = struct.pack("<I", 32) + _PRIME + struct.pack("<IIIIQI", *numbers)
+    head = b"r1cs" + struct.pack("<II", 1, 3) + _section(1, len(header)) + header
+    labels = struct.pack(f"<{n_wires}Q", *range(n_wires))
+    return head + _section(2, size), _section(3, len(labels)) + labels
+
+
+def _section(kind: int, size: int) -> bytes:
+    """Return the start of a section in iden3's formats."""
+    return struct.pack("<IQ", kind, size)

@@ -28,6 +28,7 @@ class Trusting(Price):
 
 def jar() -> type[PooledApp]:
     """The same class as another program has it, which read the same file."""
+    pooled_compiler._apps.clear()
 
     class Jar(PooledApp):
         """Sweets, a few at a time."""
@@ -53,17 +54,21 @@ def jar() -> type[PooledApp]:
 @pytest.fixture(autouse=True)
 def _empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr(pooled_compiler, "_apps", {})
     return
 
 
 @pytest.fixture
 def compiled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The apps that are compiled from here on."""
+    """The execution paths that are compiled from here on."""
     names = list[str]()
-    real = pooled_compiler.compile_app
-    monkeypatch.setattr(
-        pooled_compiler, "compile_app", lambda app: names.append(app.__name__) or real(app)
-    )
+    real = pooled_compiler._Compiling._with_keys
+
+    def with_keys(compiling, variant, files):
+        names.append(variant)
+        return real(compiling, variant, files)
+
+    monkeypatch.setattr(pooled_compiler._Compiling, "_with_keys", with_keys)
     return names
 
 
@@ -81,7 +86,7 @@ def test_it_is_compiled_once_and_is_the_same_afterwards(compiled: list[str]) -> 
     travels = pooled_compiler.packed_description(first)
     second = jar()
     found = pooled_compiler.describe(second)
-    assert compiled == ["Jar"]
+    assert compiled == ["deploy", "take", "sell"]
     assert pooled_compiler.packed_description(second) == travels
     assert found.compiled.vk == made.compiled.vk
     assert found.compiled.report() == made.compiled.report()
@@ -100,7 +105,7 @@ def test_what_comes_from_elsewhere_makes_another_app(
     pooled_compiler.packed_description(jar())
     monkeypatch.setitem(globals(), "MOST", 6)
     found = pooled_compiler.describe(jar())
-    assert compiled == ["Jar", "Jar"]
+    assert compiled[3:] == ["take"]
     assert "expected at most 6" in refusal(found)
 
 
@@ -122,10 +127,10 @@ def test_a_price_by_another_key_makes_another_app() -> None:
         return Stall
 
     names = {
-        pooled_compiler._Compiling(sold(*how)).name() for how in ((6, False), (6, True), (7, False))
+        pooled_compiler._Compiling(sold(*how)).key() for how in ((6, False), (6, True), (7, False))
     }
     assert len(names) == 3
-    assert pooled_compiler._Compiling(sold(6, other=False)).name() in names
+    assert pooled_compiler._Compiling(sold(6, other=False)).key() in names
 
 
 def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
@@ -144,12 +149,17 @@ def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
 
         return Shop
 
-    assert pooled_compiler._Compiling(shop()).name() == ""
+    assert pooled_compiler._Compiling(shop()).trials["sell"].key == ""
+    app = shop()
+    assert pooled_compiler._Compiling(app).key() != pooled_compiler._Compiling(app).key()
 
 
-def test_a_damaged_file_is_as_good_as_none(compiled: list[str]) -> None:
+@pytest.mark.parametrize(("kind", "again"), [("about", 3), ("path", 1)])
+def test_a_damaged_file_is_as_good_as_none(compiled: list[str], kind: str, again: int) -> None:
     pooled_compiler.packed_description(jar())
-    [kept] = Path(app_cache.Cache().folder).glob("*.described")
+    kept = min(Path(app_cache.Cache().folder).glob(f"*.{kind}"))
     kept.write_bytes(kept.read_bytes()[:-1])
-    pooled_compiler.describe(jar())
-    assert compiled == ["Jar", "Jar"]
+    pooled_compiler.packed_description(jar())
+    assert len(compiled) == 3 + again
+    pooled_compiler.describe(jar())  # the file was written anew
+    assert len(compiled) == 3 + again

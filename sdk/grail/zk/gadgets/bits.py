@@ -12,6 +12,8 @@ from grail.zk.location import refuse
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
 
+_POWERS = [1 << i for i in range(254)]
+
 
 class Bool(Provable):
     """A boolean whose value is known only when a proof is made.
@@ -177,6 +179,7 @@ def _decomposed(value: Field, n: int, message: str) -> tuple[Bool, ...]:
         return tuple(Bool.constant(bool(value.value >> i & 1)) for i in range(n))
     circuit = existing_circuit(value)
     with circuit.statement(message, value=value):
-        bits = tuple(Bool.checked(circuit.hint(Op.BIT, value, i)) for i in range(n))
-        circuit.enforce(from_bits(bits), Field.constant(1), value)
-    return bits
+        wires = circuit.bits(value, n)
+        spelled = Field(dict(zip(wires, _POWERS, strict=False)))
+        circuit.enforce(spelled, Field.constant(1), value)
+    return tuple([Bool(Field({wire: 1}, circuit, secret=value.secret)) for wire in wires])

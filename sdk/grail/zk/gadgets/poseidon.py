@@ -8,18 +8,19 @@ some inputs are constants.
 In a partial round, only one element passes the S-box, which computes the fifth power. So each
 element of the state is a combination of the t outputs of the last full round, and of one output for
 each partial round since then. These are at most 17 + 68 terms. The combinations depend only on the
-width. So the first hash of a width records them, and later hashes copy that circuit.
+width. So the first hash of a width records them, and each hash refers to that record
+(`grail.zk.blocks`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, lru_cache
 
 from grail import native
 from grail.crypto import poseidon as reference
 from grail.errors import InvalidInput
-from grail.zk.circuit import Circuit, Field, as_field, circuit_of
+from grail.zk.circuit import Circuit, Field, Gadget, as_field, circuit_of, existing_circuit
 from grail.zk.r1cs import MODULUS, ONE
 
 
@@ -41,24 +42,58 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
         hashed = reference.poseidon([field.value for field in fields])
         return Field.constant(hashed) if circuit is None else Field({ONE: hashed})
     assert circuit is not None  # only constants have no circuit
-    *_, mds = reference.constants(len(fields) + 1)
+    _, _, constants, _ = reference.constants(len(fields) + 1)
     with circuit.statement("is not the Poseidon hash of its inputs"):
-        powers = _powers([Field.constant(0), *fields], 0)
-        return circuit.include(_rest(len(powers)), _powers(_mixed(mds, powers), 1))
+        known: list[int | None] = []
+        wires = []
+        for field, constant in zip([Field.constant(0), *fields], constants, strict=False):
+            if field.is_constant:
+                known.append((field.value + constant) % MODULUS)
+            else:
+                known.append(None)
+                wires.append(circuit.fifth_power(field + Field({ONE: constant})))
+        circuit.apply(_second_round(tuple(known), tuple([wire - wires[0] for wire in wires])))
+        shift = circuit.apply(rest := _rest(len(known)))
+    secret = any(field.secret and not field.is_constant for field in fields)
+    return Field({wire + shift: c for wire, c in rest.outputs[0].items()}, circuit, secret=secret)
+
+
+def _with_inputs(places: Sequence[int]) -> tuple[Circuit, list[Field]]:
+    """Return a gadget's circuit, whose first wires have inputs at these places, from 0 on."""
+    circuit, inputs = Circuit(), []
+    for place in range(places[-1] + 1):
+        if place in places:
+            inputs.append(circuit.private(str(place)))
+        else:
+            circuit.allocate(circuit.operations.constant(1))
+    return circuit, inputs
+
+
+@lru_cache(maxsize=256)
+def _second_round(known: tuple[int | None, ...], places: tuple[int, ...]) -> Gadget:
+    """Record round 1, which reads the fifth powers of round 0.
+
+    `known` has the bases of those powers that are constants. The others are wires at `places`.
+    """
+    circuit, inputs = _with_inputs(places)
+    *_, mds = reference.constants(len(known))
+    powers = [inputs.pop(0) if x is None else _fifth(Field.constant(x)) for x in known]
+    with circuit.statement(""):
+        outputs = _powers(_mixed(mds, powers), 1)
+    return Gadget(f"Poseidon, round 1: {known} {places}", outputs, places[-1] + 1)
 
 
 @cache
-def _rest(t: int) -> Field:
-    """Build a separate circuit for the rounds from 2 on, and return its result, the hash.
+def _rest(t: int) -> Gadget:
+    """Record the rounds from 2 on, which read the fifth powers of round 1 and give the hash.
 
-    The circuit's inputs are the fifth powers of round 1. If some inputs of a hash are constants,
-    only rounds 0 and 1 get other constraints. All later rounds are the same for every hash of this
-    width, so they are recorded once.
+    If some inputs of a hash are constants, only rounds 0 and 1 get other constraints. All later
+    rounds are the same for every hash of this width.
     """
     full, partial, _, mds = reference.constants(t)
-    circuit, half, functions = Circuit(), full // 2, native.poseidon_functions(t)
+    half, functions = full // 2, native.poseidon_functions(t)
+    circuit, powers = _with_inputs(range(0, 3 * t, 3))  # each fifth power takes three wires
     with circuit.statement(""):
-        powers = [circuit.private(str(i)) for i in range(t)]
         for number in range(2, half):
             powers = _powers(_mixed(mds, powers), number)
         # the outputs of the last full round, then one for each partial round
@@ -68,7 +103,7 @@ def _rest(t: int) -> Field:
         for number in range(half + partial, full + partial):
             powers = _powers(state, number)
             state = _mixed(mds, powers)
-    return state[0]
+    return Gadget(f"Poseidon, width {t}", state[:1], 3 * t - 2)
 
 
 def _powers(state: Sequence[Field], number: int) -> list[Field]:
@@ -85,17 +120,15 @@ def _mixed(matrix: Sequence[Sequence[int]], powers: Sequence[Field]) -> list[Fie
 def _fifth(x: Field) -> Field:
     if x.is_constant:
         return Field.constant(pow(x.value, 5, MODULUS))
-    square = x * x
-    return square * square * x
+    circuit = existing_circuit(x)
+    return Field({circuit.fifth_power(x): 1}, circuit)
 
 
 def _combined(row: Sequence[int], fields: Sequence[Field]) -> Field:
     """Return the sum of coefficient times field. Each field is one wire or a constant."""
     terms: dict[int, int] = {}
-    secret = False
     for coefficient, field in zip(row, fields, strict=True):
-        secret = secret or field.secret
         for wire, factor in field.terms.items():
             terms[wire] = terms.get(wire, 0) + coefficient * factor
     reduced = {wire: left for wire, total in terms.items() if (left := total % MODULUS)}
-    return Field(reduced, circuit_of(*fields), secret=secret)
+    return Field(reduced, circuit_of(*fields))

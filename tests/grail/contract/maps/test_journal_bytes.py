@@ -98,7 +98,7 @@ def test_a_small_file_that_expands_to_a_huge_circuit_is_refused_before_it_grows(
 
 def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
     way, random = describe(Small).method("state").ways[0], Random(2)
-    parts, program = compact.shorten(way.r1cs, way.program, compact.Budget())
+    parts, program = compact.shorten(way.r1cs, way.program)
     refused = 0
     for _ in range(300):
         changed = [*map(bytearray, (parts[1], parts[2], program))]

@@ -1,0 +1,1 @@
+"""Parts of the compiler: the bytes of circuits, and the limits on their size."""

@@ -1,0 +1,195 @@
+"""An edit always counts, however it reaches the class; and it compiles only what it has changed."""
+
+# ruff: noqa: ARG002 -- actions have fixed parameters
+
+import importlib
+import os
+from types import SimpleNamespace
+
+import pytest
+from IPython.extensions.autoreload import superreload
+
+import grail
+from grail import U64, PooledApp, action
+from grail.contract import app_bytes, branches, pooled_compiler
+from grail.contract.compiler import Files
+from grail.contract.pooled_compiler import describe, packed_description
+from grail.errors import InvalidInput, Unsatisfied
+
+TILL = """
+from grail import U64, Map, PooledApp, action
+
+
+class Till(PooledApp):
+    total: U64 = 0
+    seen: Map[U64, U64] = Map(capacity=7)
+    FEE = 0
+
+    @action
+    def add(self, tx, amount: U64):
+        self.total += amount + self.FEE
+
+    @action
+    def note(self, tx, key: U64):
+        tx.require(key < 100, "too large")
+        self.seen[key] += 1
+"""
+
+
+@pytest.fixture(scope="module")
+def alice():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield net.wallet("alice")
+
+
+@pytest.fixture
+def edited(tmp_path, monkeypatch):
+    """Write a module and return its class, which later edits change in place, as %autoreload."""
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setattr(pooled_compiler, "_apps", {})
+    file, classes = tmp_path / f"till_{tmp_path.name}.py", []
+
+    def write(text):
+        file.write_text(text)
+        os.utime(file, (len(classes),) * 2)
+        module = importlib.import_module(file.stem)
+        classes.append(module.Till)
+        superreload(module, old_objects={(file.stem, "Till"): [lambda: classes[0]]})
+        return classes[0]
+
+    return write
+
+
+@pytest.fixture
+def compiled(monkeypatch):
+    """The execution paths that get new keys from here on."""
+    names, real = [], Files.compiled
+    monkeypatch.setattr(Files, "compiled", lambda f: names.append(f.traced.spec.name) or real(f))
+    return names
+
+
+def test_a_sweep_deploys_each_value_of_an_attribute_and_of_an_object(alice):
+    params = SimpleNamespace(fee=0)
+
+    class Till(PooledApp):
+        total: U64 = 0
+        FEE = 0
+
+        @action
+        def add(self, tx, amount: U64):
+            self.total += amount + self.FEE + params.fee
+
+    for Till.FEE, params.fee in ((0, 0), (100, 0), (100, 30), (0, 0)):
+        till = alice.deploy(Till)
+        alice.use(till.add(5))
+        assert till.state.total == 5 + Till.FEE + params.fee
+
+
+def test_autoreload_changes_a_constant_a_default_and_the_fields(alice, edited):
+    old = alice.deploy(edited(TILL))
+    text = TILL.replace("FEE = 0", "FEE = 30\n    calls: U64 = 7").replace("U64 = 0", "U64 = 1_000")
+    till = alice.deploy(edited(text))
+    for each in (old, till):
+        alice.use(each.add(5))
+    assert (old.state.total, till.state.total, till.state.calls) == (5, 1_035, 7)
+
+
+def test_costs_are_those_of_the_edited_class():
+    class Power(PooledApp):
+        value: U64 = 0
+        ROUNDS = 1
+
+        @action
+        def square(self, tx):
+            for _ in range(self.ROUNDS):
+                self.value = U64(self.value * self.value)
+
+    before = grail.costs(Power, timed=False).actions["square"].constraints
+    Power.ROUNDS = 3
+    assert grail.costs(Power, timed=False).actions["square"].constraints > before
+
+
+def test_an_edit_outside_the_constraints_counts_too(edited):
+    ids = {describe(edited(TILL)).compiled.vk}
+    for old, new in (
+        ("too large", "too big"),
+        ("key: U64):", 'key: U64):\n        """Count a key."""'),
+        ("capacity=7", "capacity=8"),
+        ("class Till(PooledApp):", "class Till(PooledApp):\n    def one(self):\n        return 1"),
+    ):
+        vk = describe(edited(TILL.replace(old, new))).compiled.vk
+        assert vk not in ids, new
+        ids.add(vk)
+
+
+@pytest.mark.parametrize("where", ["in memory", "on disk"])
+def test_an_edit_compiles_its_action_only_and_moves_the_lines_of_the_others(
+    alice, edited, compiled, where
+):
+    packed_description(edited(TILL))
+    compiled.clear()
+    if where == "on disk":
+        pooled_compiler._apps.clear()
+    app = edited(TILL.replace("self.FEE\n", "self.FEE\n        self.total += 1\n"))
+    till = alice.deploy(app)
+    assert compiled == ["add"]
+    alice.use(till.note(1))
+    with pytest.raises(Unsatisfied) as refused:
+        alice.use(till.note(100))
+    assert refused.value.line == 17
+    anew = pooled_compiler._Compiling(app).done().description
+    assert app_bytes.serialize(describe(app)) == app_bytes.serialize(anew)
+    assert describe(app).compiled.vk == anew.compiled.vk
+    assert describe(app).methods == anew.methods
+
+
+def test_a_cached_circuit_shows_no_lines_of_a_later_edit(edited):
+    app = edited(TILL)
+    packed_description(app)
+    pooled_compiler._apps.clear()
+    circuit = describe(app).compiled.circuits["add"]
+    app.FEE = 1
+    with pytest.raises(InvalidInput):
+        _ = circuit.traced
+    with pytest.raises(Unsatisfied) as refused:
+        circuit.explain([0] * (2 + len(circuit.facts) + len(circuit.private)))
+    assert not refused.value.file
+
+
+def test_a_call_traces_nothing(alice, edited, monkeypatch):
+    till = alice.deploy(edited(TILL))
+    monkeypatch.setattr(branches, "ways", lambda *_, **__: pytest.fail("traced"))
+    alice.use(till.add(5))
+    assert till.state.total == 5
+
+
+def test_a_long_sweep_keeps_a_bounded_number_of_apps(edited, monkeypatch):
+    app = edited(TILL)
+    describe(app)
+    [first] = pooled_compiler._apps.values()
+    monkeypatch.setattr(pooled_compiler, "MAX_KEPT", 1.5 * first.size)
+    for app.FEE in range(1, 4):
+        describe(app)
+    assert len(pooled_compiler._apps) == 2
+
+
+def test_an_action_may_only_return_its_parameter(alice):
+    class Echo(PooledApp):
+        @action
+        def text(self, tx, s: str):
+            return s
+
+        @action
+        def number(self, tx, n: U64):
+            return n
+
+    class Deaf(PooledApp):
+        @action
+        def text(self, tx, s: str, other: str):
+            return s
+
+    echo = alice.deploy(Echo)
+    assert (alice.use(echo.text("hi")).returned, alice.use(echo.number(7)).returned) == ("hi", 7)
+    with pytest.raises(InvalidInput, match="does not use other"):
+        describe(Deaf)
