@@ -202,6 +202,7 @@ def where(condition: Any, a: Any, b: Any) -> Natural:
 
 
 FUNCTIONS = {"ceil_div": ceil_div, "mul_div": mul_div, "isqrt": isqrt, "where": where}
+FUNCTIONS |= {"SATS": "sats", "Map": dict, "Set": dict}  # a `Book` or `Keys` replaces each dict
 FUNCTIONS |= {"I64": lambda value: Natural(number(value), signed=True)}
 FUNCTIONS |= {
     "U64": lambda value: converted(64, value),
@@ -257,6 +258,60 @@ def stored(items: list[Any], name: str = "") -> list[Any]:
     return items
 
 
+class _Entries:
+    """The entries of a map or a set with `U64` keys and room for seven of them."""
+
+    def __init__(self, entries: Mapping[int, int]) -> None:
+        self.entries = dict(entries)
+
+    def _put(self, key: Any, value: int) -> None:
+        self.entries[fits(number(key))] = value
+        if len(self.entries) > 7:
+            raise Refuses("full")
+
+
+class Book(_Entries):
+    """A map. As in a `Counter`, a missing key reads as 0."""
+
+    def __getitem__(self, key: Any) -> Natural:
+        return self.get(key, 0)
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        self._put(key, fits(number(value)))
+
+    def __contains__(self, key: Any) -> bool:
+        return fits(number(key)) in self.entries
+
+    def get(self, key: Any, default: Any) -> Natural:
+        return Natural(self.entries.get(fits(number(key)), number(default)))
+
+    def after(self, key: Any, default: Any) -> Natural:
+        key = fits(number(key))
+        return Natural(min((n for n in self.entries if n > key), default=number(default)))
+
+    def up_to(self, key: Any, default: Any) -> Natural:
+        key = fits(number(key))
+        return Natural(max((n for n in self.entries if n <= key), default=number(default)))
+
+
+class Keys(_Entries):
+    """A set. A key that is taken out keeps its room."""
+
+    def __contains__(self, key: Any) -> bool:
+        return bool(self.entries.get(fits(number(key))))
+
+    def add(self, key: Any) -> None:
+        self._put(key, 1)
+
+    def discard(self, key: Any) -> None:
+        self._put(key, 0)
+
+    def remove(self, key: Any) -> None:
+        if key not in self:
+            raise Refuses("absent")
+        self.discard(key)
+
+
 class _Stores(ast.NodeTransformer):
     """Calls `stored` after each statement that assigns an item of a list field."""
 
@@ -264,9 +319,8 @@ class _Stores(ast.NodeTransformer):
         found: list[ast.stmt] = [node]
         for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
             if isinstance(target, ast.Subscript) and isinstance(target.value, ast.Attribute):
-                found += ast.parse(
-                    f"stored({ast.unparse(target.value)}, {target.value.attr!r})"
-                ).body
+                check = ast.parse(f"stored({ast.unparse(target.value)}, {target.value.attr!r})")
+                found += ast.increment_lineno(check, node.lineno - 1).body
         return found
 
     def visit_AugAssign(self, node: ast.AugAssign) -> list[ast.stmt]:
@@ -279,8 +333,11 @@ class Call:
 
     pool: Holder
     height: Any
-    sender: str = "alice"
+    sender: str = Word("alice")
     coins: list[Holder] = field(default_factory=list)
+    orders: list[Holder] = field(default_factory=list)
+    paid: list[tuple[str, str, int]] = field(default_factory=list)
+    events: list[tuple[str, dict[str, Any]]] = field(default_factory=list)
     made: int = 0
 
     def require(self, condition: Any, message: str = "") -> None:
@@ -291,18 +348,36 @@ class Call:
         paid = amount.pay() if isinstance(amount, Natural) else amount
         (to or self.pool).units[token] += unsigned(paid)
 
-    def pay_out(self, token: str, amount: Any, out_of: Holder | None = None) -> None:
+    def pay_out(
+        self, token: str, amount: Any, to: str | None = None, out_of: Holder | None = None
+    ) -> None:
         coin, out = out_of or self.pool, number(amount)
-        self.require(0 < out <= coin.units[token], "nothing, or too much")
+        self.require((to is None) <= out <= coin.units[token], "nothing, or too much")
         coin.units[token] -= out
+        self.paid += [(to, token, out)] if to else []
 
     def leave(self, token: str, amount: Any, there: Holder | None = None) -> None:
         (there or self.pool).units[token] = unsigned(amount)
 
-    def mint(self, shares: Any) -> None:
+    def mint(self, shares: Any, to: str | None = None) -> None:
         self.require(number(shares) > 0)
         self.pool.shares = self.pool.shares + shares
         self.made += number(shares)
+        self.paid += [(to, "shares", number(shares))] if to else []
+
+    def buy_shares(self, token: str, amount: Any, of: Any, to: str | None = None) -> None:
+        count, price = self.pool.shares + 1, Natural(unsigned(of) + 1)
+        shares = mul_div(unsigned(amount), count, price)
+        self.pay_in(token, mul_div(shares, price, count))
+        self.mint(shares, to)
+
+    def mint_share(self, amount: Any, of: Any) -> None:
+        self.mint(mul_div(unsigned(amount), self.pool.shares + 1, Natural(unsigned(of) + 1)))
+
+    def burn_share(self, shares: Any, of: Any) -> Natural:
+        worth = mul_div(unsigned(shares), Natural(unsigned(of) + 1), self.pool.shares + 1)
+        self.burn(shares)
+        return worth
 
     def burn(self, shares: Any) -> None:
         self.require(number(shares) > 0)
@@ -318,6 +393,15 @@ class Call:
 
     def close(self, coin: Holder) -> None:
         self.coins.remove(coin)
+
+    def give(self, coin: Holder, owner: str) -> None:
+        coin.owner = owner
+
+    def emit(self, name: str, /, **parts: Any) -> None:
+        for value in parts.values():
+            if isinstance(value, Natural):
+                _kept(value, "tick" if value.signed else "big")
+        self.events.append((name, parts))
 
 
 def plain(value: Any) -> Any:
@@ -342,7 +426,7 @@ def run(source: str, name: str, pool: Holder, tx: Call, given: Mapping[str, Any]
         answer = getattr(pool, name)(tx, **given)
     except (AssertionError, IndexError, ValueError) as refusal:
         raise Refuses(str(refusal)) from refusal
-    for coin in (pool, *tx.coins):
+    for coin in (pool, *tx.coins, *tx.orders):
         for units in coin.units.values():
             fits(units)
     return answer

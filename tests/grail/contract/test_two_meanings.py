@@ -1,63 +1,28 @@
-"""A method does what plain Python does with the same numbers, or refuses where it does."""
+"""A method's circuits, its simulation and plain Python do the same, or refuse at the same line."""
 
 from __future__ import annotations
 
-from collections import Counter
+import math
+import operator
 from random import Random
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 import sharing_forms
-from map_forms import MAP_HEAD, WithMaps, maps
+from map_forms import maps
 from method_writer import Writer
-from order_facts import facts_of
-from plain_python import Call, Holder, Natural, Refuses, run
-from two_meanings import HEAD, Compiled, by_circuit, by_python, some_number, some_state
-from wide_forms import WIDE_HEAD, WideWriter, some_more
+from payment_forms import ORDER_HEAD, OrderWriter, payments
+from random_methods import FAMILIES, Written, agree
+from two_meanings import HEAD, Compiled, Differs, Result, agreed
+from wide_forms import WideWriter
 
 from grail.contract.description import FailingPath
-from grail.contract.guarded import CARRIER
-from grail.errors import InvalidInput
-from grail.protocol.charms.fact_list import Fact, Name
-
-FAMILIES = {**sharing_forms.FAMILIES, "maps": maps}
-"""All families of statements, for the long run."""
+from grail.contract.plain import numbers
+from grail.contract.plain.call import PlainCall
 
 START = {"x": 7, "y": 9, "shares": 50, "opened": 3, "t": True, "name": "none", "votes": [1, 2, 3]}
 START |= {"held": 5_000, "height": 700}
 GIVEN = {"a": 10, "b": 3, "f": True, "s": "gold"}
-
-
-def agree(random: Random, writer: Writer, methods: int, calls: int = 20) -> Counter[str]:
-    """Write methods and call each. Counts the allowed calls, and the methods by their families."""
-    count = Counter[str]()
-    is_wide = isinstance(writer, WideWriter)
-    for _ in range(methods):
-        source = writer.method()
-        has_maps = "maps" in writer.used
-        head = WIDE_HEAD if is_wide else MAP_HEAD if has_maps else HEAD
-        source = head + source
-        try:
-            method = (WithMaps if has_maps else Compiled)(source)
-        except InvalidInput:  # such as a division by nothing, or too many ways
-            count["not compiled"] += 1
-            continue
-        count.update(["methods", *writer.used, *["of a family"] * bool(writer.used)])
-        for _ in range(calls):
-            state = some_state(random)
-            given = {"a": some_number(random), "b": some_number(random)}
-            given |= {"f": random.random() < 0.5, "s": random.choice(("gold", "x"))}
-            if is_wide:
-                fields, arguments = some_more(random)
-                state, given = state | fields, given | arguments
-            if has_maps:
-                found, expected = method.both(random, state, given)
-            else:
-                found, expected = by_circuit(method, state, given), by_python(source, state, given)
-            assert found == expected, (state, given, source[len(head) :])
-            count["allowed"] += found is not None
-    return count
 
 
 def test_random_methods_mean_what_plain_python_says() -> None:
@@ -84,6 +49,59 @@ def test_random_methods_with_wide_and_signed_numbers_mean_what_plain_python_says
     assert agree(random, WideWriter(random), methods=6)["allowed"] > 10
 
 
+def test_random_methods_pay_and_emit_as_plain_python_does() -> None:
+    random = Random(1)
+    count = agree(random, Writer(random, {"payments": payments}), methods=6, calls=8)
+    assert min(count["paid"], count["events"]) >= 3
+
+
+def test_random_methods_answer_orders_as_plain_python_does() -> None:
+    random = Random(1)
+    assert agree(random, OrderWriter(random), methods=2, calls=8)["payouts"] >= 3
+
+
+PLANTED = {
+    "a difference is negative": (numbers.Unsigned, "__sub__", lambda a, b: numbers.signed(a) - b),
+    "`<=` is `<`": (numbers.PlainNumber, "__le__", operator.lt),
+    "`~` is Python's": (numbers.Truth, "__invert__", lambda _: numbers.YES),
+    "a payment is rounded down": (PlainCall, "_rounded_up", numbers.unsigned),
+    "a root is rounded up": (
+        PlainCall,
+        "isqrt",
+        lambda n: numbers.Unsigned(math.ceil(math.sqrt(numbers.used(n)))),
+    ),
+}
+
+
+def test_the_random_methods_find_a_planted_difference_in_each_of_five_operations() -> None:
+    random, waiting = Random(1), dict(PLANTED)
+    writer = Writer(random)
+    for _ in range(40):
+        written = Written(writer)
+        for what, (holder, name, planted) in [*waiting.items()]:
+            with pytest.MonkeyPatch.context() as patch:
+                is_static = holder is PlainCall
+                patch.setattr(
+                    holder,
+                    name,
+                    staticmethod(planted) if is_static else lambda *of, f=planted: f(*of),
+                )
+                try:
+                    written.call(Random(0), 10)
+                except Differs as found:
+                    assert str(found).startswith("the simulation")  # noqa: PT017
+                    del waiting[what]
+        if not waiting:
+            return
+    pytest.fail(f"not found: {[*waiting]}")
+
+
+@pytest.mark.nightly
+def test_many_random_methods_with_orders() -> None:
+    random = Random()
+    assert agree(random, OrderWriter(random), methods=200)["payouts"] > 500
+
+
 @pytest.mark.nightly
 def test_many_random_methods_with_wide_and_signed_numbers() -> None:
     random = Random()
@@ -101,16 +119,15 @@ def test_many_random_methods_mean_what_plain_python_says() -> None:
 
 
 def both(body: str, **changed: Any) -> Any:
-    """What both meanings say of a method of these lines, which has to be the same."""
+    """What all three say of a method of these lines, or None if they refuse."""
     lines = "".join(f"        {line}\n" for line in body.splitlines())
     takes = "tx, a: U64, b: U64, f: bool, s: str"
     used = "        self.votes[0] = where(f, a % 2, b % 2)\n        self.name = s\n"
     source = f"{HEAD}    @action\n    def go(self, {takes}):\n{used}{lines}"
     state = START | {name: value for name, value in changed.items() if name in START}
     given = GIVEN | {name: value for name, value in changed.items() if name in GIVEN}
-    found = by_circuit(Compiled(source), state, given)
-    assert found == by_python(source, state, given)
-    return found
+    found = agreed(Compiled(source), state, given)
+    return found if isinstance(found, Result) else None
 
 
 @pytest.mark.parametrize("amount", [0, 143, 10**9, 10**12, 2**64 - 1])
@@ -140,7 +157,7 @@ def test_L4_a_quotient_by_such_a_divisor_does_not_hide_how_large_it_is() -> None
     ],
 )
 def test_what_was_checked_or_stored_is_what_is_paid(body: str, stored: int, paid: int) -> None:
-    fields, held, coins, _, _ = both(body)
+    fields, held, coins, *_ = both(body)
     assert fields["x"] == stored
     assert held + sum(units for _, units in coins) == START["held"] + paid
 
@@ -156,13 +173,7 @@ def test_a_text_is_compared_and_changed() -> None:
     assert found[0]["x"] == 1
 
 
-ORDERS = """    coin: Token
-    x: U64 = 0
-    class Order(Escrow):
-        least: U64
-    @action
-    def go(self, tx, orders: list[Order]):
-"""
+ORDERS = f"{ORDER_HEAD}    @action\n    def go(self, tx, orders: list[Order]):\n"
 
 PER_ORDER = [
     "for order in orders:\n    self.x += 1",
@@ -179,17 +190,9 @@ PER_ORDER = [
 def test_an_order_that_is_not_there_is_not_seen(body: str) -> None:
     source = ORDERS + "".join(f"        {line}\n" for line in body.splitlines())
     method = Compiled(source)
-    tokens = (method.layout.tokens, method.layout.kinds[0].fields)
     for prices in ((7,), (5, 9), (4,), (6, 7, 8)):
-        facts = _with_orders(tokens, prices)
-        [found] = [o.value(o.way.coins[0].fields[4]) for o in method.outcomes(facts, {})] or [None]
-        pool = Holder({"x": Natural(1), "coin": "coin"})
-        left = [Holder({"least": Natural(price)}, {"coin": 30}) for price in prices]
-        try:
-            run(source, "go", pool, Call(pool, Natural(700)), {"orders": left})
-            assert found == pool.x.look()
-        except Refuses:
-            assert found is None
+        orders = [{"least": price, "held": 30, "sats": 0} for price in prices]
+        agreed(method, START | {"orders": orders}, {})
 
 
 def test_more_orders_than_there_are_ways_are_refused_by_their_number() -> None:
@@ -197,10 +200,3 @@ def test_more_orders_than_there_are_ways_are_refused_by_their_number() -> None:
     ends = [way.message for way in method.found if isinstance(way, FailingPath)]
     assert ends == ["8 of Order at once, at most"]
     assert len(method.ways) == 8
-
-
-def _with_orders(app: Any, prices: tuple[int, ...]) -> dict[Any, int]:
-    tokens, fields = app
-    described = SimpleNamespace(tokens=tokens, coins=[SimpleNamespace(fields=fields)])
-    facts = facts_of(described, {"x": 1}, (900,), [(CARRIER, 30, 0, price) for price in prices])
-    return facts | {Fact(Name.HEIGHT, ()): 700}
