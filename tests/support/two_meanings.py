@@ -446,4 +446,4 @@ def some_number(random: Random) -> int:
     return random.randrange(1 << random.choice((3, 8, 33, 64)))
 
 
-FUNCTIONS |= {"LIMIT": LIMIT, "twice": twice, "U64": int}
+FUNCTIONS |= {"LIMIT": LIMIT, "twice": twice}

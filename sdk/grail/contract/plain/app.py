@@ -41,6 +41,7 @@ from grail.contract.plain.field_types import class_of, field_types
 from grail.contract.plain.frozen import Constants, Frozen
 from grail.contract.plain.ids import NameOf, PlainId, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
+from grail.contract.plain.numbers import Truth
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import MAX_AMOUNT, in_python
 from grail.protocol.charms.app import script_fe
@@ -50,7 +51,7 @@ NO_SENDER = script_fe(b"")
 
 _BASES = {PooledApp: PlainPool, Pooled: PlainPool, Guarded: PlainHeld, Escrow: PlainEscrow}
 
-_ANSWERS = (int, str, PlainId, values.Owner, type(None))
+_ANSWERS = (int, str, Truth, PlainId, values.Owner, type(None))
 
 
 class Method(NamedTuple):

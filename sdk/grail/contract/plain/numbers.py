@@ -1,7 +1,7 @@
 """The numbers and conditions of a method that runs as plain Python.
 
-They are `int`s, so `print`, debuggers and pandas show them as numbers. A bare `int` would differ
-from the circuit in four ways, which these classes add:
+The numbers are `int`s, so `print`, debuggers and pandas show them as numbers. A bare `int`
+would differ from the circuit in four ways, which these classes add:
 
 - An unsigned difference is never negative.
 - A result has at most 252 bits.
@@ -24,13 +24,26 @@ from grail.zk.gadgets.wide import BY_ZERO, MOST, TOO_LARGE
 _add, _sub, _mul, _divmod = int.__add__, int.__sub__, int.__mul__, int.__divmod__
 
 
-class Truth(int):
-    """A condition. It prints as a bool. A comparison of numbers that fails keeps its sides."""
+class Truth:
+    """A condition. It prints as a bool. A comparison of numbers that fails keeps its sides.
+
+    It is no `int`, because Python itself would then compute `True & condition`, as a bare number.
+    Only `YES` is true.
+    """
 
     compared: Compared | None = None
 
+    def __bool__(self) -> bool:
+        return self is YES
+
+    def __int__(self) -> int:
+        return 1 if self is YES else 0
+
     def __repr__(self) -> str:
-        return "True" if self else "False"
+        return repr(self is YES)
+
+    def __reduce__(self) -> str:
+        return "YES" if self else "NO"
 
     def __format__(self, spec: str) -> str:
         return format(bool(self), spec)
@@ -54,10 +67,11 @@ class Truth(int):
         return NO if self != other else YES
 
     __rand__, __ror__, __xor__, __rxor__ = __and__, __or__, __ne__, __ne__
-    __hash__ = int.__hash__
+    __hash__ = __int__
+    __index__ = __int__
 
 
-YES, NO = Truth(1), Truth(0)
+YES, NO = Truth(), Truth()
 
 
 def condition(value: object) -> Truth:
@@ -181,7 +195,7 @@ def used(number: Any) -> Any:
     elif kind is RoundedUp:
         return Unsigned(number)
     elif kind is not Unsigned and kind is not Signed and kind is not int:
-        if isinstance(number, int) and not isinstance(number, Truth | bool):
+        if isinstance(number, int) and kind is not bool:
             return int(number)  # such as a member of an `IntEnum`
         _no_number(number)
     return number
@@ -247,7 +261,7 @@ _DIVISIONS = operator.floordiv, operator.mod
 
 
 def _bare(value: object) -> Any:
-    return int(value) if isinstance(value, PlainNumber) else value
+    return int(value) if isinstance(value, PlainNumber | Truth) else value
 
 
 # ---------------------------------------------------------------------- the classes' operators
@@ -306,8 +320,9 @@ def _first_use(name: str) -> Callable[..., Any]:
 def _add_operators() -> None:
     for word in ("add", "sub", "mul", "floordiv", "mod"):
         forward, reflected = _arithmetic(getattr(operator, word))
-        setattr(PlainNumber, f"__{word}__", forward)
-        setattr(PlainNumber, f"__r{word}__", reflected)
+        for each in (PlainNumber, Truth):  # with a condition, they work only in a debugger
+            setattr(each, f"__{word}__", forward)
+            setattr(each, f"__r{word}__", reflected)
     for name in (
         "__add__",
         "__radd__",
