@@ -138,6 +138,10 @@ class SignatureInvalid(Incorrect):
     """A Schnorr signature is invalid."""
 
 
+class SimulationDiffers(Incorrect):
+    """In a replay, a real network gave another result than the simulation."""
+
+
 class PartInvalid(Incorrect):
     """The operators with the numbers `seats` sent an invalid part of a shared key or signature."""
 

@@ -54,9 +54,7 @@ class Terms:
     user_key: XOnlyKey
 
     def __post_init__(self) -> None:
-        least, most = addresses.MIN_RECOVERY, addresses.MAX_RECOVERY
-        if not least <= self.delay <= most:
-            raise InvalidInput(f"delay of {self.delay} blocks, expected {least} to {most}")
+        check_delay(self.delay)
 
     @classmethod
     def of(cls, account: Account, *numbers: int, delay: int = DELAY) -> Terms:
@@ -102,6 +100,13 @@ class Terms:
         except (ValueError, DecodeError, SpellIncorrect):
             return None
         return cls(found.owner_script, found.terms, found.n, found.user_key)
+
+
+def check_delay(delay: int) -> None:
+    """Raise `InvalidInput` unless an escrow can have this delay in blocks."""
+    least, most = addresses.MIN_RECOVERY, addresses.MAX_RECOVERY
+    if not least <= delay <= most:
+        raise InvalidInput(f"delay of {delay} blocks, expected {least} to {most}")
 
 
 def mark(owner_script: bytes) -> int:

@@ -29,9 +29,9 @@ class PlainPrice(Price):
         self.parts, self._call, self._used_at = parts, in_python.get(), None
         self.signed_for: tuple[int, int] | None = None
         self.at = Unsigned(parts["at"])
-        self._values = [parts[name] for name in self.PARTS[: self.PARTS.index("at")]]
-        self._both: Any = [u64(Unsigned(each)) for each in self._values]
-        self._value: Any = Unsigned(sum(self._values) // len(self._values))
+        self.values_signed = [parts[name] for name in self.PARTS[: self.PARTS.index("at")]]
+        self._both: Any = [u64(Unsigned(each)) for each in self.values_signed]
+        self._value: Any = Unsigned(sum(self.values_signed) // len(self.values_signed))
 
     @property
     def value(self) -> Any:
@@ -46,7 +46,7 @@ class PlainPrice(Price):
     def check_signature(self, key: int, token: int) -> None:
         """Raise `Refusal` unless this key has signed the price for this token and this app."""
         parts, scope = self.parts, (token, *in_python.get().scope)
-        messages = [poseidon([value, parts["at"], *scope]) for value in self._values]
+        messages = [poseidon([value, parts["at"], *scope]) for value in self.values_signed]
         if isinstance(self, AgreedPrice):
             keys = [(parts[f"x{i}"], parts[f"y{i}"]) for i in (1, 2, 3)]
             hashed = [n for point in keys for n in point] + [parts["salt"]]

@@ -1,0 +1,157 @@
+"""Reads the arguments of a simulated call. Errors come from the reader of all networks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from grail.client.app_arguments import CoinHandle, Reader
+from grail.contract import values
+from grail.contract.description import Method
+from grail.contract.escrow import escrows_of
+from grail.contract.held import FIELD_CLASSES, coins_of
+from grail.contract.maps.hashes import NOTE_PART, Note
+from grail.display.user_input import whole
+from grail.errors import InvalidInput
+from grail.protocol.charms.app import App
+from grail.simulation.world import AppState, Deployed, ToyNote, ToyParts, World
+
+
+class Owned:
+    """Base class of simulated wallets: the owner's number, and his simulation with its id."""
+
+    number: int
+    network_id: bytes
+    simulation: Any
+
+
+class Coins(NamedTuple):
+    """An argument that is one guarded coin or escrow, or several. It is looked up for each run."""
+
+    handles: Sequence[Any]
+    are_escrows: bool
+    is_one: bool
+
+
+class SimulatedReader(Reader):
+    """Reads arguments for an app of a simulation."""
+
+    def __init__(self, world: World, app: Deployed) -> None:
+        super().__init__(app.outline, world.labels, world.script)
+        self._world = world
+
+    def _token(self, method: Method, name: str, value: object) -> int:
+        super()._token(method, name, value)  # raises for what is no token
+        number = self._world.token(value)
+        if type(value) is str:
+            self._world.named[value] = number
+        return number
+
+
+Quick = Callable[[Any, World], int | None]
+"""Converts the commonest forms of an argument. Returns None for any other form."""
+
+
+def _number(allowed: range) -> Quick:
+    low, high = allowed.start, allowed.stop
+    return lambda value, _: value - low if type(value) is int and low <= value < high else None
+
+
+def _token(value: Any, world: World) -> int | None:
+    if type(value) is App and value.tag == "t":
+        number = world.directory.numbers.get(value.identity)
+        return number if number in world.tokens else None
+    return world.named.get(value) if type(value) is str else None
+
+
+def _owner(value: Any, world: World) -> int | None:
+    is_here = isinstance(value, Owned) and value.network_id == world.directory.network_id
+    return value.number if is_here else None
+
+
+_QUICK: Mapping[object, Quick] = {
+    **{each: _number(each.RANGE) for each in values.NUMBERS.values()},
+    values.Condition: lambda value, _: int(value) if type(value) is bool else None,
+    values.Token: _token,
+    values.Owner: _owner,
+}
+
+
+class Parameters:
+    """The parameters of one method."""
+
+    def __init__(self, app: Deployed, name: str) -> None:
+        self._app, self._method = app, app.outline.method(name)
+        self._types = app.plain.methods[name].types
+        self._names = tuple(self._types)
+        quick = [_QUICK.get(FIELD_CLASSES.get(hint)) for hint in self._types.values()]
+        self._quick: Any = quick if all(quick) else None
+        self.are_numbers = all(hint in FIELD_CLASSES for hint in self._types.values())
+
+    def read(self, world: World, given: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
+        """Return an argument for each parameter: a number, `Coins`, or numbers by name."""
+        if self._quick is not None and len(given) + len(named) == len(self._names):
+            ordered = [*given, *map(named.get, self._names[len(given) :])] if named else given
+            found = [quick(value, world) for quick, value in zip(self._quick, ordered)]  # noqa: B905 -- faster
+            if None not in found:
+                return found
+        return self.read_all(world, given, named)[0]
+
+    def read_all(
+        self, world: World, given: Sequence[Any], named: Mapping[str, Any]
+    ) -> tuple[list[Any], Mapping[str, int]]:
+        """As `read`, and also return all numbers by name. A deploy has its fields among them."""
+        read = SimulatedReader(world, self._app).read(self._method, given, named)
+        values = {**dict(zip(self._names, given, strict=False)), **named}
+        coins, found = iter(read.coins), list[Any]()
+        for name, hint in self._types.items():
+            if left := escrows_of(hint):
+                found.append(Coins(read.escrows, are_escrows=True, is_one=hint is left[0]))
+            elif several := coins_of(hint):
+                handles = [next(coins) for _ in several]
+                found.append(Coins(handles, are_escrows=False, is_one=hint in several))
+            elif hint in FIELD_CLASSES:
+                found.append(read.private[name])
+            else:
+                found.append(_parts(f"{self._method.name}: {name}", hint, values[name]))
+        return found, read.private
+
+
+def _parts(what: str, hint: Any, value: Any) -> Mapping[str, int]:
+    """Return the numbers of a price, a secret or a note by name."""
+    if issubclass(hint, Note):
+        note = value if isinstance(value, Note) else Note(value["secret"])
+        return (ToyParts if isinstance(note, ToyNote) else dict)({NOTE_PART: note.secret})
+    if not set(hint.PARTS) <= set(value):
+        raise InvalidInput(
+            f"{what}: got a {type(value).__name__}, expected a {hint.__name__}",
+            hint="give what oracle.sign(app, value) returns, or the grail.Secret that was sealed",
+        )
+    return {part: whole(value[part], "units") for part in hint.PARTS}
+
+
+def position(state: AppState, handle: CoinHandle, name: str) -> tuple[int, int]:
+    """Return the key of a guarded coin in `state.coins`. Raises `InvalidInput` if it is gone.
+
+    A simulation's handle has seen the coin's birth; and the coin itself, unless it follows it.
+    """
+    what, key = state.app.outline.coins[handle.kind].name, (handle.kind, handle.serial)
+    if handle.contract not in (None, state.app.contract):
+        raise InvalidInput(
+            f"this {what} belongs to another app, not to {name}",
+            hint=f"choose from the positions of {name}",
+        )
+    seen: Any = handle.seen
+    now = state.coins.get(key)
+    if now is None or (seen is not None and seen.birth != now.birth):
+        raise InvalidInput(
+            f"{name} has no {what} {handle.serial}: it was closed, undone, or never existed",
+            hint="choose from app.positions",
+        )
+    if seen is not None and seen.coin not in (None, now.coin):
+        raise InvalidInput(
+            f"{name}: {what} {handle.serial} has changed since you looked",
+            hint=f"look at app.positions again; to use the {what} as it is now, give its "
+            f"number: {handle.serial}",
+        )
+    return key

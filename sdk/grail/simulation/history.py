@@ -1,0 +1,143 @@
+"""The history of a simulated app, read from its log.
+
+A row of the log has the height at which the call ran, the action, the sender and the journal; then
+the pool's fields and holdings after the call; then what the sender got; then the arguments. The
+journal is None, or has the writes to each map, the events and the answer.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from grail.client.app_coins import beside
+from grail.client.app_history import AppEvent, event_cells
+from grail.client.maps.views import Published, plain
+from grail.contract.plain.coins import Coin
+from grail.display.frames import Columns, columns_of
+from grail.simulation.lacking import NoTransaction
+from grail.simulation.views import Views, Writes
+from grail.simulation.world import AppState, World
+
+FIRST_FIELD = 4
+
+
+class Logged(NamedTuple):
+    """A row of an app's log."""
+
+    height: int
+    action: str
+    sender: int
+    writes: Writes
+    events: Sequence[Any]
+    answer: tuple[type, int] | None
+    pool: Coin
+    gets: Sequence[int]
+    arguments: Sequence[Any]
+
+
+def logged(state: AppState, at: int) -> Logged:
+    """Return a row of an app's log."""
+    height, action, sender, journal, *rest = state.log[at]
+    fields, tokens = len(state.pool.fields), len(state.tokens)
+    pool = Coin(0, tuple(rest[:fields]), tuple(rest[fields : fields + tokens]))
+    gets, arguments = rest[fields + tokens : fields + 2 * tokens], rest[fields + 2 * tokens :]
+    writes, events, answer = journal or ([()] * len(state.maps), (), None)
+    count = len(state.app.plain.methods[action].types)
+    return Logged(height, action, sender, writes, events, answer, pool, gets, arguments[:count])
+
+
+class SimulatedEvent(NoTransaction, AppEvent):
+    """An action in a simulation's history. It has no txid."""
+
+    def __init__(self, **parts: Any) -> None:
+        vars(self).update(parts)
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, including each field of the pool and each token that the pool held."""
+        told = {"height": self.height, "action": self.action, "sender": self.sender}
+        held = {f"holds {token}": units for token, units in self.state.holds.items()}
+        fields = {name: plain(value) for name, value in self.state.fields.items()}
+        return beside(told | self._published(), fields, held)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, SimulatedEvent) and vars(self) == vars(other)
+
+    __hash__ = None  # type: ignore[assignment]
+
+
+class LoggedRows:
+    """The actions that an app has had so far. Later actions do not change this."""
+
+    def __init__(self, world: World, state: AppState) -> None:
+        self._state = AppState(
+            state.app, state.tokens, state.pool, state.maps, log=state.log.copy()
+        )
+        self._views = Views(world, self._state)
+
+    def __len__(self) -> int:
+        return len(self._state.log)
+
+    def __getitem__(self, at: int, /) -> AppEvent:
+        row, views = logged(self._state, at), self._views
+        return SimulatedEvent(
+            height=row.height + 1,
+            action=row.action,
+            state=views.coin(row.pool),
+            sender=views.value("Owner", row.sender),
+            gets=views.units(row.gets, by_name=True),
+            wrote=views.wrote(row.writes),
+            events=views.events(row.events),
+        )
+
+    def columns(self) -> Columns:
+        """The columns of a real network's history, without `txid`."""
+        log, tokens = self._state.log, self._views.token_names
+        first: dict[str, Any] = {"height": [height + 1 for height in log.column(0)]}
+        first |= {"action": log.column(1), "sender": self._shown("Owner", log.column(2))}
+        published, events = self._journal(log.column(3))
+        at = FIRST_FIELD + len(self._state.pool.fields)
+        held = {f"holds {name}": log.column(at + i) for i, name in enumerate(tokens)}
+        columns = beside(
+            first | published, self._fields(), {n: c for n, c in held.items() if any(c)}
+        )
+        for i, name in enumerate(tokens, at + len(tokens)):
+            if any(gets := log.column(i)):
+                columns[f"paid {name}"] = [-n if n < 0 else 0 for n in gets]
+                columns[f"got {name}"] = [max(0, n) for n in gets]
+        return columns | events
+
+    def _shown(self, type_: str, numbers: list[int]) -> list[Any]:
+        if type_ in ("Number", "U128"):
+            return numbers
+        shown = {n: plain(self._views.value(type_, n)) for n in set(numbers)}
+        return [*map(shown.__getitem__, numbers)]
+
+    def _fields(self) -> dict[str, list[Any]]:
+        pool, log = self._state.app.outline.coins[0], self._state.log
+        fields, lists = dict[str, list[Any]](), dict[str, list[list[Any]]]()
+        for at, ((name, _), means) in enumerate(zip(pool.fields, pool.means, strict=True)):
+            type_, _, several = means.removesuffix("]").partition("[")
+            if type_ not in ("Root", "Size"):
+                fields[several or name] = column = self._shown(type_, log.column(FIRST_FIELD + at))
+                if several:
+                    lists.setdefault(several, []).append(column)
+        return fields | {
+            name: [*map(list, zip(*items, strict=True))] for name, items in lists.items()
+        }
+
+    def _journal(self, journals: list[Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the columns `wrote` and `events`, and those with the values of events."""
+        if not any(journals):
+            return {}, {}
+        views = self._views.remembering()
+        published, counts, cells = list[Any](), list[Any](), list[Any]()
+        for journal in journals:
+            wrote, events = (
+                (views.wrote(journal[0]), views.events(journal[1])) if journal else ({}, ())
+            )
+            published.append(Published(wrote=wrote, events=events)._published())  # noqa: SLF001
+            counts.append(Counter(f"emits {event.name}" for event in events) if events else {})
+            cells.append(event_cells(events) if events else {})
+        return columns_of(published), columns_of(counts, 0) | columns_of(cells)

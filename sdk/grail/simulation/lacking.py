@@ -1,0 +1,40 @@
+"""The errors for what a simulation does not have."""
+
+from __future__ import annotations
+
+from typing import Any, NoReturn
+
+from grail.errors import NotOnThisNetwork
+
+ELSEWHERE = "open grail.local(automine=True) in place of grail.simulate(), or try sim.replay(net)"
+
+_OF_A_TRANSACTION = {
+    **dict.fromkeys(("fee", "fee_rate"), "fees"),
+    **dict.fromkeys(("txid", "vsize", "flow", "outlook"), "transactions"),
+    **dict.fromkeys(("constraints", "proving_seconds"), "proofs"),
+    **dict.fromkeys(("signers", "signing_seconds", "absent"), "operators"),
+}
+
+
+def lacks(what: str, hint: str = ELSEWHERE) -> NoReturn:
+    """Raise `NotOnThisNetwork` for a call or an attribute, such as `net.reorg`."""
+    raise NotOnThisNetwork(f"{what} needs a chain, and this is a simulation", hint=hint)
+
+
+def missing(asked: object, name: str, real: type, called: str) -> NoReturn:
+    """Raise the error for an attribute that an object lacks, and the class `real` may have."""
+    if not name.startswith("_") and (hasattr(real, name) or name == "keystore"):
+        lacks(f"{called}.{name}")
+    raise AttributeError(f"{type(asked).__name__} has no attribute {name!r}", name=name, obj=asked)
+
+
+class NoTransaction:
+    """A result that says so when it is asked for a transaction's fee, size or proofs."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Any:
+        if name in _OF_A_TRANSACTION:
+            said = f"a simulation has no {_OF_A_TRANSACTION[name]}, so there is no {name}"
+            raise NotOnThisNetwork(said, hint=ELSEWHERE)
+        missing(self, name, object, "")

@@ -1,0 +1,261 @@
+"""`grail.simulate()` and the network that it returns."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+from grail.connection.connection import Connection
+from grail.display import Cell, Listed, Renderable, amount
+from grail.display.user_input import nearest, whole
+from grail.errors import InvalidInput, Unavailable
+from grail.protocol.charms.app import App, Contract
+from grail.simulation.apps import SimulatedApp
+from grail.simulation.changes import balances_after, commit
+from grail.simulation.compiling import Checked, check, is_edited
+from grail.simulation.lacking import missing
+from grail.simulation.once import paid_once
+from grail.simulation.receipts import SimulatedPayment
+from grail.simulation.replay import Replay, replay
+from grail.simulation.wallet import SimulatedWallet
+from grail.simulation.world import SATS_NUMBER, Directory, World
+from grail.types import MAX_MONEY
+from grail.views.views import Balances
+from grail.wallet.account import check_name
+
+FIRST_HEIGHT = 127
+"""The height at which `grail.local()` starts."""
+
+LAST_HEIGHT = (1 << 32) - 1
+"""The highest block that an app can see."""
+
+FUNDS = 100_000_000
+
+MAX_NAMES = 12
+"""Maximum number of names in a row of a simulation's table."""
+
+
+@dataclass(frozen=True)
+class SimulatedState:
+    """A saved state of a simulation. `sim.revert()` returns to it, as often as you like."""
+
+    height: int
+    world: World = field(repr=False)
+
+
+class Simulation(Renderable):
+    """A network whose apps run as plain Python. Its calls are those of `grail.Connection`.
+
+    It can be copied and pickled, together with its wallets and apps.
+    """
+
+    name = "simulation"
+
+    def __init__(self, world: World, funds: int) -> None:
+        self.world, self.funds = world, funds
+        self._saved: dict[str, SimulatedState] = {}
+
+    def __getattr__(self, name: str) -> Any:
+        missing(self, name, Connection, "net")
+
+    def _title(self) -> str:
+        return "a simulation: no chain, fees or proofs"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        world = self.world
+        apps = [world.shown(each.tokens[0]) for each in world.apps.values()]
+        return [
+            ("newest block", f"{world.height:,}"),
+            ("wallets", _listed([*world.wallets])),
+            ("tokens", _listed([name for name in world.labels.own if name not in apps])),
+            ("apps", _listed(apps)),
+            ("calls of apps", f"{sum(each.actions - 1 for each in world.apps.values()):,}"),
+        ]
+
+    # ---- wallets, tokens and apps
+
+    def wallet(self, name: str) -> SimulatedWallet:
+        """The wallet with this name. If there is none, this creates it."""
+        world = self.world
+        if not isinstance(name, str) or name not in world.wallets:
+            check_name(name)
+            wallet = SimulatedWallet(self, name)
+            world.directory.owners[wallet.number] = name
+            effect = world.wallets.__setitem__, (name, wallet.number)
+            self._fund(("wallet", world.height, wallet.number), self.funds, [effect])
+        return SimulatedWallet(self, name)
+
+    def existing(self, name: str) -> SimulatedWallet:
+        """The wallet with this name. Raises `InvalidInput` if there is none."""
+        if name not in self.world.wallets:
+            hint = nearest(name, [*self.world.wallets]) or f"make it: net.wallet({name!r})"
+            raise InvalidInput(f"no wallet is called {name!r} here", hint=hint)
+        return self.wallet(name)
+
+    def wallets(self) -> Listed[SimulatedWallet]:
+        """All wallets, by name."""
+        found = map(self.wallet, sorted(self.world.wallets))
+        return Listed("wallets", ("wallet", "address"), lambda w: (w.name, w.address), found)
+
+    def balances(self, *wallets: SimulatedWallet | str) -> Balances:
+        """The balances of these wallets; without arguments, of all wallets."""
+        chosen = [self.existing(each) if isinstance(each, str) else each for each in wallets]
+        return Balances(wallet.balance() for wallet in dict.fromkeys(chosen) or self.wallets())
+
+    def faucet(self, to: Any, sats: int, *, once: str | None = None) -> SimulatedPayment:
+        """Give somebody sats."""
+        world = self.world
+        sats, owner = whole(sats), world.owner(to)
+        if not 0 < sats <= MAX_MONEY:
+            raise InvalidInput(f"got {sats:,} sats, expected 1 to {MAX_MONEY:,}")
+
+        def pay() -> SimulatedPayment:
+            self._fund(("faucet", world.height, owner, sats), sats)
+            receiver = world.directory.owners[owner]
+            return SimulatedPayment("payment", f"the faucet pays {amount(sats)} to {receiver}")
+
+        return paid_once(SimulatedWallet(self, "the faucet"), once, (owner, sats), pay)
+
+    def _fund(self, step: tuple[Any, ...], sats: int, effects: Sequence[Any] = ()) -> None:
+        """Pay as a real faucet does, which mines one more block."""
+        world = self.world
+        height = world.height + (1 + world.automine) * bool(sats)
+        commit(world, step, balances_after(world, [(step[2], SATS_NUMBER, sats)], str), effects)
+        world.height = height
+
+    def token(self, name: Any) -> App:
+        """The token with this name. Raises `InvalidInput`."""
+        return self.world.labels.token(name)
+
+    def contract(self, which: Any) -> Contract:
+        """The id of an app, given by its name. Raises `InvalidInput`."""
+        return self.world.labels.contract(which, "app")
+
+    def app(self, which: Any, written_as: type | None = None) -> SimulatedApp:
+        """The app with this name or id. Raises `InvalidInput` if it is not of the class given."""
+        state = self.world.apps.get(self.contract(which).identity)
+        if state is None:
+            raise InvalidInput(f"{which!s:.60} is no app of this simulation", hint="deploy it here")
+        if written_as is not None and is_edited(state.app, written_as):
+            raise InvalidInput(
+                f"{written_as.__name__} is not the class that {which!s:.60} was made of",
+                hint="give the unchanged class, or deploy the changed one",
+            )
+        return SimulatedApp(self, state.app)
+
+    # ---- time
+
+    @property
+    def height(self) -> int:
+        """The height of the newest block."""
+        return self.world.height
+
+    def mine(self, blocks: int = 1) -> int:
+        """Let blocks pass; returns the new height."""
+        world = self.world
+        blocks = blocks if type(blocks) is int else whole(blocks, "blocks")
+        if not 0 <= blocks <= LAST_HEIGHT - world.height:
+            raise InvalidInput(
+                f"blocks: got {blocks:,}, expected 0 to {LAST_HEIGHT - world.height:,}",
+                hint="to go back in time: net.revert(snapshot), or `with net.undo():`",
+            )
+        world.height += blocks
+        return world.height
+
+    def travel(self, blocks: int) -> int:
+        """Let this many blocks pass, such as 1,008 for a week. Returns the new height."""
+        return self.mine(blocks)
+
+    def snapshot(self) -> SimulatedState:
+        """Save the state of the simulation."""
+        return SimulatedState(self.height, self.world.copy())
+
+    def save(self, name: str) -> None:
+        """Keep the state for `net.revert(name)`."""
+        self._saved[name] = self.snapshot()
+
+    def revert(self, to: SimulatedState | str) -> None:
+        """Return to a snapshot or to a saved state's name. Wallets, tokens and apps stay valid."""
+        if isinstance(to, str):
+            if to not in self._saved:
+                known = ", ".join(self._saved) or "none"
+                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"there are: {known}")
+            to = self._saved[to]
+        network_id = self.world.directory.network_id
+        if not isinstance(to, SimulatedState) or to.world.directory.network_id != network_id:
+            raise InvalidInput(
+                f"got {type(to).__name__}, expected a snapshot of this simulation",
+                hint="take one first: before = net.snapshot()",
+            )
+        self.world = to.world.copy()
+
+    @contextlib.contextmanager
+    def undo(self) -> Iterator[None]:
+        """Undo everything that happens in the `with` block, when the block ends."""
+        before = self.world
+        self.world = before.copy()
+        try:
+            yield
+        finally:
+            self.world = before
+
+    # ---- what only a simulation has
+
+    def copy(self) -> Simulation:
+        """A simulation that goes on by itself from here. Take its wallets and apps by name."""
+        made = Simulation(self.world.copy(), self.funds)
+        made._saved = {**self._saved}
+        return made
+
+    __copy__ = copy
+
+    def __deepcopy__(self, _memo: object) -> Simulation:
+        return self.copy()
+
+    def check(self) -> Checked:
+        """Compile the apps. Raises `InvalidInput`, with the line, if one could not be deployed."""
+        return check(self.world)
+
+    def replay(self, net: Connection, first: int | None = None) -> Replay:
+        """Send the history to a real network, and compare each result.
+
+        With `first`, it ends after this many calls of apps' actions. Wallets, tokens and apps get
+        their names there too. Raises `SimulationDiffers` at the first difference.
+        """
+        return replay(self.world, net, None if first is None else whole(first, "calls"))
+
+    def close(self) -> None:
+        """Do nothing: a simulation has nothing to close."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+def _listed(names: Sequence[str]) -> str:
+    more = f", and {len(names) - MAX_NAMES:,} more" if len(names) > MAX_NAMES else ""
+    return (", ".join(names[:MAX_NAMES]) or "none") + more
+
+
+def simulate(
+    *, automine: bool = True, funds: int = FUNDS, height: int = FIRST_HEIGHT
+) -> Simulation:
+    """Start a network without chain, operators or circuits, whose apps run as plain Python.
+
+        sim = grail.simulate()
+        alice = sim.wallet("alice")
+        shop = alice.deploy(Shop(keeper=alice, goods=gold, price=500), stock=1_000)
+
+    Its calls, results and heights are those of `grail.local(automine=True)`; docs/networks.md lists
+    the differences. Without `automine`, only `mine` and the faucet make blocks. Each new wallet has
+    `funds` sats. `height` is that of the first block.
+    """
+    funds, height = whole(funds), whole(height, "blocks")
+    for name, number, most in (("funds", funds, MAX_MONEY), ("height", height, LAST_HEIGHT)):
+        if not 0 <= number <= most:
+            raise InvalidInput(f"{name}: got {number:,}, expected 0 to {most:,}")
+    return Simulation(World(Directory(), height, automine=bool(automine)), funds)

@@ -1,0 +1,186 @@
+"""Runs a call on a simulation's state, and says what it would change."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from grail.contract.held import CARRIER
+from grail.contract.plain.brought import PlainPrice
+from grail.contract.plain.call import PlainCall
+from grail.contract.plain.maps import writes_of
+from grail.contract.plain.refusal import Refusal
+from grail.draft.app_call import only_carrier
+from grail.draft.escrow import SERVICE_MARGIN
+from grail.errors import InvalidInput
+from grail.simulation.arguments import Coins, position
+from grail.simulation.changes import Effect, Flow
+from grail.simulation.log import Row
+from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
+from grail.types import OutPoint
+
+Payment = tuple[int, Sequence[int]]
+"""An owner, and what he gets in the order of `Coin.holds`, without the sats that carry it."""
+
+
+class Plan:
+    """A call that its app accepts. Nothing has changed yet.
+
+    - `gets`: what the sender gets, in the order of `Coin.holds`; negative for what he pays.
+    - `carrier`: the sats in `gets` that only carry one coin, which a receipt leaves out.
+    - `others`: the payments to other owners, those for their escrows first.
+    - `orders`: the escrows that the call settles.
+    - `coins`: the guarded coins that the call leaves, by kind and serial number.
+    - `taken`: the keys of the guarded coins that it takes.
+    """
+
+    carrier = 0
+    others: Sequence[Payment] = ()
+    orders: Mapping[OutPoint, Order] = {}
+    coins: Mapping[tuple[int, int], Position] = {}
+    taken: Sequence[tuple[int, int]] = ()
+
+    def __init__(
+        self, world: World, state: AppState, name: str, arguments: Sequence[Any], sender: int
+    ) -> None:
+        """Run the call. Raises `Unsatisfied` if the app refuses, and `InvalidInput`."""
+        self.world, self.state, self.name, self.sender = world, state, name, sender
+        self.arguments, self.height = arguments, world.height
+        given = arguments
+        if Coins in map(type, arguments):
+            given = [self._coins(each) if type(each) is Coins else each for each in arguments]
+        app = state.app
+        try:
+            tx = app.plain.run(
+                name,
+                state.pool,
+                given,
+                state.maps,
+                height=self.height,
+                sender=sender,
+                scope=app.scope,
+            )
+        except Refusal as refusal:
+            raise refusal.error().with_traceback(refusal.__traceback__) from None
+        self.tx: PlainCall = tx
+        self.gets = tx.gets()
+        if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys:  # noqa: SLF001
+            self._add_other_coins()
+
+    @property
+    def app_name(self) -> str:
+        """The name of the app in this simulation."""
+        return self.world.shown(self.state.tokens[0])
+
+    def what(self) -> str:
+        """Return the app's name and the action's."""
+        return f"{self.app_name} {self.name}"
+
+    def _coins(self, given: Coins) -> Any:
+        state = self.state
+        if given.are_escrows:
+            self.orders = self._open_orders(given.handles)
+            found = [order.coin for order in self.orders.values()]
+        else:
+            keys = [position(state, handle, self.app_name) for handle in given.handles]
+            self.taken = [*self.taken, *keys]
+            found = [state.coins[key].coin for key in keys]
+        return found[0] if given.is_one else found
+
+    def _open_orders(self, handles: Sequence[OutPoint]) -> dict[OutPoint, Order]:
+        orders, escrow = self.state.orders, self.state.app.outline.escrow
+        assert escrow is not None
+        found = {at: orders[at] for at in handles if at in orders}
+        if not found:
+            raise InvalidInput(
+                f"{self.app_name}: this {escrow.name} is no longer open: it was settled, or taken "
+                "back",
+                hint="choose an open one from app.positions",
+            )
+        if any(self.height + 1 + SERVICE_MARGIN > each.take_back_at for each in found.values()):
+            raise InvalidInput(
+                f"{self.app_name}: one {escrow.name} is too old: its owner can soon take it back",
+                hint="leave it out. Its owner can call wallet.take_back(app, escrow)",
+            )
+        return found
+
+    def _add_other_coins(self) -> None:
+        """Count the coins beside the pool. The sender pays the sats that carry each new one."""
+        tx, gets, state = self.tx, self.gets, self.state
+        payouts = zip(self.orders.values(), tx.payouts, strict=True)
+        payments: list[Payment] = [(order.owner, left.holds) for order, left in payouts]
+        closed = len(tx.before) - tx._deploys - len(tx.after)  # noqa: SLF001
+        closed += sum(owner == self.sender for owner, _ in payments)
+        gets[-1] += CARRIER * closed
+        for owner, place, units in tx.paid:
+            if not owner:
+                raise InvalidInput(
+                    f"{self.app_name} would pay NOBODY, who has no address",
+                    hint="the app's method must test the owner first: "
+                    "if self.leader != grail.NOBODY",
+                )
+            payments.append((owner, [units * (at == place) for at in range(len(gets))]))
+            if owner != self.sender:
+                gets[-1] -= CARRIER
+                closed -= any(payments[-1][1][:-1])
+        for owner, holds in payments:
+            if owner == self.sender:
+                gets[:] = map(int.__add__, gets, holds)
+        self.others = [each for each in payments if each[0] != self.sender]
+        self.carrier = only_carrier(gets[-1], closed)
+        keys = [(coin.kind, coin.fields[0]) for coin in tx.after[1:]]
+        self.coins = {
+            key: Position(
+                coin, state.coins[key].birth if key in self.taken else secrets.randbits(62)
+            )
+            for key, coin in zip(keys, tx.after[1:], strict=True)
+        }
+
+    def flows(self) -> list[Flow]:
+        """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
+        tokens, sender = self.state.tokens, self.sender
+        flows = [(sender, token, n) for token, n in zip(tokens, self.gets) if n]  # noqa: B905 -- faster
+        for owner, holds in self.others:
+            flows += [(owner, token, n) for token, n in zip(tokens, holds, strict=True) if n]
+            if not any(holds[:-1]):
+                flows.append((owner, SATS_NUMBER, CARRIER))
+        return flows
+
+    def effect(self) -> Effect:
+        """Return the change of the app's state."""
+        tx, state, arguments = self.tx, self.state, self.arguments
+        pool, journal = tx.after[0], None
+        if tx.maps or tx.events or tx.answer is not None:
+            writes = [tuple(writes_of(each).items()) for each in tx.maps]
+            journal = writes, tx.events, state.app.plain.answer_of(tx)
+        if self.taken or self.orders or not all(type(each) is int for each in arguments):
+            arguments = [*map(self._logged, arguments, tx.arguments.values())]
+        row = (self.height, self.name, self.sender, journal, *pool.fields, *pool.holds, *self.gets)
+        return self._apply, (state.actions, (*row, *arguments))
+
+    def _logged(self, given: Any, seen: Any) -> Any:
+        """Return an argument in a form that a replay can give to another network."""
+        if isinstance(given, Coins):
+            found = [*self.orders] if given.are_escrows else [each.serial for each in given.handles]
+            return found[0] if given.is_one else found
+        if isinstance(seen, PlainPrice):
+            return seen.values_signed, int(seen.at), seen.signed_for
+        if isinstance(given, Mapping):
+            self.world.secrets.append(given)
+            return len(self.world.secrets) - 1
+        return given
+
+    def _apply(self, number: int, row: Row) -> None:
+        state, tx = self.state, self.tx
+        state.pool = tx.after[0]
+        for stored, entries in zip(state.maps, tx.maps):  # noqa: B905 -- faster
+            stored.write(writes_of(entries))
+        if self.taken or self.coins or self.orders:
+            for key in self.taken:
+                state.coins.pop(key, None)
+            state.coins.update(self.coins)
+            for at in self.orders:
+                state.orders.pop(at, None)
+        state.log.put(number, row)
+        state.actions = number + 1

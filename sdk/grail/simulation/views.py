@@ -1,0 +1,197 @@
+"""Shows a simulation's numbers as every network shows them: coins, maps, events and amounts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import cache
+from typing import Any, cast
+
+from grail.client.app_arguments import CoinHandle
+from grail.client.app_coins import CoinView, Positions, beside
+from grail.client.app_results import Renamed
+from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_value
+from grail.contract.held import CARRIER
+from grail.contract.maps.hashes import Digest
+from grail.contract.maps.journal import Column, EventShape, Numbers
+from grail.contract.plain.coins import Coin
+from grail.contract.plain.maps import Content
+from grail.contract.plain.refusal import Refusal
+from grail.contract.values import BIAS, text_of
+from grail.simulation.arguments import SimulatedReader
+from grail.simulation.world import ADDRESS, AppState, Order, Position, World
+from grail.types import OutPoint
+from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
+
+Writes = Sequence[Iterable[tuple[Numbers, Numbers]]]
+"""What a call has written to each of the app's maps."""
+
+
+class Views:
+    """Makes the views of one app."""
+
+    def __init__(self, world: World, state: AppState) -> None:
+        self._world, self._state, self._outline = world, state, state.app.outline
+        self._plain = state.app.plain
+
+    @property
+    def name(self) -> str:
+        """The app's name."""
+        return self._world.shown(self._state.tokens[0])
+
+    @property
+    def token_names(self) -> list[str]:
+        """The names of the tokens that `Coin.holds` counts."""
+        return [*map(self._world.shown, self._state.tokens)]
+
+    def remembering(self) -> Views:
+        """Return views that look up each owner and token only once, for many rows."""
+        made, value = Views(self._world, self._state), cache(self.value)
+        vars(made)["part"] = lambda c, n: n if c.means == "Number" else value(c.means, n)
+        return made
+
+    def value(self, type_: str, number: int) -> Any:
+        """Return a stored number as users see it. `type_` is its name in a description."""
+        if type_ in ("Number", "U128"):
+            return number
+        if type_ == "Owner":
+            return owner_name(self._world, number)
+        if type_ == "Token" and number in self._world.directory.tokens:
+            return TokenName(self._world.shown(number), self._world.directory.tokens[number])
+        match type_:
+            case "I64":
+                return number - BIAS
+            case "Condition":
+                return bool(number)
+            case "Text":
+                return text_of(number)
+        return Digest(number) if type_ == "Hash" else f"{number:064x}"
+
+    def part(self, column: Column, number: int) -> Any:
+        """Return a part of a key, of a value or of an event."""
+        return self.value(column.means, number)
+
+    def answer(self, answer: tuple[type, int] | None) -> Any:
+        """Return what a method has returned, given as by `PlainApp.answer_of`."""
+        return None if answer is None else self.value(answer[0].__name__, answer[1])
+
+    def units(self, holds: Sequence[int], *, by_name: bool = False) -> Gets:
+        """Return amounts by the names of their tokens, without zeros. Sats come last."""
+        shown, tokens = self._world.shown, self._state.tokens
+        found = [(shown(token), n) for token, n in zip(tokens, holds, strict=True) if n]
+        if by_name:
+            found.sort(key=lambda each: (each[0] == "sats", each[0]))
+        gets = Gets(found, self._world.labels)
+        has_name = self._world.labels.known(self.name) is not None
+        return (
+            gets
+            if has_name
+            else Renamed(gets, str(self._state.app.contract.token), self.name, self._world.labels)
+        )
+
+    def paid(self, payments: Iterable[tuple[int, Sequence[int]]]) -> Mapping[str, Gets]:
+        """Return what other owners get. Sats count in full where they carry no token."""
+        total: dict[int, list[int]] = {}
+        for owner, holds in payments:
+            *units, sats = holds
+            more = [*units, sats + CARRIER * (not any(units))]
+            total[owner] = [*map(sum, zip(total.get(owner, [0] * len(more)), more, strict=True))]
+        return ByOwner({self.value("Owner", o): self.units(n) for o, n in total.items()})
+
+    def fields(self, kind: int, numbers: Sequence[int]) -> dict[str, Any]:
+        """Return a coin's fields by name. The items of a list are one list."""
+        held, fields = self._outline.coins[kind], dict[str, Any]()
+        for (name, _), means, number in zip(held.fields, held.means, numbers, strict=True):
+            type_, _, several = means.removesuffix("]").partition("[")
+            if several:
+                fields.setdefault(several, []).append(self.value(type_, number))
+            elif type_ not in ("Root", "Size"):
+                fields[name] = self.value(type_, number)
+        return fields
+
+    def coin(self, coin: Coin, seen: Position | None = None) -> CoinView:
+        """Return the view of the pool, or of a guarded coin."""
+        fields = self.fields(coin.kind, coin.fields)
+        serial = coin.fields[0] if coin.kind else 0
+        handle = CoinHandle(coin.kind, serial, self._state.app.contract, cast(Any, seen))
+        what = self._outline.coins[coin.kind].name if coin.kind else self.name
+        return CoinView(what, fields, self.units(coin.holds), handle)
+
+    def pool(self, pool: Coin, maps: Sequence[Content]) -> CoinView:
+        """Return the view of the pool, with the app's maps as fields."""
+        view = self.coin(pool)
+        if not maps:
+            return view
+        read = SimulatedReader(self._world, self._state.app).part
+        shown = {
+            each.name: (SetView if each.shape.is_set else MapView)(
+                each.shape, entries, self.part, read
+            )
+            for each, entries in zip(self._plain.maps, maps, strict=True)
+        }
+        return replace(view, fields={**view.fields, **shown})
+
+    def positions(
+        self,
+        coins: Iterable[Position],
+        pool: Coin,
+        maps: Sequence[Content],
+        height: int,
+        *,
+        follow: bool = False,
+    ) -> Positions:
+        """Return guarded coins, each with the answers of the questions that take only this coin.
+
+        With `follow`, a view stands for its coin even after the coin has changed.
+        """
+        found = Positions()
+        for each in coins:
+            view = self.coin(each.coin, Position(cast(Any, None), each.birth) if follow else each)
+            answers: dict[str, Any] = {}
+            for name, method in self._outline.methods.items():
+                is_about = [*method.parameters.values()] == [view.what] and not method.is_action
+                if is_about and name not in view.fields:
+                    answers[name] = None
+                    with suppress(Refusal):
+                        tx = self._plain.run(name, pool, [each.coin], maps, height=height)
+                        answers[name] = self.answer(self._plain.answer_of(tx))
+                        if tx.answer is None:
+                            del answers[name]
+            found.append(replace(view, fields={**view.fields, **answers}))
+        return found
+
+    def order(self, at: OutPoint, order: Order) -> CoinView:
+        """Return the view of an escrow that waits for the app."""
+        left = self._outline.escrow
+        assert left is not None
+        own = {name: n for (name, _), n in zip(left.fields[1:], order.coin.fields[1:], strict=True)}
+        first, last = (
+            {"owner": self.value("Owner", order.owner)},
+            {"take_back_at": order.take_back_at},
+        )
+        return CoinView(left.name, beside(first, own, last), self.units(order.coin.holds), at)
+
+    def wrote(self, writes: Writes) -> dict[str, Any]:
+        """Return the new values of maps' entries by name, such as `balances[bob]`."""
+        return {
+            entry_name(each.shape, key, self.part): shown_value(each.shape, numbers, self.part)
+            for each, written in zip(self._plain.maps, writes, strict=True)
+            for key, numbers in written
+        }
+
+    def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
+        """Return the events of a call."""
+        return tuple(
+            Event(
+                shape.name,
+                {c.name: self.part(c, n) for c, n in zip(shape.columns, row, strict=True)},
+            )
+            for shape, row in events
+        )
+
+
+def owner_name(world: World, number: int) -> OwnerName:
+    """Return an owner as users see it."""
+    name = world.directory.owners.get(number, f"{number:064x}") if number else "nobody"
+    return OwnerName(name, number, ADDRESS + name if name in world.wallets else "")

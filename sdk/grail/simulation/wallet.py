@@ -1,0 +1,380 @@
+"""A wallet in a simulation. It has no key, and pays no fees."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from hashlib import sha256
+from typing import Any
+
+from grail.client.app_coins import CoinView
+from grail.client.app_escrows import chosen_terms
+from grail.client.holdings import Holdings
+from grail.client.maps.first_entries import _read, given_maps
+from grail.client.name_clashes import warn_of_hidden_names
+from grail.client.together.block import AtLeast, limits_of
+from grail.connection.connection import Wallet
+from grail.contract.call import DEPLOY
+from grail.contract.guarded import PooledApp, given_to
+from grail.contract.held import CARRIER, Sats
+from grail.contract.maps.journal import ID_BITS
+from grail.contract.plain.coins import ESCROW, Coin, mark_of
+from grail.contract.plain.maps import Stored
+from grail.display import Cell, Renderable, amount
+from grail.display.user_input import as_given, whole
+from grail.draft.escrow import DELAY, check_delay
+from grail.errors import InvalidInput
+from grail.protocol.charms.app import App, script_fe
+from grail.simulation.apps import (
+    Running,
+    SimulatedAction,
+    SimulatedApp,
+    SimulatedCall,
+    call_of,
+    deployed_of,
+)
+from grail.simulation.arguments import Owned, Parameters, SimulatedReader
+from grail.simulation.changes import Effect, Flow, balances_after, commit
+from grail.simulation.lacking import lacks, missing
+from grail.simulation.log import Row
+from grail.simulation.once import paid_once
+from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
+from grail.simulation.plans import Plan
+from grail.simulation.receipts import (
+    SimulatedIssue,
+    SimulatedPayment,
+    SimulatedPreview,
+    SimulatedReceipt,
+    quoted,
+)
+from grail.simulation.together import SimulatedTogether
+from grail.simulation.world import (
+    ADDRESS,
+    SATS_NUMBER,
+    AppState,
+    Deployed,
+    Order,
+    ToyNote,
+    World,
+    new_contract,
+    script_of,
+)
+from grail.types import OutPoint, Txid
+from grail.wallet.coins import Balance
+
+
+class SimulatedHoldings(Holdings):
+    """What a simulated wallet holds. No sats are tied to its tokens."""
+
+    def held(self) -> dict[str, int]:
+        """Sats, and the units of each token by its name."""
+        return {name: n for name, n in super().held().items() if name != "sats under charms"}
+
+
+class SimulatedWallet(Renderable, Owned):
+    """A wallet in a simulation. Its calls are those of `grail.Wallet`."""
+
+    def __init__(self, simulation: Running, name: str) -> None:
+        self.simulation, self.name, self.address = simulation, name, ADDRESS + name
+        self.script = script_of(name)
+        self.number = script_fe(self.script)
+
+    @property
+    def network_id(self) -> bytes:  # type: ignore[override]
+        """The id of the wallet's simulation. Its copies have the same id."""
+        return self._world.directory.network_id
+
+    @property
+    def _world(self) -> World:
+        world: World = self.simulation.world
+        return world
+
+    def __getattr__(self, name: str) -> Any:
+        missing(self, name, Wallet, "wallet")
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, SimulatedWallet):
+            return NotImplemented
+        return (self.simulation, self.name) == (other.simulation, other.name)
+
+    def __hash__(self) -> int:
+        return hash(self.number)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return SimulatedWallet, (self.simulation, self.name)
+
+    def _title(self) -> str:
+        return f"wallet {self.name}, simulated"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return self.balance()._rows()  # noqa: SLF001 -- both are `Renderable`
+
+    def balance(self) -> Holdings:
+        """The wallet's sats and tokens."""
+        world = self._world
+        held, known = world.balances.get(self.number, {}), world.directory.tokens
+        tokens = {known[token]: n for token, n in held.items() if n and token != SATS_NUMBER}
+        labels = {token: world.shown(token.fe) for token in tokens}
+        balance = Balance(held.get(SATS_NUMBER, 0), 0, 0, tokens, {})
+        return SimulatedHoldings(self.name, balance, labels, names=world.labels)
+
+    def note(self, app: SimulatedApp, number: int) -> ToyNote:
+        """This wallet's note number 0, 1, .. in an app. Anybody can compute it: it is a toy."""
+        contract = bytes(deployed_of(app).contract)
+        secret = sha256(f"{self.address} {whole(number, '')} ".encode() + contract).digest()
+        return ToyNote(int.from_bytes(secret) % (1 << ID_BITS))
+
+    # ---- tokens and sats
+
+    def _pay(self, step: Row, flows: Sequence[Flow], effects: Sequence[Effect] = ()) -> None:
+        world = self._world
+        balances = balances_after(world, flows, lambda: str(step[0]))
+        commit(world, (step[0], world.height, self.number, *step[1:]), balances, effects)
+
+    def _send(self, what: str, token: int, units: int, to: Any, once: str | None) -> Any:
+        world = self._world
+        units, owner = whole(units, "units"), world.owner(to)
+        if units <= 0:
+            raise InvalidInput(f"{what} of {units} units, expected more than 0")
+
+        def pay() -> SimulatedPayment:
+            flows = [(self.number, token, -units), (owner, token, units)]
+            balances_after(world, flows[:1], lambda: what)  # even if he pays himself
+            self._pay((what, token, units, owner), flows)
+            paid, receiver = amount(units, world.shown(token)), world.directory.owners[owner]
+            return SimulatedPayment(what, f"{self.name} pays {paid} to {receiver}")
+
+        return paid_once(self, once, (what, token, units, owner), pay)
+
+    def pay(self, sats: int, to: Any, *, once: str | None = None, **options: object) -> Any:
+        """Pay sats to somebody. Raises `InsufficientFunds`."""
+        ignore(options, "pay")
+        return self._send("payment", SATS_NUMBER, sats, to, once)
+
+    def transfer(
+        self, app: Any, units: int, to: Any, *, once: str | None = None, **options: object
+    ) -> Any:
+        """Send units of a token to somebody. Raises `InsufficientFunds`."""
+        ignore(options, "transfer")
+        return self._send("transfer", self._world.token(app), units, to, once)
+
+    def issue(
+        self, supply: int, name: str | None = None, *, once: str | None = None, **options: object
+    ) -> SimulatedIssue:
+        """Issue a new token to this wallet. An older token of this name becomes `NAME.1`."""
+        ignore(options, "issue")
+        supply = whole(supply, "units")
+        if not 0 < supply < 1 << 64:
+            raise InvalidInput(f"supply of {supply} units, expected 1 to 2^64 - 1")
+
+        def pay() -> SimulatedIssue:
+            token = self._new_token(new_contract().token, name, name or "")
+            number, shown = token.fe, name or "of a token without a name"
+            effects = [(self._enter, (token, name))]
+            self._pay(("issue", number, supply, name), [(self.number, number, supply)], effects)
+            return SimulatedIssue("token issue", f"{self.name} gets {amount(supply, shown)}", token)
+
+        return paid_once(self, once, ("issue", supply, name), pay)
+
+    def _new_token(self, token: App, name: str | None, shown: str) -> App:
+        world = self._world
+        if name is not None and (taken := world.labels.taken(name)) and taken[0] == "zkBTC":
+            raise InvalidInput(
+                f"{name} is the name of the vault's token", hint="choose another name"
+            )
+        token = replace(token, name=shown)
+        world.directory.add_token(token)
+        return token
+
+    def _enter(self, token: App, name: str | None) -> None:
+        """Make a new token a part of the world, under its name."""
+        world = self._world
+        world.tokens.add(token.fe)
+        if name is not None:
+            if (taken := world.labels.taken(name)) and taken[1] != token:
+                world.labels.pass_on(taken[0])
+                world.named.clear()
+            world.labels.give(name, token)
+
+    # ---- apps
+
+    def deploy(self, app: Any, /, **parameters: Any) -> SimulatedApp:
+        """Deploy an app, as `Wallet.deploy` does. Nothing is compiled: see `sim.check()`.
+
+        The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
+        """
+        world, given = self._world, given_to(app) if isinstance(app, PooledApp) else {}
+        app = type(app) if isinstance(app, PooledApp) else app
+        if not (isinstance(app, type) and issubclass(app, PooledApp)):
+            raise InvalidInput(
+                f"got {as_given(app, 60)}, expected a class of an app",
+                hint="give the class itself: wallet.deploy(Lending)",
+            )
+        deployed = Deployed(app, new_contract(), world.directory)
+        lacking = deployed.outline.method(DEPLOY).parameters.keys() - given.keys()
+        options, parameters = split(parameters, OF_DEPLOY, lacking)
+        if twice := given.keys() & parameters.keys():
+            raise InvalidInput(f"{DEPLOY}: {min(twice)} is given twice", hint="give it once")
+        given = given | parameters
+        if options.get("keys") is not None:
+            lacks("deploy(keys=..)")
+        name, outline, plain = options.get("name"), deployed.outline, deployed.plain
+        warn_of_hidden_names(outline)
+        arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), given)
+
+        def pay() -> Deployed:
+            first = {
+                s.name: dict(
+                    replace(
+                        s, first=_read(s, given[s.name], SimulatedReader(world, deployed).part)
+                    ).first_entries()
+                )
+                for s in given_maps(outline)
+            }
+            token = self._new_token(deployed.contract.token, name, name or outline.name)
+            pool = plain.first_pool(fields, world.height)
+            tokens = (token.fe, *(pool.fields[at] for at in plain.token_fields), SATS_NUMBER)
+            maps = [Stored(first.get(each.name, ())) for each in plain.maps]
+            state = AppState(deployed, tokens, pool, maps)
+            plan = Plan(world, state, DEPLOY, arguments, self.number)
+            effects = [plan.effect(), (world.apps.__setitem__, (deployed.key, state))]
+            balances = balances_after(world, plan.flows(), plan.what)
+            step = (DEPLOY, deployed.key, name, pool.fields, first)
+            commit(world, step, balances, [*effects, (self._enter, (token, name))])
+            return deployed
+
+        identity = outline.name, name, sorted(fields.items())
+        return SimulatedApp(self.simulation, paid_once(self, options.get("once"), identity, pay))
+
+    def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:
+        """Carry out an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""
+        if type(action) is not SimulatedCall or given or named:
+            return self._use_with_options(action, given, named)
+        action.unused_at, wanted, world = None, action.action, self.simulation.world
+        arguments = wanted.parameters.read(world, action.given, action.named)
+        state = world.state_of(wanted.deployed)
+        return _carry_out(Plan(world, state, wanted.name, arguments, self.number))
+
+    def _use_with_options(
+        self, action: Any, given: Sequence[object], named: dict[str, Any]
+    ) -> SimulatedReceipt:
+        world = self._world
+        own = action.method.parameters if isinstance(action, SimulatedAction) else ()
+        options, named = split(named, OF_USE, own)
+        slippage = limits_of(world.labels, None, options.get("slippage")).slippage or 0
+        if isinstance(action, SimulatedPreview):
+            app, name, arguments = action.plan.state.app, action.plan.name, action.plan.arguments
+        else:
+            wanted, given, keywords = call_of(action, given, named)
+            app, name = wanted.deployed, wanted.name
+            arguments = wanted.parameters.read(world, given, keywords)
+
+        def pay() -> SimulatedReceipt:
+            if not isinstance(action, SimulatedPreview):
+                return _carry_out(Plan(world, world.state_of(app), name, arguments, self.number))
+            plan = action.again(world, self.number, given, named)
+            quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage)
+            return _carry_out(plan)
+
+        identity = app.key, name, [each for each in arguments if not isinstance(each, Mapping)]
+        return paid_once(self, options.get("once"), identity, pay)
+
+    def together(
+        self,
+        *,
+        at_least: AtLeast | None = None,
+        slippage: int | None = None,
+        once: str | None = None,
+        **options: object,
+    ) -> SimulatedTogether:
+        """Use several apps in one transaction, as `Wallet.together` does."""
+        ignore(options, "together")
+        return SimulatedTogether(self, limits_of(self._world.labels, at_least, slippage), once)
+
+    # ---- escrows
+
+    def place(
+        self,
+        app: SimulatedApp,
+        holding: Mapping[Any, int],
+        *,
+        delay: int = DELAY,
+        once: str | None = None,
+        **numbers: object,
+    ) -> SimulatedPayment:
+        """Place an escrow for an app, such as an order, as `Wallet.place` does."""
+        world, delay = self._world, whole(delay, "blocks")
+        state = world.state_of(deployed_of(app))
+        if (left := state.app.outline.escrow) is None:
+            hint = "call the app's actions with wallet.use()"
+            raise InvalidInput(f"{app.name} has no orders", hint=hint)
+        _, own = split(numbers, WITHOUT_EFFECT, dict(left.fields))
+        fields = (mark_of(self.number), *chosen_terms(left, own))
+        check_delay(delay)
+        holds = _holds(world, state, left.name, holding)
+
+        def pay() -> SimulatedPayment:
+            at = OutPoint(Txid(secrets.token_bytes(32)), 0)
+            order = Order(Coin(ESCROW, fields, holds), self.number, world.height + 1 + delay)
+            flows = [(self.number, t, -n) for t, n in zip(state.tokens, holds, strict=True)]
+            flows.append((self.number, SATS_NUMBER, -CARRIER))
+            step = ("order", state.app.key, at, order.coin, delay)
+            self._pay(step, flows, [(state.orders.__setitem__, (at, order))])
+            return SimulatedPayment(f"{app.name} {left.name}", f"{self.name} places it")
+
+        return paid_once(self, once, (state.app.key, fields, holds), pay)
+
+    def take_back(
+        self, app: SimulatedApp, placed: CoinView, *, once: str | None = None, **options: object
+    ) -> SimulatedPayment:
+        """Take back an escrow that no action has settled, after its delay."""
+        ignore(options, "take_back")
+        world, at = self._world, getattr(placed, "handle", None)
+        state = world.state_of(deployed_of(app))
+
+        def pay() -> SimulatedPayment:
+            if (order := state.orders.get(at) if isinstance(at, OutPoint) else None) is None:
+                said = f"{app.name}: this is no open order: it may be settled, or taken back"
+                raise InvalidInput(said, hint="choose an order from app.positions")
+            if order.owner != self.number:
+                raise InvalidInput(f"{app.name}: this order does not belong to {self.name}")
+            if world.height + 1 < order.take_back_at:
+                raise InvalidInput(
+                    f"the escrow can be taken back from height {order.take_back_at:,}; the next "
+                    f"block is {world.height + 1:,}",
+                    hint="wait until then: net.travel(blocks)",
+                )
+            held = zip(state.tokens, order.coin.holds, strict=True)
+            flows = [*((self.number, t, n) for t, n in held), (self.number, SATS_NUMBER, CARRIER)]
+            self._pay(("take back", state.app.key, at), flows, [(state.orders.pop, (at, None))])
+            return SimulatedPayment("recovery", f"{self.name} takes the order back")
+
+        return paid_once(self, once, ("take back", at), pay)
+
+
+def _carry_out(plan: Plan) -> SimulatedReceipt:
+    world = plan.world
+    balances = balances_after(world, plan.flows(), plan.what)
+    commit(world, ("use", plan.state.app.key), balances, (plan.effect(),))
+    return SimulatedReceipt(plan)
+
+
+def _holds(world: World, state: AppState, what: str, holding: Mapping[Any, int]) -> tuple[int, ...]:
+    """Return what a user puts into an escrow, in the order of `Coin.holds`."""
+    if not isinstance(holding, Mapping):
+        raise InvalidInput(
+            f"{what}: got {as_given(holding, 40)}, expected units by token",
+            hint="give a dict, such as {usd: 100}",
+        )
+    held = {
+        SATS_NUMBER if isinstance(token, Sats) else world.token(token): whole(units, "units")
+        for token, units in holding.items()
+    }
+    units, known = {t: n for t, n in held.items() if t != SATS_NUMBER}, state.tokens[1:-1]
+    if not units or units.keys() - known or min(units.values()) < 1 or min(held.values()) < 0:
+        got = ", ".join(amount(n, world.shown(token)) for token, n in held.items())
+        names = ", ".join(map(world.shown, known))
+        hint = f"give at least one unit, and only of these tokens: {names}"
+        raise InvalidInput(f"{what}: got {got or 'none'}", hint=hint)
+    return tuple(held.get(token, 0) for token in state.tokens)

@@ -1,0 +1,238 @@
+"""The state of a simulation: balances, apps and their history, all in plain numbers.
+
+An owner or a token is its number in a circuit. Sats have the number `SATS_NUMBER`.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from hashlib import sha256
+from typing import Any, NamedTuple
+
+from grail.bitcoin import addresses
+from grail.contract.maps.hashes import Note
+from grail.contract.plain.app import PlainApp, Rules
+from grail.contract.plain.coins import Coin
+from grail.contract.plain.maps import Stored
+from grail.contract.pooled_compiler import outline
+from grail.display import user_input
+from grail.errors import InvalidInput, WrongArguments
+from grail.protocol.charms.app import App, Contract, fe, script_fe
+from grail.runtime.copying import Immutable
+from grail.simulation.log import Log
+from grail.storage.store import MemoryStore
+from grail.types import OutPoint
+from grail.wallet import names
+from grail.wallet.names import Labels
+
+SATS_NUMBER = 0
+
+ADDRESS = "simulated:"
+"""The beginning of a simulated wallet's address. No real network takes such an address."""
+
+NO_RULES = bytes(32)
+"""Stands in the ids of simulated tokens and apps in place of the hash of their keys."""
+
+
+def script_of(name: str) -> bytes:
+    """Return the script of the simulated wallet with this name. No key can spend it."""
+    return b"\x6a\x20" + sha256(f"{ADDRESS}{name}".encode()).digest()
+
+
+def new_contract() -> Contract:
+    """Return the id of a new token or app. An undo never gives an id to something else."""
+    return Contract(secrets.token_bytes(32), NO_RULES)
+
+
+class Directory(Immutable):
+    """The owners and tokens that a simulation has met. Its copies and snapshots share this."""
+
+    def __init__(self) -> None:
+        self.network_id = secrets.token_bytes(32)
+        self.owners: dict[int, str] = {}
+        self.tokens: dict[int, App] = {}
+        self.numbers: dict[bytes, int] = {}
+        """The number of each token, by its identity."""
+
+    def add_token(self, token: App) -> int:
+        """Learn a token, and return its number."""
+        self.tokens[token.fe], self.numbers[token.identity] = token, token.fe
+        return token.fe
+
+    def name_of(self, type_: str, number: int) -> str:
+        """Return what an owner or a token prints as inside a method."""
+        if type_ == "Token" and number in self.tokens:
+            return self.tokens[number].name
+        return self.owners.get(number, "") if type_ == "Owner" else ""
+
+
+class Deployed(Immutable):
+    """What never changes about a deployed app: its id, and the rules of its class at the deploy."""
+
+    def __init__(self, app: Any | Rules, contract: Contract, directory: Directory) -> None:
+        self.contract, self.directory = contract, directory
+        self.key = contract.identity
+        self.plain = PlainApp(app, directory.name_of)
+        self.outline = outline(self.plain.layout)
+        self.scope = contract.fe, fe(directory.network_id)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Deployed, (self.plain.rules, self.contract, self.directory)
+
+
+class Position(NamedTuple):
+    """A guarded coin. `birth` tells it from a coin that gets its serial number after an undo."""
+
+    coin: Coin
+    birth: int
+
+
+class Order(NamedTuple):
+    """An escrow that waits for its app."""
+
+    coin: Coin
+    owner: int
+    take_back_at: int
+
+
+@dataclass(slots=True)
+class AppState:
+    """A deployed app now.
+
+    - `tokens`: the number of each token that `Coin.holds` counts.
+    - `coins`: the guarded coins by kind and serial number.
+    - `log`: a row for each action; `history.py` has its layout.
+    """
+
+    app: Deployed
+    tokens: tuple[int, ...]
+    pool: Coin
+    maps: Sequence[Stored]
+    coins: dict[tuple[int, int], Position] = field(default_factory=dict)
+    orders: dict[OutPoint, Order] = field(default_factory=dict)
+    log: Log = field(default_factory=Log)
+    actions: int = 0
+
+    def copy(self) -> AppState:
+        """Return a state that changes apart from this one."""
+        maps, log = [*map(Stored, self.maps)], self.log.copy()
+        return replace(self, maps=maps, coins={**self.coins}, orders={**self.orders}, log=log)
+
+
+class ToyNote(Note):
+    """A note of a simulated wallet. Anybody can compute it, so real networks refuse it."""
+
+    def __getitem__(self, part: str) -> int:
+        raise InvalidInput(
+            "got a note of a simulation, which anybody can compute: nothing was paid",
+            hint="use a note of this network's wallet: wallet.note(app, 0)",
+        )
+
+
+class ToyParts(dict[str, int]):
+    """The number of a `ToyNote`, as a call's argument."""
+
+
+class Secrets(list[Mapping[str, int] | None]):
+    """The notes and secrets of calls, for a replay. A pickle has only the toys among them."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Secrets, ([each if isinstance(each, ToyParts) else None for each in self],)
+
+
+class World:
+    """All that an undo sets back.
+
+    - `steps`: what users have done, in order, for a replay. An app's own log has its calls.
+    - `done`: the calls with a `once=` key, and their results.
+    """
+
+    def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
+        self.directory, self.height, self.automine = directory, height, automine
+        self.labels = Labels(MemoryStore(), Contract(NO_RULES, NO_RULES).token)
+        self.named: dict[str, int] = {}
+        """The tokens that calls have given by name. This is a cache."""
+        self.wallets: dict[str, int] = {}
+        self.balances: dict[int, dict[int, int]] = {}
+        self.tokens: set[int] = set()
+        self.apps: dict[bytes, AppState] = {}
+        self.steps, self.count = Log(), 0
+        self.secrets = Secrets()
+        self.done: dict[tuple[int, str], tuple[object, Any]] = {}
+
+    def copy(self) -> World:
+        """Return a world that changes apart from this one."""
+        made = World(self.directory, self.height, automine=self.automine)
+        made.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
+        made.labels.read()
+        made.wallets, made.tokens, made.done = {**self.wallets}, {*self.tokens}, {**self.done}
+        made.balances = {owner: {**held} for owner, held in self.balances.items()}
+        made.apps = {key: state.copy() for key, state in self.apps.items()}
+        made.steps, made.count, made.secrets = self.steps.copy(), self.count, Secrets(self.secrets)
+        return made
+
+    def state_of(self, app: Deployed) -> AppState:
+        """Return an app's state. Raises `InvalidInput` if it is not deployed here."""
+        try:
+            return self.apps[app.key]
+        except KeyError:
+            raise InvalidInput(
+                f"{app.outline.name} is not on this network",
+                hint="deploy it here: it belongs to another network, or its deployment was undone",
+            ) from None
+
+    def token(self, which: Any) -> int:
+        """Return the number of a token of this world, given in any form. Raises `InvalidInput`."""
+        token = self.labels.token(which)
+        if token.fe not in self.tokens:
+            is_zkbtc = token.identity == NO_RULES
+            raise InvalidInput(
+                f"{token.name or token} is not a token of this simulation: nothing was paid",
+                hint='a simulation has no vault; issue a token in its place: alice.issue(n, "BTC")'
+                if is_zkbtc
+                else "yours is from another network, or its issue was undone",
+            )
+        return token.fe
+
+    def shown(self, token: int) -> str:
+        """Return the name of a token. One without a name is shown by its app's class, or its id."""
+        if token == SATS_NUMBER:
+            return "sats"
+        app = self.directory.tokens[token]
+        name = self.labels.show(app)
+        return (app.name or name) if "/" in name else name
+
+    def script(self, payee: Any) -> bytes:
+        """Return the script of a wallet, of a wallet's name, or of an address."""
+        if not isinstance(payee, str):
+            if not isinstance(getattr(payee, "script", None), bytes):
+                raise WrongArguments(
+                    f"got {user_input.as_given(payee)}, expected somebody to pay",
+                    hint="give an address, a wallet, or a wallet's name",
+                )
+            name = getattr(payee, "name", "this wallet")
+            if getattr(payee, "network_id", None) != self.directory.network_id:
+                raise InvalidInput(
+                    f"{name} is a wallet of another network: nothing was paid",
+                    hint=f"use this network's wallet: net.wallet({name!r}), or the name {name!r}",
+                )
+            return script_of(name)
+        name = user_input.pasted(payee).removeprefix(ADDRESS)
+        if name in self.wallets:
+            return script_of(name)
+        with suppress(InvalidInput):
+            script = addresses.from_address(user_input.address(payee), "bcrt")
+            self.directory.owners[script_fe(script)] = addresses.to_address(script, "bcrt")
+            return script
+        here = f"wallets here: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
+        raise InvalidInput(
+            f"no wallet is called {name[:90]!a} here, and it is no address of regtest",
+            hint=" ".join(filter(None, (user_input.nearest(name, [*self.wallets]), here))),
+        )
+
+    def owner(self, payee: Any) -> int:
+        """Return the number of an owner, given as for `script`."""
+        return script_fe(self.script(payee))
