@@ -14,7 +14,7 @@ from grail.client.holdings import Holdings
 from grail.client.maps.first_entries import _read, given_maps
 from grail.client.name_clashes import warn_of_hidden_names
 from grail.client.together.block import AtLeast, limits_of
-from grail.connection.connection import Wallet
+from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
 from grail.contract.guarded import PooledApp, given_to
 from grail.contract.held import CARRIER, Sats
