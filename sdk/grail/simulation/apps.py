@@ -20,7 +20,6 @@ from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 from grail.simulation.arguments import Owned, Parameters
-from grail.simulation.changes import balances_after
 from grail.simulation.history import LoggedRows
 from grail.simulation.lacking import lacks
 from grail.simulation.plans import Plan
@@ -196,7 +195,7 @@ class SimulatedApp(Renderable):
             wanted.parameters.read(world, arguments, keywords),
         )
         plan = Plan(world, state, wanted.name, read, wallet.number)
-        balances_after(world, plan.flows(), plan.what)
+        plan.balances()
         return SimulatedPreview(plan)
 
     def __getattr__(self, name: str) -> Any:

@@ -43,7 +43,7 @@ def logged(state: AppState, at: int) -> Logged:
     fields, tokens = len(state.pool.fields), len(state.tokens)
     pool = Coin(0, tuple(rest[:fields]), tuple(rest[fields : fields + tokens]))
     gets, arguments = rest[fields + tokens : fields + 2 * tokens], rest[fields + 2 * tokens :]
-    writes, events, answer = journal or ([()] * len(state.maps), (), None)
+    writes, events, answer = journal or ([{}] * len(state.maps), (), None)
     count = len(state.app.plain.methods[action].types)
     return Logged(height, action, sender, writes, events, answer, pool, gets, arguments[:count])
 

@@ -15,13 +15,15 @@ from grail.draft.app_call import only_carrier
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput
 from grail.simulation.arguments import Coins, position
-from grail.simulation.changes import Effect, Flow
+from grail.simulation.changes import Balances, Effect, Flow, balances_after
 from grail.simulation.log import Row
 from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
 
 Payment = tuple[int, Sequence[int]]
 """An owner, and what he gets in the order of `Coin.holds`, without the sats that carry it."""
+
+_NUMBER = frozenset({int})
 
 
 class Plan:
@@ -48,7 +50,8 @@ class Plan:
         self.world, self.state, self.name, self.sender = world, state, name, sender
         self.arguments, self.height = arguments, world.height
         given = arguments
-        if Coins in map(type, arguments):
+        self._are_numbers = _NUMBER.issuperset(map(type, arguments))
+        if not self._are_numbers:
             given = [self._coins(each) if type(each) is Coins else each for each in arguments]
         app = state.app
         try:
@@ -140,24 +143,38 @@ class Plan:
     def flows(self) -> list[Flow]:
         """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
         tokens, sender = self.state.tokens, self.sender
-        flows = [(sender, token, n) for token, n in zip(tokens, self.gets) if n]  # noqa: B905 -- faster
+        flows = [(sender, token, n) for token, n in zip(tokens, self.gets, strict=True) if n]
         for owner, holds in self.others:
             flows += [(owner, token, n) for token, n in zip(tokens, holds, strict=True) if n]
             if not any(holds[:-1]):
                 flows.append((owner, SATS_NUMBER, CARRIER))
         return flows
 
+    def balances(self) -> Balances:
+        """Return the balances after this call alone. Raises `InsufficientFunds`."""
+        held, found = self.world.balances.get(self.sender), []
+        if held is not None and not self.others:  # the commonest case, without sums
+            for token, units in zip(self.state.tokens, self.gets):  # noqa: B905 -- faster
+                if units:
+                    if (after := held.get(token, 0) + units) < 0:
+                        break
+                    found.append((held, token, after))
+            else:
+                return found
+        return balances_after(self.world, self.flows(), self.what)
+
     def effect(self) -> Effect:
         """Return the change of the app's state."""
         tx, state, arguments = self.tx, self.state, self.arguments
         pool, journal = tx.after[0], None
         if tx.maps or tx.events or tx.answer is not None:
-            writes = [tuple(writes_of(each).items()) for each in tx.maps]
-            journal = writes, tx.events, state.app.plain.answer_of(tx)
-        if self.taken or self.orders or not all(type(each) is int for each in arguments):
+            answer = None if tx.answer is None else state.app.plain.answer_of(tx)
+            journal = [*map(writes_of, tx.maps)], tx.events, answer
+        if not self._are_numbers:
             arguments = [*map(self._logged, arguments, tx.arguments.values())]
-        row = (self.height, self.name, self.sender, journal, *pool.fields, *pool.holds, *self.gets)
-        return self._apply, (state.actions, (*row, *arguments))
+        first = self.height, self.name, self.sender, journal
+        row = (*first, *pool.fields, *pool.holds, *self.gets, *arguments)
+        return self._apply, (state.actions, row)
 
     def _logged(self, given: Any, seen: Any) -> Any:
         """Return an argument in a form that a replay can give to another network."""

@@ -87,7 +87,7 @@ class _Result(NoTransaction, Renderable):
     @cached_property
     def wrote(self) -> Mapping[str, Any]:
         """The new values of maps' entries by name, such as `{"balances[bob]": 20_000}`."""
-        return self._views.wrote([writes_of(each).items() for each in self.plan.tx.maps])
+        return self._views.wrote([*map(writes_of, self.plan.tx.maps)])
 
     @cached_property
     def events(self) -> Sequence[Event]:

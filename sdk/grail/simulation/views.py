@@ -24,7 +24,7 @@ from grail.simulation.world import ADDRESS, AppState, Order, Position, World
 from grail.types import OutPoint
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 
-Writes = Sequence[Iterable[tuple[Numbers, Numbers]]]
+Writes = Sequence[Content]
 """What a call has written to each of the app's maps."""
 
 
@@ -177,7 +177,7 @@ class Views:
         return {
             entry_name(each.shape, key, self.part): shown_value(each.shape, numbers, self.part)
             for each, written in zip(self._plain.maps, writes, strict=True)
-            for key, numbers in written
+            for key, numbers in written.items()
         }
 
     def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:

@@ -239,9 +239,8 @@ class SimulatedWallet(Renderable, Owned):
             state = AppState(deployed, tokens, pool, maps)
             plan = Plan(world, state, DEPLOY, arguments, self.number)
             effects = [plan.effect(), (world.apps.__setitem__, (deployed.key, state))]
-            balances = balances_after(world, plan.flows(), plan.what)
             step = (DEPLOY, deployed.key, name, pool.fields, first)
-            commit(world, step, balances, [*effects, (self._enter, (token, name))])
+            commit(world, step, plan.balances(), [*effects, (self._enter, (token, name))])
             return deployed
 
         identity = outline.name, name, sorted(fields.items())
@@ -354,9 +353,7 @@ class SimulatedWallet(Renderable, Owned):
 
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:
-    world = plan.world
-    balances = balances_after(world, plan.flows(), plan.what)
-    commit(world, ("use", plan.state.app.key), balances, (plan.effect(),))
+    commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
     return SimulatedReceipt(plan)
 
 

@@ -192,16 +192,15 @@ class PlainApp:
             held: Any = self._take(pool)
             tx.pool = held
             if maps:
-                tx.maps = [
-                    PlainEntries(type_, content, is_starting=deploys)
-                    for type_, content in zip(self.maps, maps, strict=True)
-                ]
-                held.__dict__.update(zip([each.name for each in self.maps], tx.maps, strict=True))
+                tx.maps = opened = []
+                for type_, content in zip(self.maps, maps):  # noqa: B905 -- faster
+                    found = held.__dict__[type_.name] = PlainEntries(type_, content, deploys)
+                    opened.append(found)
             if self._has_before and not deploys:
                 held.before(tx)
             if name != STATE:
                 function, own, _, types, read = self.methods[name]
-                tx.arguments = given = dict(zip(types, map(call, read, arguments), strict=True))
+                tx.arguments = given = dict(zip(types, map(call, read, arguments)))  # noqa: B905
                 tx.answer = function(*[held, tx][own], **given)
                 if tx.answer is not None:
                     check_answer(tx.answer, _ANSWERS, function)

@@ -48,14 +48,14 @@ class MapType:
         self.of, self.shape, self.name, self.record = of, of.shape, of.shape.name, record
         self.keys = [types[each] for each in of.keys]
         self.values = [types[each] for each in of.values]
-        self.read = [each.read for each in self.values]
+        self.read, self.assigned, self.stored = zip(*self.values, strict=True)
         self.zeros, self.capacity = of.shape.zeros, of.shape.capacity
 
 
 class PlainEntries(Entries):
     """A map during one call. It leaves `content` unchanged, and collects its writes."""
 
-    def __init__(self, type_: MapType, content: Content, *, is_starting: bool = False) -> None:
+    def __init__(self, type_: MapType, content: Content, is_starting: bool) -> None:
         self._type, self._content, self._is_starting = type_, content, is_starting
         self._shape, self._name = type_.shape, type_.name
         self._writes: dict[Numbers, Numbers] = {}
@@ -87,7 +87,7 @@ class PlainEntries(Entries):
         type_ = self._type
         if self._is_starting:
             self._check_not_given(type_.of)
-        new = tuple([t.stored(t.assigned(v)) for t, v in zip(type_.values, values, strict=True)])
+        new = tuple(map(call, type_.stored, map(call, type_.assigned, values)))
         at, content = self._key(key), self._content
         if self._find(at) is None and len(content) + len(self._writes) >= type_.capacity:
             added = sum(each not in content for each in self._writes)
@@ -103,11 +103,13 @@ class PlainEntries(Entries):
     __contains__ = has
 
     def __getitem__(self, key: object) -> Any:
-        self._expect("[..]", is_set=False)
+        if self._shape.is_set:
+            self._lacks("[..]")
         return self._value(self._find(self._key(key)) or self._type.zeros)
 
     def __setitem__(self, key: object, value: Any) -> None:
-        self._expect("[..]", is_set=False)
+        if self._shape.is_set:
+            self._lacks("[..]")
         record = self._type.record
         if record and not isinstance(value, record):
             misused(f"{self._name}: got {value!r:.40}", f"give a {record.__name__}")
