@@ -8,7 +8,6 @@ from __future__ import annotations
 import linecache
 import traceback
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import cached_property
 from itertools import count
 from random import Random
@@ -132,7 +131,6 @@ class Compiled:
             circuit = tried.circuit
             circuit.enforce(one, one, one)
             way = _noted(self.layout, call, circuit, tried.inputs, name)
-            way = replace(way, program=circuit.program(), r1cs=circuit.r1cs().serialize())
             paths.append(way)
             self.ways.append((way, way.program, way.r1cs))
             self.entries[way.answers] = call.recorder.entries
