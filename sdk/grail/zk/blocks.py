@@ -15,7 +15,7 @@ from functools import cached_property
 from itertools import accumulate, chain, pairwise
 from typing import Any, NamedTuple
 
-from grail.zk.r1cs import ONE, TERM, Constraint, Terms, file_frame, sum_bytes, sums_bytes
+from grail.zk.r1cs import ONE, TERM, Constraint, Terms, file_head, file_tail, sum_bytes, sums_bytes
 
 _PADDING = bytes(TERM - 4)
 """With this before it, a sum's count of terms takes as many bytes as a term."""
@@ -108,6 +108,11 @@ class Block(NamedTuple):
     first: int
     after: int
 
+    @property
+    def wires(self) -> range:
+        """The wires that the block adds."""
+        return range(self.template.wires.start + self.shift, self.template.wires.stop + self.shift)
+
 
 class Constraints(Sequence[Constraint]):
     """A circuit's constraints in order. Reading them copies the constraints of each block.
@@ -199,7 +204,7 @@ class R1csFile:
     def __init__(self, constraints: Constraints, n_wires: int, n_public: int) -> None:
         self._constraints, self._counts = constraints, (n_wires, n_public, len(constraints))
         self._sums = sums_bytes(constraints.single)
-        self.head, self.tail = file_frame(*self._counts, constraints.size)
+        self.head, self.tail = file_head(*self._counts, constraints.size), file_tail(n_wires)
 
     def runs(self) -> Iterator[tuple[list[bytes], Block | None]]:
         """Yield what `Constraints.runs` does, with the bytes of each sum of single constraints."""
@@ -219,7 +224,7 @@ class R1csFile:
         A verifying key depends only on these terms, and on the hash of the whole file.
         """
         body = [*self._body(lambda block: block.template.constant_terms)]
-        head, _ = file_frame(*self._counts, sum(map(len, body)))
+        head = file_head(*self._counts, sum(map(len, body)))
         return b"".join([head, *body, self.tail])
 
     def _body(self, write: Callable[[Block], bytes]) -> Iterable[bytes]:

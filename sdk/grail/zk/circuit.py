@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cache
@@ -30,9 +31,9 @@ from types import TracebackType
 from typing import Any, NoReturn, cast
 
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.blocks import Constraints, R1csFile, Template
+from grail.zk.blocks import Block, Constraints, R1csFile, Template
 from grail.zk.location import app_line, centered, refuse, unsatisfied
-from grail.zk.program import OPERATION, Op, Program, ProgramFile, evaluate
+from grail.zk.program import OPERATION, Op, Program, ProgramFile, Routine, evaluate
 from grail.zk.r1cs import MODULUS, ONE, Constraint, R1cs, Terms, inverse, value_of
 from grail.zk.soundness import free_signals
 from grail.zk.unused_wires import restricted
@@ -43,8 +44,10 @@ MAX_TERMS = 128
 MAX_NAME = 100
 """Maximum number of characters in the name of a computed value. Longer names are left out."""
 
+_NESTED = nullcontext()
+
 size_check: ContextVar[Callable[[Circuit], None] | None] = ContextVar("size_check", default=None)
-"""A function that new circuits call before each statement. It raises to stop a runaway loop."""
+"""A function that new circuits call every few statements. It raises to stop a runaway loop."""
 
 
 class Provable:
@@ -156,7 +159,7 @@ class Field(Provable):
 
     def __sub__(self, other: Field | int) -> Field:
         right = as_field(other)
-        return self._sum(right, MODULUS - 1, "-")
+        return self._sum(right, -1, "-")
 
     def __rsub__(self, other: int) -> Field:
         return as_field(other) - self
@@ -339,7 +342,7 @@ class Gadget:
 
     def __init__(self, name: str, outputs: Sequence[Field], lookback: int) -> None:
         circuit = existing_circuit(*outputs)
-        self.outputs, self.program = [each.terms for each in outputs], circuit.operations
+        self.outputs, self.routine = [each.terms for each in outputs], Routine(circuit.operations)
         own = range(1 + lookback, circuit.n_wires)
         self.registers = [circuit.register(Field({wire: 1})) for wire in own]
         used = sorted({wire for terms in self.outputs for wire in terms})
@@ -369,7 +372,7 @@ class Circuit:
         self._registers: list[int | None] = [self._program.constant(1)]
         self._firsts: list[int] = []  # of each statement, the index of its first constraint
         self._typing: set[int] = set()  # the index of a constraint, or of a block's first one
-        self._touched: tuple[object, set[int]] = None, set()
+        self._touched: tuple[object, tuple[set[int], list[Block]]] = None, (set(), [])
         self._check_size = size_check.get()
         self._in_typing = False
         self._open: Statement | None = None
@@ -442,13 +445,13 @@ class Circuit:
 
     # ------------------------------------------------------------------ constraints
 
-    def statement(self, message: str, **operands: Field) -> _Stating:
+    def statement(self, message: str, **operands: Field) -> AbstractContextManager[None]:
         """Return a context that attributes new constraints to the app's current line, for errors.
 
         Only the outermost of nested contexts counts. So the constraints of a gadget belong to the
         line that called the gadget.
         """
-        return _Stating(self, message, operands)
+        return _NESTED if self._open is not None else _Stating(self, message, operands)
 
     def typing(self) -> _Typing:
         """Return a context for constraints that only check an input's type, such as its range."""
@@ -481,7 +484,7 @@ class Circuit:
     def _begin(self) -> None:
         """Record the open statement, before its first constraint."""
         assert self._open is not None  # gadgets open a statement
-        if self._check_size is not None:
+        if self._check_size is not None and len(self.statements) % 16 == 0:
             self._check_size(self)
         self.statements.append(self._open)
         self._firsts.append(len(self.constraints))
@@ -517,7 +520,7 @@ class Circuit:
         template, registers = gadget.template, self._registers
         shift = len(registers) - template.wires.start
         inputs = [cast(int, registers[wire + shift]) for wire in template.inputs]
-        start = self._program.call(gadget.program, inputs)
+        start = self._program.call(gadget.routine, inputs)
         registers += [start + register for register in gadget.registers]
         self._add_block(template, shift)
         return shift
@@ -651,11 +654,20 @@ class Circuit:
           if it is not in `given`, and no other constraint uses it. Examples are a product that
           nothing uses, and a private input whose only constraint is to equal a public input.
         """
+        wires, blocks = self._restricted(given)
+        constant = [ONE] if blocks else []  # every block has a constant term
+        return wires.union(constant, *(block.wires for block in blocks))
+
+    def touched_inputs(self, given: Collection[int]) -> set[int]:
+        """Return the inputs among the wires of `touched`, without listing the wires of blocks."""
+        return self._restricted(given)[0] & self.given
+
+    def _restricted(self, given: Collection[int]) -> tuple[set[int], list[Block]]:
         key = len(self.constraints), frozenset(given)
         if self._touched[0] != key:  # the compiler asks twice
             blocks = [block for block in self.constraints.blocks if block.first not in self._typing]
             self._touched = key, restricted(self.single_rules(), blocks, given)
-        return set(self._touched[1])
+        return self._touched[1]
 
     def unused_comparisons(self) -> list[Statement]:
         """Return the comparisons without effect, because no later constraint uses their result."""

@@ -20,10 +20,9 @@ from __future__ import annotations
 
 import math
 import struct
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
-from functools import lru_cache
-from itertools import count
+from itertools import count, filterfalse
 from typing import NamedTuple
 
 from grail.errors import InvalidInput
@@ -71,17 +70,50 @@ class Op(IntEnum):
 _UNUSED = -1
 """The register of the plain number 0. It stands for operands that an operation does not use."""
 
+ORIGIN = 1 << 28
+"""The register of the first result of a `Routine`. No program has this many operations."""
+
 _ADD, _SUB, _MUL, _MINUS_ONE = Op.ADD.value, Op.SUB.value, Op.MUL.value, MODULUS - 1
 
 
-class Call(NamedTuple):
-    """The operations of the program `part`, as they stand in another program from `start` on.
+class Routine:
+    """A finished program that other programs call. It has no calls and no plain numbers.
 
-    `distances` tells for each input of `part` how far before `start` its value is computed.
-    `after` counts the other program's own operations before them.
+    Its operations are one large number, with the bytes that they have in a file. So an addition
+    moves all of them. Here, the result of operation i has the register `ORIGIN` + i.
     """
 
-    part: Program
+    def __init__(self, program: Program) -> None:
+        self.length, self.constants = program.length, [*program.constants]
+        self._codes, operands = program.codes, program.operands
+        self._operands = [ORIGIN + r if r >= 0 else 0 for r in operands]
+        given = dict(zip((*program.inputs, *program.constants.values()), count()))
+        self._given = [(at, given[r]) for at, r in enumerate(operands) if r in given]
+        inputs = set(program.inputs)
+        results = operations(bytes(self.length), [r >= 0 or r in inputs for r in operands])
+        self.ones = int.from_bytes(results, "little")
+        """The number that adds 1 to each operand that is the result of an operation."""
+
+    def placed(self, distances: Sequence[int], constants: Iterable[int]) -> int:
+        """Return the operations for these distances of inputs and registers of constants."""
+        given, operands = [*(ORIGIN - each for each in distances), *constants], [*self._operands]
+        for at, index in self._given:
+            operands[at] = given[index]
+        return int.from_bytes(operations(self._codes, operands), "little")
+
+    def written(self, number: int) -> bytes:
+        """Return the bytes of the operations in a number."""
+        return number.to_bytes(OPERATION.size * self.length, "little")
+
+
+class Call(NamedTuple):
+    """The operations of a routine, as they stand in a program from `start` on.
+
+    `distances` tells for each input of the routine how far before `start` its value is computed.
+    `after` counts the program's own operations before them.
+    """
+
+    routine: Routine
     distances: tuple[int, ...]
     start: int
     after: int
@@ -96,8 +128,9 @@ class Program:
     """
 
     __slots__ = (
+        "_bit_numbers",
+        "_called",
         "_lowest",
-        "_parts",
         "calls",
         "codes",
         "constants",
@@ -115,7 +148,8 @@ class Program:
         self.operands: list[int] = []  # three for each operation
         self.calls: list[Call] = []
         self.length = 0
-        self._parts: set[Program] = set()
+        self._called: set[Routine] = set()
+        self._bit_numbers: list[int] = []
         self._lowest = count(_UNUSED - 1, -1)
 
     def input(self) -> int:
@@ -164,24 +198,25 @@ class Program:
     def bits(self, register: int, n: int) -> range:
         """Record the operations for the lowest n bits of a register. Returns their registers."""
         operands = [register, _UNUSED, _UNUSED] * n
-        operands[1::3] = map(self.number, range(n))
+        self._bit_numbers += map(self.number, range(len(self._bit_numbers), n))
+        operands[1::3] = self._bit_numbers[:n]
         self.codes += bytes([Op.BIT]) * n
         self.operands += operands
         self.length += n
         return range(self.length - n, self.length)
 
-    def call(self, part: Program, inputs: Sequence[int]) -> int:
-        """Add the operations of a finished program, without copying them. Returns where they start.
+    def call(self, routine: Routine, inputs: Sequence[int]) -> int:
+        """Add a routine's operations, without copying them. Returns where they start.
 
-        `part` has no calls and no plain numbers. `inputs` are results of operations.
+        `inputs` are results of operations.
         """
-        if part not in self._parts:
-            self._parts.add(part)
-            new = [value for value in part.constants if value not in self.constants]
+        if routine not in self._called:
+            self._called.add(routine)
+            new = filterfalse(self.constants.__contains__, routine.constants)
             self.constants.update(zip(new, self._lowest, strict=False))
         start = self.length
-        self.calls.append(Call(part, tuple([start - r for r in inputs]), start, len(self.codes)))
-        self.length += part.length
+        self.calls.append(Call(routine, tuple([start - r for r in inputs]), start, len(self.codes)))
+        self.length += routine.length
         return start
 
     def include(self, part: Program, inputs: Sequence[int]) -> dict[int, int]:
@@ -199,7 +234,7 @@ class Program:
             self.operands += map(places.__getitem__, part.operands[3 * own.start : 3 * own.stop])
             self.length += own.stop - own.start
             if call is not None:
-                self.call(call.part, [places[call.start - each] for each in call.distances])
+                self.call(call.routine, [places[call.start - each] for each in call.distances])
         return places
 
     def runs(self) -> Iterator[tuple[slice, Call | None]]:
@@ -231,40 +266,28 @@ class ProgramFile:
         self.head = b"".join([MAGIC, counts, *constants, struct.pack("<I", program.length)])
         self.operands = _numbered(program.operands, first, self._below)
         self.wires = _numbered(wires, first, self._below)
+        self._placed: dict[tuple[Routine, tuple[int, ...]], int] = {}
 
-    def operands_of(self, call: Call) -> list[int]:
-        """Return the operands of a call's operations."""
-        part, constants, start = call.part, self.program.constants, self.first + call.start
-        below = {r: self._below[constants[value]] for value, r in part.constants.items()}
-        below |= {r: start - d for r, d in zip(part.inputs, call.distances, strict=True)}
-        return _numbered(part.operands, start, below | {_UNUSED: 0})
+    def placed(self, call: Call) -> int:
+        """Return `Routine.placed` for a call. Most calls of a routine have the same result."""
+        if (key := (call.routine, call.distances)) not in self._placed:
+            registers = map(self.program.constants.__getitem__, call.routine.constants)
+            self._placed[key] = call.routine.placed(key[1], map(self._below.__getitem__, registers))
+        return self._placed[key]
 
     def __iter__(self) -> Iterator[bytes]:
-        at_zero: dict[object, int] = {}
         single = operations(self.program.codes, self.operands)
         yield self.head
         for own, call in self.program.runs():
             yield single[OPERATION.size * own.start : OPERATION.size * own.stop]
-            if call is None:
-                break
-            key, shift = (call.part, call.distances), call.start * _results(call.part)
-            if key not in at_zero:  # all such calls have the same bytes, but for their shift
-                raw = operations(call.part.codes, self.operands_of(call))
-                at_zero[key] = int.from_bytes(raw, "little") - shift
-            yield (at_zero[key] + shift).to_bytes(OPERATION.size * call.part.length, "little")
+            if call is not None:
+                shift = ORIGIN - self.first - call.start
+                yield call.routine.written(self.placed(call) - shift * call.routine.ones)
         yield struct.pack(f"<I{len(self.wires)}I", len(self.wires), *self.wires)
 
 
 def _numbered(registers: Sequence[int], first: int, below: Mapping[int, int]) -> list[int]:
     return [first + register if register >= 0 else below[register] for register in registers]
-
-
-@lru_cache(maxsize=64)
-def _results(part: Program) -> int:
-    """Return the number that adds 1 to each operand that is an input or an operation's result."""
-    inputs = set(part.inputs)
-    ones = [register >= 0 or register in inputs for register in part.operands]
-    return int.from_bytes(operations(bytes(part.length), ones), "little")
 
 
 def operations(codes: bytes | bytearray, operands: Sequence[int]) -> bytes:

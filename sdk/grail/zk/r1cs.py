@@ -62,8 +62,7 @@ class R1cs:
         """Return the `.r1cs` file. The label of each wire in the file is the wire's number."""
         body = sums_bytes(self.constraints)
         counts = self.n_wires, self.n_public, len(self.constraints)
-        head, tail = file_frame(*counts, sum(map(len, body)))
-        return b"".join([head, *body, tail])
+        return b"".join([file_head(*counts, sum(map(len, body))), *body, file_tail(self.n_wires)])
 
 
 def inverse(value: int) -> int:
@@ -106,14 +105,18 @@ def sums_bytes(constraints: Sequence[Constraint]) -> list[bytes]:
     return [*map(written.__getitem__, map(id, parts))]
 
 
-def file_frame(n_wires: int, n_public: int, count: int, size: int) -> tuple[bytes, bytes]:
-    """Return an `.r1cs` file's bytes before and after its `count` constraints of `size` bytes."""
+def file_head(n_wires: int, n_public: int, count: int, size: int) -> bytes:
+    """Return an `.r1cs` file's bytes before its `count` constraints of `size` bytes."""
     outputs = 0  # all our public wires are inputs
     numbers = n_wires, outputs, n_public, n_wires - 1 - n_public, n_wires, count
     header = struct.pack("<I", 32) + _PRIME + struct.pack("<IIIIQI", *numbers)
     head = b"r1cs" + struct.pack("<II", 1, 3) + _section(1, len(header)) + header
-    labels = struct.pack(f"<{n_wires}Q", *range(n_wires))
-    return head + _section(2, size), _section(3, len(labels)) + labels
+    return head + _section(2, size)
+
+
+def file_tail(n_wires: int) -> bytes:
+    """Return an `.r1cs` file's bytes after its constraints: each wire's number as its label."""
+    return _section(3, 8 * n_wires) + struct.pack(f"<{n_wires}Q", *range(n_wires))
 
 
 def _section(kind: int, size: int) -> bytes:

@@ -7,7 +7,7 @@ and their short form, so the whole bytes are made when the action is first calle
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 from itertools import chain
 
@@ -34,12 +34,12 @@ class CircuitBytes(Immutable):
     @cached_property
     def sha256(self) -> bytes:
         """The hash of the constraint system."""
-        return _hash([self.r1cs])
+        return sha256_of([self.r1cs])
 
     @cached_property
     def digest(self) -> bytes:
         """The hash that identifies the circuit, over its constraints and witness program."""
-        return _hash([_TAG, self.sha256, self.program])
+        return sha256_of([_TAG, self.sha256, self.program])
 
     @property
     def sizes(self) -> tuple[int, int]:
@@ -86,13 +86,13 @@ class TracedBytes(CircuitBytes):
     @cached_property
     def sha256(self) -> bytes:
         """The hash of the constraint system."""
-        return _hash([self.r1cs] if "r1cs" in vars(self) else self._files[0])
+        return sha256_of([self.r1cs] if "r1cs" in vars(self) else self._files[0])
 
     @cached_property
     def digest(self) -> bytes:
         """The hash that identifies the circuit, over its constraints and witness program."""
         program = [self.program] if "program" in vars(self) else self._files[1]
-        return _hash(chain([_TAG, self.sha256], program))
+        return sha256_of(chain([_TAG, self.sha256], program))
 
     @property
     def sizes(self) -> tuple[int, int]:
@@ -107,12 +107,13 @@ class TracedBytes(CircuitBytes):
 class ShortBytes(CircuitBytes):
     """A circuit in its short form, from the user's own cache."""
 
-    def __init__(self, short: compact.Short, sizes: tuple[int, int], digest: bytes) -> None:
-        self.short, self._sizes, self.digest = short, sizes, digest
+    def __init__(self, short: compact.Short, sizes: Sequence[int], digest: bytes) -> None:
+        self.short, self._sizes, self.digest = short, (sizes[0], sizes[1]), digest
 
     @cached_property
     def _whole(self) -> tuple[bytes, bytes]:
-        return compact.expand(*self.short, compact.Budget())
+        parts, program = self.short
+        return compact.expand(parts, b"".join(program), compact.Budget())
 
     @property
     def r1cs(self) -> bytes:  # type: ignore[override]
@@ -130,7 +131,8 @@ class ShortBytes(CircuitBytes):
         return self._sizes
 
 
-def _hash(pieces: Iterable[bytes]) -> bytes:
+def sha256_of(pieces: Iterable[bytes]) -> bytes:
+    """Return the SHA-256 of these pieces together."""
     state = hashlib.sha256()
     for piece in pieces:
         state.update(piece)

@@ -10,12 +10,12 @@ import io
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from itertools import accumulate
+from itertools import accumulate, chain
 from operator import sub
 
 from grail.errors import DecodeError, TooLarge
 from grail.zk.blocks import Block, R1csFile, Template
-from grail.zk.program import OPERATION, ProgramFile, operations
+from grail.zk.program import OPERATION, ORIGIN, ProgramFile, Routine, operations
 from grail.zk.r1cs import TERM
 
 MAX_EXPANDED = 512_000_000
@@ -24,14 +24,17 @@ MAX_EXPANDED = 512_000_000
 MAX_SUMS = 3_000_000
 """Maximum number of sums in all constraint systems of an app. A constraint has three."""
 
-Short = tuple[list[bytes], bytes]
-"""A constraint system as head, distinct sums, their uses and tail; and the program."""
+Short = tuple[list[bytes], list[bytes]]
+"""A constraint system as head, distinct sums, their uses and tail; and the program in pieces."""
 
 Files = tuple[R1csFile, ProgramFile]
 
 _STEP = (1).to_bytes(TERM, "little")
 _ONE_TERM = struct.pack("<II", 1, 1)
 """The start of a sum that has only the wire 1."""
+
+_AT_ONCE = 1_024
+"""Number of operations that `_absolute` takes in one step."""
 
 _RELATIVE = 3 << 30
 """An operation `i` reads the result in register `a` as `_RELATIVE + i - a`, which is above 2^31."""
@@ -142,10 +145,12 @@ def shorten(r1cs: bytes, program: bytes) -> Short:
     end = start + int.from_bytes(r1cs[start - 8 : start], "little")
     sums, at = _Sums(), start
     while at < end:
-        size = 4 + TERM * int.from_bytes(r1cs[at : at + 4], "little")
-        sums.add([r1cs[at : at + size]])
-        at += size
-    return sums.parts(r1cs[:start], r1cs[end:]), _turned(program, back=False)
+        some: list[bytes] = []
+        while at < end and len(some) < 1_000:
+            some.append(r1cs[at : at + 4 + TERM * int.from_bytes(r1cs[at : at + 4], "little")])
+            at += len(some[-1])
+        sums.add(some)
+    return sums.parts(r1cs[:start], r1cs[end:]), [_turned(program, back=False)]
 
 
 def shorten_blocks(r1cs: R1csFile, program: ProgramFile) -> Short:
@@ -155,33 +160,42 @@ def shorten_blocks(r1cs: R1csFile, program: ProgramFile) -> Short:
         sums.add(single)
         if block is not None:
             sums.add_block(block)
-    return sums.parts(r1cs.head, r1cs.tail), b"".join(_relative_pieces(program))
+    return sums.parts(r1cs.head, r1cs.tail), [*_relative_pieces(program)]
 
 
 def _relative_pieces(file: ProgramFile) -> Iterator[bytes]:
-    known: dict[object, bytes] = {}
-    program, at = file.program, 0
+    """Yield the short form of a program."""
+    program, first, known = file.program, file.first, dict[object, bytes]()
+    runs, bases, start = [*program.runs()], list[int](), _RELATIVE + first
+    for own, call in runs:
+        bases += range(start, start + own.stop - own.start)
+        start += own.stop - own.start + (call.routine.length if call else 0)
+    operands = [*file.operands]
+    for i in range(3):
+        operands[i::3] = [
+            b - a if a >= first else a for a, b in zip(operands[i::3], bases, strict=True)
+        ]
+    single = operations(program.codes, operands)
     yield file.head
-    for own, call in program.runs():
-        yield _relative(program.codes[own], file.operands[3 * own.start : 3 * own.stop], file, at)
+    for own, call in runs:
+        yield single[OPERATION.size * own.start : OPERATION.size * own.stop]
         if call is not None:
-            if (key := (call.part, call.distances)) not in known:
-                known[key] = _relative(call.part.codes, file.operands_of(call), file, call.start)
+            if (key := (call.routine, call.distances)) not in known:
+                (mask, mirror), placed = _mirror(call.routine), file.placed(call)
+                known[key] = call.routine.written(placed + mirror - 2 * (placed & mask))
             yield known[key]
-            at = call.start + call.part.length
     yield _packed([len(file.wires), *map(sub, file.wires, [0, *file.wires])])
 
 
-def _relative(codes: bytearray, operands: list[int], file: ProgramFile, start: int) -> bytes:
-    """Return the short form of a program's operations from number `start` on."""
-    first, own = file.first, _RELATIVE + file.first + start
-    return operations(
-        codes, [own + i // 3 - a if a >= first else a for i, a in enumerate(operands)]
-    )
+@lru_cache(maxsize=512)
+def _mirror(routine: Routine) -> tuple[int, int]:
+    """Return a mask for the operands that are results, and the number to subtract them from."""
+    mask, own = routine.ones * 0xFFFF_FFFF, _RELATIVE + ORIGIN
+    return mask, _each_operand(range(own, own + routine.length)) & mask
 
 
 def expand(parts: Sequence[bytes], program: bytes, budget: Budget) -> tuple[bytes, bytes]:
-    """The reverse of `shorten`. Raises `DecodeError` and `TooLarge`."""
+    """The reverse of `shorten`, for the whole program. Raises `DecodeError` and `TooLarge`."""
     head, raw, uses, tail = parts
     budget.spend(0, len(uses) // 8)
     sums: list[tuple[int, int, int]] = []
@@ -198,10 +212,16 @@ def expand(parts: Sequence[bytes], program: bytes, budget: Budget) -> tuple[byte
         budget.spend(sum(sums[number][2] for number, _ in struct.iter_unpack("<Ii", uses)), 0)
         whole = io.BytesIO()
         whole.write(head)
+        last = -1, 0, b""  # a fifth power has a long sum three times, with short ones between
         for number, step in struct.iter_unpack("<Ii", uses):
-            moved, ones, size = sums[number]
             base += step
-            whole.write((moved + base * ones).to_bytes(size, "little"))
+            if number == last[0] and base == last[1]:
+                whole.write(last[2])
+                continue
+            moved, ones, size = sums[number]
+            whole.write(written := (moved + base * ones).to_bytes(size, "little"))
+            if size > 3 * TERM:
+                last = number, base, written
         whole.write(tail)
         return whole.getvalue(), _turned(program, back=True)
     except (struct.error, OverflowError, IndexError) as exc:
@@ -213,21 +233,40 @@ def _turned(program: bytes, *, back: bool) -> bytes:
     inputs, constants = struct.unpack_from("<II", program, 4)
     first, start = inputs + constants, 16 + 32 * constants
     [count] = struct.unpack_from("<I", program, start - 4)
-    end, least = start + OPERATION.size * count, 1 << 31 if back else first
+    end = start + OPERATION.size * count
     if end + 4 > len(program):
         raise DecodeError("a circuit's program is cut short")
-    operations = bytearray(program[start:end])
-    for operand in (1, 5, 9):
-        column = bytearray(4 * count)
-        for i in range(4):
-            column[i::4] = operations[operand + i :: OPERATION.size]
-        registers = enumerate(struct.unpack(f"<{count}I", column), _RELATIVE + first)
-        turned = struct.pack(f"<{count}I", *[own - a if a >= least else a for own, a in registers])
-        for i in range(4):
-            operations[operand + i :: OPERATION.size] = turned[i::4]
+    turned = (_absolute if back else _relative)(memoryview(program)[start:end], first)
     form = f"<{(len(program) - end) // 4 - 1}i"
     wires = struct.unpack(form, program[end + 4 :])
     steps = accumulate(wires) if back else map(sub, wires, (0, *wires))
-    return b"".join(
-        [program[:start], operations, program[end : end + 4], struct.pack(form, *steps)]
-    )
+    tail = program[end : end + 4], struct.pack(form, *steps)
+    return joined(chain([program[:start]], turned, tail))
+
+
+def _relative(raw: memoryview, first: int) -> Iterator[bytes]:
+    for own, (code, *operands) in enumerate(OPERATION.iter_unpack(raw), _RELATIVE + first):
+        yield OPERATION.pack(code, *[own - a if a >= first else a for a in operands])
+
+
+def _absolute(raw: memoryview, first: int) -> Iterator[bytes]:
+    """The reverse of `_relative`. It computes with many operations at once, as one large number."""
+    if _RELATIVE + first + len(raw) // OPERATION.size + _AT_ONCE >= 1 << 32:
+        raise DecodeError("a circuit's program has too many registers")
+    ones, size = _each_operand([1] * _AT_ONCE), OPERATION.size * _AT_ONCE
+    own, highest = _each_operand(range(_AT_ONCE)) + (_RELATIVE + first) * ones, ones << 31
+    for at in range(0, len(raw), size):
+        number = int.from_bytes(piece := raw[at : at + size], "little")
+        mask = ((number & highest) >> 31) * 0xFFFF_FFFF
+        number += (own & mask) - 2 * (number & mask)
+        if number & highest:  # a difference was negative
+            raise DecodeError("a circuit's program reads a register that does not exist")
+        yield number.to_bytes(len(piece), "little")
+        own += _AT_ONCE * ones
+
+
+def _each_operand(values: Sequence[int]) -> int:
+    """Return operations as a number. Operation i has the code 0 and the operands `values[i]`."""
+    operands = [0] * (3 * len(values))
+    operands[::3] = operands[1::3] = operands[2::3] = [*values]
+    return int.from_bytes(operations(bytes(len(values)), operands), "little")

@@ -24,7 +24,7 @@ from grail.crypto.poseidon import MAX_INPUTS
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import script_fe
 from grail.zk.circuit import Circuit, Field, as_field, circuit_of, existing_circuit
-from grail.zk.gadgets.bits import from_bits, to_all_bits
+from grail.zk.gadgets.bits import decompose_whole
 from grail.zk.gadgets.poseidon import poseidon
 
 HASHED = int.from_bytes(b"hash of an app")
@@ -122,7 +122,7 @@ def low_bits(value: Field, count: int) -> Field:
     """Return the low bits of a field element. The prover cannot take those of value + r instead."""
     if value.is_constant:
         return Field.constant(value.value % (1 << count))
-    return existing_circuit(value).materialise(from_bits(to_all_bits(value)[:count]))
+    return existing_circuit(value).materialise(decompose_whole(value).number(0, count))
 
 
 def checked_element(value: Number | Condition | Id) -> Field:

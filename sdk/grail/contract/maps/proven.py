@@ -17,7 +17,7 @@ from grail.contract.maps.hashes import low_bits
 from grail.contract.maps.journal import ARITY, ID_BITS, LEVEL_BITS
 from grail.contract.maps.tree import RANK_BITS, RANKED, end_rank
 from grail.zk.circuit import Field, assert_product, existing_circuit
-from grail.zk.gadgets.bits import Bool, equal, select, to_bits
+from grail.zk.gadgets.bits import Bool, decompose, equal, select, to_bits
 from grail.zk.gadgets.poseidon import poseidon
 
 OFF = "the path does not fit the map"
@@ -75,8 +75,8 @@ class Proven(Entries):
             ranked = key[0] if shape.is_ordered else low_bits(poseidon([RANKED, *key]), RANK_BITS)
             rank, bits = ranked + 1, end_rank(shape).bit_length()
             # All ranks are below 2^251. A negative difference wraps to above 2^251, and fails.
-            to_bits(rank - low, bits)
-            to_bits(next_ - rank - 1, bits)
+            decompose(rank - low, bits)
+            decompose(next_ - rank - 1, bits)
             self._opened = leaf, path, rank
             return equal(low, rank), leaf
 

@@ -32,7 +32,7 @@ from grail.contract.values import (
 from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS
 from grail.zk.circuit import Field
-from grail.zk.gadgets.bits import from_bits, to_bits
+from grail.zk.gadgets.bits import decompose
 
 MAX_LEVELS = 320
 """Maximum number of tree nodes that all paths of an action with a list of escrows hash together.
@@ -83,8 +83,8 @@ class Recorder:
         words: list[Field] = []
         for column, number in zip(shape.columns, numbers, strict=True):
             if column.type == "id":
-                bits = to_bits(number, ID_BITS)
-                words += [from_bits(bits[WORD_BITS:]), from_bits(bits[:WORD_BITS])]
+                bits = decompose(number, ID_BITS)
+                words += [bits.number(WORD_BITS), bits.number(0, WORD_BITS)]
             else:
                 words.append(number)
         self.entries.append((shape, words))

@@ -6,6 +6,8 @@ the right answer, so a prover cannot lie about it.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field, Provable, as_field, circuit_of, existing_circuit
 from grail.zk.location import refuse
@@ -128,6 +130,34 @@ def select(condition: Bool, if_true: Field | int, if_false: Field | int) -> Fiel
     return b + as_bool(condition).field * (a - b)
 
 
+class Bits:
+    """The bits of a value, lowest first. Most callers need few of them, so each is made on demand.
+
+    `wires` has a wire for each bit. For a constant, only its length counts.
+    """
+
+    __slots__ = ("_value", "_wires")
+
+    def __init__(self, value: Field, wires: range) -> None:
+        self._value, self._wires = value, wires
+
+    def __getitem__(self, at: int) -> Bool:
+        wire, value = self._wires[at], self._value
+        if value.is_constant:
+            return Bool.constant(bool(value.value >> wire & 1))
+        return Bool(Field({wire: 1}, value.circuit, secret=value.secret))
+
+    def __iter__(self) -> Iterator[Bool]:
+        return map(self.__getitem__, range(len(self._wires)))
+
+    def number(self, start: int = 0, stop: int | None = None) -> Field:
+        """Return the number that the bits from `start` up to `stop` spell, as `from_bits` does."""
+        wires, value = self._wires[start:stop], self._value
+        if value.is_constant or not wires:
+            return from_bits(tuple(self)[start:stop])
+        return Field(dict(zip(wires, _POWERS, strict=False)), value.circuit, secret=value.secret)
+
+
 def to_bits(value: Field, n: int) -> tuple[Bool, ...]:
     """Return the n bits of a value, lowest first. This proves that the value is below 2^n.
 
@@ -136,6 +166,11 @@ def to_bits(value: Field, n: int) -> tuple[Bool, ...]:
 
     Raises: InvalidInput when n is not 1 to 253; Unsatisfied for a constant that does not fit.
     """
+    return tuple(decompose(value, n))
+
+
+def decompose(value: Field, n: int) -> Bits:
+    """Do what `to_bits` does, but return `Bits`."""
     if not 1 <= n <= 253:
         raise InvalidInput(f"bits: got {n}, expected 1 to 253", hint="use to_all_bits()")
     return _decomposed(value, n, f"the value does not fit {n} bits")
@@ -148,16 +183,21 @@ def to_all_bits(value: Field) -> tuple[Bool, ...]:
     compared with r - 1, in two halves of 127 bits. Let (high, low) be the halves of the number, and
     (top, bottom) the halves of r - 1. Then either high < top, or high = top and low <= bottom.
     """
+    return tuple(decompose_whole(value))
+
+
+def decompose_whole(value: Field) -> Bits:
+    """Do what `to_all_bits` does, but return `Bits`."""
     bits = _decomposed(value, 254, "the value is not its 254 bits")
     bottom, top = (MODULUS - 1) & ((1 << 127) - 1), (MODULUS - 1) >> 127
-    low, high = from_bits(bits[:127]), from_bits(bits[127:])
+    low, high = bits.number(0, 127), bits.number(127)
     if value.is_constant:
         return bits
     circuit = existing_circuit(value)
     with circuit.statement("the bits spell the value plus r, not the value", value=value):
-        to_bits(top - high, 127)
+        decompose(top - high, 127)
         at_top = is_zero(top - high)
-        to_bits(at_top.field * (bottom - low), 127)
+        decompose(at_top.field * (bottom - low), 127)
     return bits
 
 
@@ -172,14 +212,13 @@ def from_bits(bits: tuple[Bool, ...]) -> Field:
     return Field({w: c for w, c in terms.items() if c}, circuit_of(*fields), secret=secret)
 
 
-def _decomposed(value: Field, n: int, message: str) -> tuple[Bool, ...]:
+def _decomposed(value: Field, n: int, message: str) -> Bits:
     if value.is_constant:
         if value.value >> n:
             refuse(message, {"value": value.value})
-        return tuple(Bool.constant(bool(value.value >> i & 1)) for i in range(n))
+        return Bits(value, range(n))
     circuit = existing_circuit(value)
     with circuit.statement(message, value=value):
-        wires = circuit.bits(value, n)
-        spelled = Field(dict(zip(wires, _POWERS, strict=False)))
-        circuit.enforce(spelled, Field.constant(1), value)
-    return tuple([Bool(Field({wire: 1}, circuit, secret=value.secret)) for wire in wires])
+        bits = Bits(value, circuit.bits(value, n))
+        circuit.enforce(bits.number(), Field.constant(1), value)
+    return bits

@@ -18,7 +18,7 @@ from math import isqrt
 
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field, Provable, circuit_of, existing_circuit
-from grail.zk.gadgets.bits import Bool, as_bool, to_bits
+from grail.zk.gadgets.bits import Bool, as_bool, decompose
 from grail.zk.location import app_line, place, refuse
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
@@ -234,7 +234,7 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
     shifted = difference + (1 << bits)
     circuit = existing_circuit(a.field, b.field)
     with circuit.statement("a comparison has one answer", left=a.field, right=b.field):
-        answer = ~to_bits(shifted, bits + 1)[bits]
+        answer = ~decompose(shifted, bits + 1)[bits]
         circuit.compared(answer.field)
     if a.field.name and b.field.name:
         answer.field.name = f"({a.field.name} < {b.field.name})"
@@ -297,7 +297,7 @@ def _below(value: Field, bits: int, message: str, /, **operands: Field) -> None:
             refuse(message, {role: f.value for role, f in operands.items() if f.is_constant})
         return
     with existing_circuit(value).statement(message, **operands):
-        to_bits(value, bits)
+        decompose(value, bits)
 
 
 def _fits(bound: int, what: str) -> int:

@@ -14,7 +14,7 @@ from __future__ import annotations
 from contextlib import AbstractContextManager, nullcontext
 
 from grail.zk.circuit import Circuit, Field, assert_product, circuit_of
-from grail.zk.gadgets.bits import from_bits, to_bits
+from grail.zk.gadgets.bits import decompose
 from grail.zk.gadgets.integers import MAX_BITS, UInt, name_of
 from grail.zk.location import refuse
 from grail.zk.program import Op
@@ -106,8 +106,8 @@ def _constant(value: int) -> UInt:
 
 def _limbs(number: UInt) -> list[Field]:
     """Return a number's limbs, lowest first. This proves that it has at most `number.bits` bits."""
-    bits = to_bits(number.field, number.bits)
-    return [from_bits(bits[at : at + LIMB]) for at in range(0, len(bits), LIMB)]
+    bits = decompose(number.field, number.bits)
+    return [bits.number(at, at + LIMB) for at in range(0, number.bits, LIMB)]
 
 
 def _assert_same_low_bits(
@@ -122,7 +122,7 @@ def _assert_same_low_bits(
     for at in range(3):
         column = carry + _column(a, b, at) - _column(q, c, at) - _column(rest, [_ONE.field], at)
         carry = column * inverse(1 << LIMB)
-        to_bits(carry + (1 << LIMB + 3), LIMB + 4)
+        decompose(carry + (1 << LIMB + 3), LIMB + 4)
 
 
 def _column(a: list[Field], b: list[Field], at: int) -> Field:
@@ -136,16 +136,12 @@ def _rest(circuit: Circuit, a: UInt, b: UInt, c: UInt) -> Field:
     The witness program has only field elements, so it goes through b bit by bit. No value exceeds
     3 * c, which is below r.
     """
-
-    def step(op: Op, left: Field, right: Field | int) -> Field:
-        result = Field({}, circuit)  # a register of the program, without a wire
-        result.register = circuit.compute(op, left, right)
-        return result
-
-    a, b = sorted((a, b), key=lambda each: -each.bits)
-    small, rest = step(Op.IMOD, a.field, c.field), Field.constant(0)
+    program, (a, b) = circuit.operations, sorted((a, b), key=lambda each: -each.bits)
+    small = circuit.compute(Op.IMOD, a.field, c.field)
+    emit, divisor, factor = program.emit, circuit.register(c.field), circuit.register(b.field)
+    rest = program.constant(0)
     for at in reversed(range(b.bits)):
-        more = step(Op.MUL, small, step(Op.BIT, b.field, at))
-        rest = step(Op.IMOD, step(Op.ADD, step(Op.ADD, rest, rest), more), c.field)
+        more = emit(Op.MUL, small, emit(Op.BIT, factor, program.number(at)))
+        rest = emit(Op.IMOD, emit(Op.ADD, emit(Op.ADD, rest, rest), more), divisor)
     secret = any(each.field.secret for each in (a, b, c))
-    return circuit.allocate(circuit.register(rest), secret=secret)
+    return circuit.allocate(rest, secret=secret)

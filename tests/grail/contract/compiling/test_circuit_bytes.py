@@ -53,7 +53,8 @@ def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
         TracedBytes(circuit),
     )
     assert traced.digest == tagged_hash("grail/circuit", plain.sha256 + plain.program)
-    assert (traced.sizes, traced.short) == (plain.sizes, plain.short)
+    assert traced.sizes == plain.sizes
+    assert (traced.short[0], [b"".join(traced.short[1])]) == plain.short
     back = ShortBytes(traced.short, traced.sizes, traced.digest)
     assert (back.r1cs, back.program) == (traced.r1cs, traced.program) == (plain.r1cs, plain.program)
     vk = groth16.verifying_key(traced.public_part(), bytes(32), sha256=traced.sha256)
@@ -64,7 +65,9 @@ def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
 def test_Z5_blocks_hide_no_unused_wire_and_no_unused_comparison(seed):
     circuit = drawn(seed)
     rows, given = [*circuit.constraints], {1, 2}
-    assert circuit.touched(given) == restricted([*circuit.rules()], [], given)
+    touched, _ = restricted([*circuit.rules()], [], given)
+    assert circuit.touched(given) == touched
+    assert circuit.touched_inputs(given) == touched & {1, 2, 3, 4}
     assert [circuit.constraints[i] for i in range(0, len(rows), 7)] == rows[::7]
     unused = [
         each.statement

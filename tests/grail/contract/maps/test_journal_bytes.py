@@ -96,9 +96,22 @@ def test_a_small_file_that_expands_to_a_huge_circuit_is_refused_before_it_grows(
         tracemalloc.stop()
 
 
+@pytest.mark.parametrize("at", [0, 1, 2], ids="abc")
+def test_a_short_program_that_reads_before_its_first_register_is_refused(at):
+    def expanded(operand: int) -> bytes:
+        operands = [operand if i == at else 0 for i in range(3)]
+        program = b"GWP1" + struct.pack("<IIIB3II", 2, 0, 1, 0, *operands, 0)
+        return compact.expand([b""] * 4, program, compact.Budget())[1]
+
+    own = (3 << 30) + 2
+    assert struct.unpack_from("<3I", expanded(own - 1), 17)[at] == 1
+    with pytest.raises(DecodeError):
+        expanded(own + 1)
+
+
 def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
     way, random = describe(Small).method("state").ways[0], Random(2)
-    parts, program = compact.shorten(way.r1cs, way.program)
+    parts, [program] = compact.shorten(way.r1cs, way.program)
     refused = 0
     for _ in range(300):
         changed = [*map(bytearray, (parts[1], parts[2], program))]
