@@ -14,15 +14,21 @@ from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
 
+def given_lists(description: Description) -> dict[str, list[str]]:
+    """Return the lists that the deployer gives, each with the parameters of its items."""
+    pool, lists = description.coins[0], dict[str, list[str]]()
+    for (item, _), means in zip(pool.fields, pool.means, strict=True):
+        if item in description.method(DEPLOY).parameters and means.endswith("]"):
+            lists.setdefault(means[:-1].partition("[")[2], []).append(item)
+    return lists
+
+
 def spread(
     description: Description, method: Method, named: Mapping[str, object]
 ) -> dict[str, object]:
     """Return named arguments with each list replaced by its items. Raises `InvalidInput`."""
-    pool, lists, found = description.coins[0], dict[str, list[str]](), dict(named)
-    for (item, _), means in zip(pool.fields, pool.means, strict=True):
-        if method.name == DEPLOY and item in method.parameters and means.endswith("]"):
-            lists.setdefault(means[:-1].partition("[")[2], []).append(item)
-    for name, items in lists.items():
+    found = dict(named)
+    for name, items in given_lists(description).items() if method.name == DEPLOY else ():
         if name in named or not named.keys() & items:
             found |= zip(items, _items(method, name, found.pop(name, None), items), strict=True)
     return found

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterator
 
+from grail.calls.user_warnings import warn
 from grail.contract.description import Description
 
 OF_A_COIN = frozenset({"as_dict", "fields", "handle", "what"})
@@ -14,13 +14,21 @@ OF_PLACE = frozenset({"app", "delay", "fee_limit", "holding", "once"})
 """The parameters of `wallet.place`, beside the fields of an escrow."""
 
 
+OF_AN_EVENT = frozenset({"as_dict", "name", "values"})
+"""The attributes of an `Event` that one of its values may also be called."""
+
+
+class AppWarning(UserWarning):
+    """An app works, but probably not as its author or its deployer means it."""
+
+
 def warn_of_hidden_names(description: Description) -> None:
     """Issue a warning for each name that users cannot reach in the usual way.
 
     These are no errors, because earlier versions deployed such classes.
     """
     for text in _hidden(description):
-        warnings.warn(f"{text}, or choose another name", stacklevel=2)
+        warn(AppWarning(f"{text}, or choose another name"))
 
 
 def _hidden(description: Description) -> Iterator[str]:
@@ -30,5 +38,8 @@ def _hidden(description: Description) -> Iterator[str]:
             yield f"{coin.name}.{name}: every coin has this attribute; read coin.fields[{name!r}]"
     for name in sorted(OF_PLACE & dict(escrow.fields).keys()) if escrow else ():
         yield f"wallet.place takes {name}= as its own option, not as the escrow's field: remove it"
+    for event in description.journal.events if description.journal else ():
+        for name in sorted(OF_AN_EVENT & {column.name for column in event.columns}):
+            yield f"{event.name}.{name}: events have this attribute; read event.values[{name!r}]"
     if "inner" in description.methods:
         yield f"{description.name}.inner: every app has this attribute; write app.action('inner')"

@@ -1,28 +1,21 @@
-"""Reads notes, and the first entries of maps, from the shell."""
+"""Reads notes, and the names of files with a deploy's lists, from the shell."""
 
 from __future__ import annotations
 
-import csv
-import io
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from grail.commands.app_arguments import read, value
-from grail.commands.input_files import named, read_file
-from grail.display.user_input import saved_json, saved_text
+from grail.commands.app_arguments import read
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
     from grail.client.deployed_app import DeployedApp
     from grail.connection.connection import Connection
-    from grail.contract.description import Method
-    from grail.contract.maps.journal import Column, MapShape
-
-MAX_FILE = 32_000_000
-"""Maximum number of bytes in a file with a map's entries. No description holds more."""
+    from grail.contract.description import Description, Method
+    from grail.contract.maps.journal import MapShape
 
 
 def read_with_notes(
@@ -51,57 +44,27 @@ def read_with_notes(
     return [*map(noted, names, values)], {key: noted(key, each) for key, each in keywords.items()}
 
 
-def entries(shape: MapShape, text: str) -> list[object]:
-    """Read `@FILE` with the keys of a set, or the pairs of a map. Raises `InvalidInput`.
-
-    JSON is an object or a list. A CSV file has a row for each entry. It may have a header if one of
-    its columns has numbers.
-    """
+def entries(shape: MapShape, text: str) -> Path:
+    """The file that `@FILE` names for a map or a set. Raises `InvalidInput` for another text."""
     if not text.startswith("@"):
         raise InvalidInput(f"{shape.name}: expected @FILE, with entries as JSON or CSV")
-    path = Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:])
-    raw = read_file(path, MAX_FILE, "give the path of a JSON or CSV file after the @")
-    with named(path):
-        if path.suffix.lower() == ".json":
-            return _from_json(shape, saved_json(raw))
-        return _from_csv(shape, saved_text(raw))
+    return _path(text)
 
 
-def _from_json(shape: MapShape, found: object) -> list[object]:
-    if isinstance(found, list):
-        return found
-    if not isinstance(found, dict) or shape.is_set:
-        raise InvalidInput("expected a list of keys" if shape.is_set else "expected an object")
-    parts = len(shape.keys) - 1  # JSON's keys are texts, in the form that `--json` prints
-    return [(_parts(shape.keys, key.split(",", parts)), each) for key, each in found.items()]
+def with_files(description: Description, named: Mapping[str, object]) -> dict[str, object]:
+    """The arguments of a deploy, with a path for each map, set or list that is given as `@FILE`."""
+    from grail.client.list_arguments import given_lists
 
-
-def _from_csv(shape: MapShape, text: str) -> list[object]:
-    columns, count = shape.keys if shape.is_set else shape.columns, len(shape.keys)
-    first = text.partition("\n")[0]
-    reader = csv.reader(io.StringIO(text), delimiter=max(",;\t", key=first.count))
-    found: list[object] = []
-    try:
-        for row in reader:
-            if not "".join(row).strip():
-                continue
-            try:
-                parts = _parts(columns, row)
-            except InvalidInput:
-                if reader.line_num == 1 and not re.search(r"\d", first):
-                    continue  # a header
-                raise
-            found.append(parts if shape.is_set else (parts[:count], parts[count:]))
-    except (InvalidInput, csv.Error) as exc:
-        raise InvalidInput(f"line {reader.line_num}: {exc}", hint=getattr(exc, "hint", "")) from exc
+    found = dict(named)
+    for shape in description.maps:
+        if shape.name in named:
+            found[shape.name] = entries(shape, str(named[shape.name]))
+    for name in given_lists(description).keys() & named.keys():
+        text = str(named[name])
+        if text.startswith("@") and ("," not in text or _path(text).exists()):  # not @ann,@ben
+            found[name] = _path(text)
     return found
 
 
-def _parts(columns: Sequence[Column], texts: Sequence[str]) -> tuple[Any, ...]:
-    if len(texts) != len(columns):
-        raise InvalidInput(f"got {len(texts)} values, expected {len(columns)}")
-    parts = tuple(value(c.means, text.strip()) for c, text in zip(columns, texts, strict=True))
-    for column, part in zip(columns, parts, strict=True):
-        if column.type != "id" and not isinstance(part, int):
-            raise InvalidInput(f"got {part!r:.60}, expected a whole number")
-    return parts
+def _path(text: str) -> Path:
+    return Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:])

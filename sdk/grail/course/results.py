@@ -64,6 +64,7 @@ class ClassResults(Table):
 
     students: dict[str, dict[str, Any]]
     unread: dict[str, str]
+    without_results: Sequence[str] = ()
 
     @property
     def exercises(self) -> list[str]:
@@ -73,6 +74,9 @@ class ClassResults(Table):
 
     def _title(self) -> str:
         missing = [f"\n{path} cannot be read: {why}" for path, why in self.unread.items()]
+        missing += [f"\nno {FILE} from {', '.join(self.without_results)}"] * bool(
+            self.without_results
+        )
         return f"{len(self.students)} students: how many tries each took{''.join(missing)}"
 
     def _head(self) -> Sequence[str]:
@@ -103,10 +107,11 @@ def collect(folder: str | Path) -> ClassResults:
     """The results of all students.
 
     Each subfolder of `folder` is named after a student, and may have results at any depth. Raises
-    `InvalidInput` if none has results.
+    `InvalidInput` if none has results. A student without results gets an empty row.
     """
     students, unread = dict[str, dict[str, Any]](), dict[str, str]()
-    for path in sorted(Path(folder).rglob(FILE)):
+    paths = sorted(Path(folder).rglob(FILE))
+    for path in paths:
         name = (*path.parent.relative_to(folder).parts, path.resolve().parent.name)[0]
         try:
             found = _read(path)
@@ -122,4 +127,15 @@ def collect(folder: str | Path) -> ClassResults:
             f"no {FILE} below {str(folder)!r:.200}",
             hint="put each student's folder there: a check writes this file beside the notebook",
         )
-    return ClassResults(students, unread)
+    if (Path(folder) / FILE) in paths:  # one student's own folder: its subfolders are no students
+        return ClassResults(students, unread)
+    found_in = {path.relative_to(folder).parts[0] for path in paths}
+    names = [each.name for each in sorted(Path(folder).iterdir()) if _is_handed_in(each)]
+    everybody = {name: students.get(name, {}) for name in sorted({*names, *students})}
+    return ClassResults(everybody, unread, [name for name in names if name not in found_in])
+
+
+def _is_handed_in(path: Path) -> bool:
+    """Whether this is a student's folder, or an archive or a notebook in its place."""
+    is_work = path.is_dir() or path.suffix.lower() in {".zip", ".ipynb"}
+    return is_work and not path.name.startswith((".", "__"))

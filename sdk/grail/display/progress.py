@@ -8,11 +8,18 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from grail.display.notebook import shell
+
 DELAY = 0.4
 """Seconds before a progress bar appears, so that short calls show none."""
 
 Step = Callable[[str], None]
 """A function that is called with the name of each step at its beginning."""
+
+
+def say(text: str) -> None:
+    """Print a line below the running cell, or else to stderr, so that it is also in a log."""
+    (sys.stderr if shell() is None else sys.stdout).write(f"{text}\n")
 
 
 class Showing:

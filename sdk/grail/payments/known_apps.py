@@ -74,6 +74,20 @@ class KnownApps:
         """Return the docstring of a class that was deployed from this machine, or ""."""
         return (self._store.read(f"{APPS}/{vk.hex()}.txt") or b"").decode(errors="replace")
 
+    def keep_owners(self, vk: bytes, scripts: Iterable[bytes]) -> None:
+        """Store the scripts of owners whom a deployer has named. An app has only their hashes."""
+        known = {*self.owners(vk)}
+        if new := {*scripts} - known:
+            lines = "\n".join(sorted(script.hex() for script in known | new))
+            self._store.write(f"{APPS}/{vk.hex()}.owners", lines.encode())
+
+    def owners(self, vk: bytes) -> list[bytes]:
+        """Return the scripts that `keep_owners` has stored; none if the file is damaged."""
+        with contextlib.suppress(ValueError):
+            lines = (self._store.read(f"{APPS}/{vk.hex()}.owners") or b"").decode().split()
+            return [*map(bytes.fromhex, lines)]
+        return []
+
     async def meet(self, ledger: Ledger, hosts: HostTransport) -> None:
         """Fetch the bundles that the ledger needs for its checks, each at most once per block."""
         while wanted := {

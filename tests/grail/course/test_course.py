@@ -234,7 +234,12 @@ def test_a_teacher_sees_who_solved_what(tmp_path: Path, monkeypatch: Any) -> Non
             )
     (tmp_path / "cy").mkdir()
     (tmp_path / "cy" / FILE).write_text("[1, 2")
+    for name in ("di", ".git", "__MACOSX"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "ed.zip").write_bytes(b"PK")
     found = course.collect(tmp_path)
+    assert [*found.students] == ["ann", "bo", "cy", "di", "ed.zip"]
+    assert [*found.without_results] == ["di", "ed.zip"]
     assert found.students["bo"]["1b choose"] == found.students["bo"]["1b choose"] | {
         "solved": True,
         "tries": 2,

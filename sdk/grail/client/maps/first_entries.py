@@ -7,18 +7,29 @@ operators' hosts serve. The pool has only their root.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from dataclasses import replace
-from typing import Any
+from os import PathLike
 
-from grail.client.maps.views import Read, read_parts
+from grail.bitcoin.script import ScriptType, classify
+from grail.calls.user_warnings import warn
+from grail.client.list_arguments import given_lists
+from grail.client.lists.entries import Entries, read_entries, read_items
+from grail.client.maps.views import Read
+from grail.client.name_clashes import AppWarning
 from grail.contract import app_bytes, compression
 from grail.contract.call import DEPLOY
-from grail.contract.description import Description
-from grail.contract.maps.journal import MapShape, Numbers, pack_entries
+from grail.contract.description import Description, ExecutionPath
+from grail.contract.maps.journal import MapShape, pack_entries
 from grail.contract.maps.journal_bytes import MAX_FIRST
-from grail.display.user_input import as_given
-from grail.errors import InvalidInput, TooLarge
+from grail.display.progress import say
+from grail.draft.draft import CARRIER
+from grail.errors import TooLarge
+from grail.payments.session import Session
+
+_KEYS = {ScriptType.P2TR, ScriptType.P2WPKH}
+"""The outputs whose owners can be `tx.sender`."""
 
 _FEWER = "give fewer entries, or let an action add them"
 
@@ -29,14 +40,70 @@ def given_maps(description: Description) -> list[MapShape]:
     return [shape for shape in description.maps if parameters.get(shape.name) in {"Map", "Set"}]
 
 
-def with_given(
+def read_maps(
     description: Description, parameters: Mapping[str, object], read: Read
-) -> tuple[Description, bytes]:
-    """Return the description with the entries among these parameters, and its packed bytes.
+) -> list[Entries]:
+    """Read the maps and sets among a deploy's parameters. Raises `InvalidInput` and `TooLarge`."""
+    return [read_entries(each, parameters[each.name], read) for each in given_maps(description)]
 
-    Raises `InvalidInput` and `TooLarge`.
+
+def read_lists(
+    description: Description, parameters: Mapping[str, object], read: Read
+) -> list[Entries]:
+    """Read the list fields that are given as files, tables or iterators. Raises `InvalidInput`."""
+    pool, found = description.coins[0], []
+    types = dict(zip(dict(pool.fields), pool.means, strict=True))
+    for name, items in given_lists(description).items():
+        given = parameters.get(name)
+        is_plain = isinstance(given, str | list | tuple | Mapping | AbstractSet)
+        if isinstance(given, Iterable | PathLike) and not is_plain:
+            found.append(read_items(name, types[items[0]].partition("[")[0], given, read))
+    return found
+
+
+def report(session: Session, description: Description, found: Sequence[Entries]) -> None:
+    """Tell the deployer what was read, and warn of what may be a mistake.
+
+    Raises `InvalidInput` if the deploy would pay into an app with an empty map.
     """
-    first = {s.name: _read(s, parameters[s.name], read) for s in given_maps(description)}
+    ways = [way for way in description.method(DEPLOY).ways if isinstance(way, ExecutionPath)]
+    held = [(*(terms for _, terms in way.coins[0].units), way.coins[0].sats) for way in ways]
+    pays_in = any(any(units) or dict(sats) not in ({}, {0: CARRIER}) for *units, sats in held)
+    for each in found:
+        doubts = [*each.doubts, *each.if_empty(pays_in=pays_in), *_never_senders(session, each)]
+        say(each.summary())
+        for doubt in doubts:
+            warn(AppWarning(f"{each.shape.name}: {doubt}"))
+
+
+def _never_senders(session: Session, found: Entries) -> Iterator[str]:
+    owners = [at for at, column in enumerate(found.shape.keys) if column.means == "Owner"]
+    places = [
+        entry.place
+        for entry in found.entries
+        for at in owners
+        if (script := session.ledger.owner_script(entry.key[at])) and classify(script) not in _KEYS
+    ]
+    if places:
+        others = f" and {len(places) - 1:,} more" * (len(places) > 1)
+        yield (
+            f"{places[0]}{others}: this address can be paid, but can never be tx.sender, so it "
+            "cannot claim or sign. Only a taproot or P2WPKH address can"
+        )
+
+
+def keep_owners(session: Session, vk: bytes, found: Sequence[Entries], more: Iterable[int]) -> None:
+    """Store the addresses among these entries and numbers. The app has only their hashes."""
+    numbers = {*more}
+    for each in found:
+        numbers.update(n for entry in each.entries for n in (*entry.key, *entry.values))
+    scripts = (session.ledger.owner_script(number) for number in numbers if number >> 128)
+    session.known_apps.keep_owners(vk, filter(None, scripts))
+
+
+def with_given(description: Description, found: Sequence[Entries]) -> tuple[Description, bytes]:
+    """Return the description with these maps' entries, and its packed bytes. Raises `TooLarge`."""
+    first = {each.shape.name: pack_entries(each.pairs()) for each in found}
     if (size := sum(map(len, first.values()))) > MAX_FIRST:
         raise TooLarge(
             f"the first entries take {size:,} bytes, expected {MAX_FIRST:,}", hint=_FEWER
@@ -57,35 +124,3 @@ def with_first(description: Description, first: Mapping[str, bytes]) -> tuple[De
     serialized = app_bytes.serialize(described)
     bundle = replace(described.compiled.bundle, about=hashlib.sha256(serialized).digest())
     return replace(described, compiled=replace(described.compiled, bundle=bundle)), serialized
-
-
-def _read(shape: MapShape, given: Any, read: Read) -> bytes:
-    """Read a set's keys; or a map's entries from a dict, a pandas Series or a list of pairs."""
-    name = shape.name
-    expected = "a list of keys" if shape.is_set else "a dict, or a list of pairs (key, value)"
-    if isinstance(given, str | bytes) or not isinstance(given, Iterable):
-        raise InvalidInput(f"{DEPLOY}: {name}: got {as_given(given, 60)}, expected {expected}")
-    if shape.is_set and isinstance(given, Mapping):
-        raise InvalidInput(f"{DEPLOY}: {name}: got a dict, expected {expected}")
-    if shape.is_set:
-        pairs: Iterable[Any] = ((key, True) for key in given)
-    else:
-        pairs = given.items() if hasattr(given, "items") else given
-    found: dict[Numbers, Numbers] = {}
-    for pair in pairs:
-        key = values = None
-        if isinstance(pair, tuple | list) and len(pair) == 2:
-            key = read_parts(name, shape.keys, pair[0], read)
-            values = read_parts(name, shape.values, pair[1], read)
-        if key is None or values is None:
-            raise InvalidInput(
-                f"{DEPLOY}: {name}: entry {len(found) + 1} is {as_given(pair, 60)}, expected a key "
-                f"of {len(shape.keys)} and a value of {len(shape.values)} parts"
-            )
-        if key in found:
-            raise InvalidInput(f"{DEPLOY}: {name}: {as_given(pair[0], 70)} is given twice")
-        found[key] = values
-    # a Python set has no fixed order, but the same call must make the same app
-    return pack_entries(
-        sorted(found.items()) if isinstance(given, set | frozenset) else found.items()
-    )

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from functools import partial
 
-import pandas as pd
 import pytest
-from map_apps import Airdrop, elsewhere, three_stories
+from map_apps import elsewhere, three_stories
 
 import grail
-from grail.client.maps.first_entries import _read
-from grail.commands.map_arguments import entries
+from grail import SATS, U64, Map, Owner, PooledApp, Set, action
+from grail.bitcoin.addresses import to_address
+from grail.client.name_clashes import AppWarning
+from grail.commands.map_arguments import with_files
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput
 
@@ -20,48 +21,66 @@ def test_an_airdrop_a_poll_and_a_private_pool_with_real_proofs():
         three_stories(net, partial(elsewhere, net))
 
 
-@pytest.fixture
-def read(world):
-    """Reads the winners of an airdrop as `deploy` does."""
-    return lambda given: _read(describe(Airdrop).maps[0], given, world.ledger.inner.reader.part)
+class Grants(PooledApp):
+    amounts: Map[Owner, U64] = Map(..., capacity=7)
+    total: U64 = 0
+
+    @action
+    def count(self, tx):
+        self.total += self.amounts[tx.sender]
 
 
-def test_dicts_pairs_series_and_files_give_the_same_entries(world, read, tmp_path):
-    winners = {"bob": 100, world.carol.address: 200}
-    forms = [winners, [(world.bob, 100), ["carol", 200]], pd.Series(winners)]
-    for name, text in (
-        ("a.json", '{"bob": 100, "carol": 200}'),
-        ("b.csv", "\ufeffwinner;amount\r\nbob; 100\r\n\r\ncarol;200\r\n"),
-        ("c.txt", "bob,100\ncarol,200"),
-    ):
-        (tmp_path / name).write_text(text)
-        forms.append(entries(describe(Airdrop).maps[0], f"@{tmp_path / name}"))
-    [packed] = {read(each) for each in forms}
-    assert len(packed) == 4 * 32
+class Funded(Grants):
+    barred: Set[Owner] = Set(..., capacity=7)
+
+    def start(self, tx, stock: U64):
+        tx.pay_in(SATS, stock)
 
 
-@pytest.mark.parametrize(
-    "given",
-    [
-        "bob",
-        5,
-        ["bob"],
-        {"bob": -1},
-        {"bob": 1.5},
-        {"nobody": 1},
-        {"bob": (1, 2)},
-        [("bob", 1)] * 2,
-    ],
-)
-def test_wrong_entries_are_refused(read, given):
-    with pytest.raises(InvalidInput):
-        read(given)
+class Board(PooledApp):
+    signers: list[Owner] = [...] * 2
+
+    @action
+    def rename(self, tx, label: str):
+        tx.emit("Renamed", name=label)
 
 
-@pytest.mark.parametrize(
-    ("text", "line"), [("bob,1\ncarol,1,000", 2), ("bob,1.5", 1), ("who,n\nbob,many", 2)]
-)
-def test_a_wrong_row_of_a_file_is_named(tmp_path, text, line):
-    (tmp_path / "w.csv").write_text(text)
-    with pytest.raises(InvalidInput, match=f"line {line}"):
-        entries(describe(Airdrop).maps[0], f"@{tmp_path / 'w.csv'}")
+def test_a_deploy_says_what_it_has_read_and_keeps_the_addresses(world, tmp_path, capsys):
+    net = world.net
+    stranger = grail.Account.generate("x", net.session.network.chain).address
+    (tmp_path / "a.csv").write_text(f"address;amount\nbob;100\n{stranger};200\n")
+    given = with_files(describe(Grants), {"amounts": f"@{tmp_path / 'a.csv'}"})
+    app = world.alice.deploy(Grants, **given)
+    assert "amounts: 2 entries, 300 in all" in capsys.readouterr().err
+    assert dict(app.state.amounts) == {"bob": 100, stranger: 200}
+    assert len(net.session.known_apps.owners(app.contract.vk)) == 2
+    net.mine()
+    again = world.alice.deploy(Grants, amounts=app.state.amounts.to_frame())
+    assert again.contract.vk == app.contract.vk
+
+
+def test_no_money_goes_into_an_app_with_an_empty_map(world):
+    before = world.alice.balance()
+    with pytest.raises(InvalidInput, match="amounts"):
+        world.alice.deploy(Funded, amounts={}, barred=["bob"], stock=5_000)
+    assert world.alice.balance() == before
+    assert len(world.alice.deploy(Grants, amounts={}).state.amounts) == 0
+    with pytest.warns(AppWarning, match="barred"):
+        world.alice.deploy(Funded, amounts={"bob": 1}, barred=[], stock=5_000)
+
+
+def test_an_address_that_can_never_send_gets_a_warning_before_anything_is_paid(world):
+    script = to_address(b"\x00\x20" + bytes(range(32)), "bcrt")
+    before = world.alice.balance()
+    with pytest.raises(AppWarning, match="entry 2"):  # the tests turn warnings into errors
+        world.alice.deploy(Grants, amounts={"bob": 1, script: 2})
+    assert world.alice.balance() == before
+
+
+def test_a_list_comes_from_a_file_and_a_hidden_name_is_told_at_the_users_line(world, tmp_path):
+    (tmp_path / "s.csv").write_text("signer\r\nbob\r\ncarol\r\n")
+    given = with_files(describe(Board), {"signers": f"@{tmp_path / 's.csv'}"})
+    with pytest.warns(AppWarning, match="Renamed.name") as caught:
+        board = world.alice.deploy(Board, **given)
+    assert board.state.signers == ["bob", "carol"]
+    assert [each.filename for each in caught] == [__file__]

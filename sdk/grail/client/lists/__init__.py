@@ -1,0 +1,1 @@
+"""Reads the maps, sets and lists that a deployer gives. No module here needs a network."""

@@ -1,0 +1,324 @@
+"""Reads the entries of a map, a set or a list: `alice.deploy(Airdrop, winners=Path("w.csv"))`.
+
+The result is the whole list as its author meant it, or an error that names the row and the cause.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from grail.client.lists import headers
+from grail.client.lists.headers import Table, columns_of, names_of
+from grail.client.lists.sources import (
+    UNREADABLE,
+    Form,
+    Row,
+    Source,
+    Wanted,
+    file_name,
+    is_gap,
+    source_of,
+)
+from grail.client.maps.views import Read
+from grail.contract.maps.journal import Column, MapShape, Numbers
+from grail.contract.values import NUMBERS, loaded
+from grail.display.user_input import advice, as_given, pasted
+from grail.errors import InvalidInput, TooLarge, escaped
+
+_BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
+_INTEGER = re.compile(r"[-+]?\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
+_TOTAL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A key and its value as numbers, the cells that gave them, and their place in the input."""
+
+    key: Numbers
+    values: Numbers
+    cells: Sequence[Any]
+    place: str
+
+
+@dataclass(frozen=True)
+class Entries:
+    """What was read for the map, set or list `shape`.
+
+    `notes` say what was left out or assumed, and `doubts` what may be a mistake.
+    """
+
+    shape: MapShape
+    entries: Sequence[Entry]
+    notes: Sequence[str] = ()
+    doubts: Sequence[str] = ()
+
+    def pairs(self) -> Iterator[tuple[Numbers, Numbers]]:
+        """The keys with their values. Each value of a set is `(1,)`."""
+        return ((each.key, each.values) for each in self.entries)
+
+    def if_empty(self, *, pays_in: bool) -> list[str]:
+        """The doubts about an empty list, for a deploy that `pays_in` or does not.
+
+        Raises `InvalidInput` for a map, since nobody might get the money. An empty set can as well
+        be a list of those who are barred.
+        """
+        if self.entries or not pays_in:
+            return []
+        said = "got no entries, but the deploy pays into the app"
+        if self.shape.is_set:
+            return [said]
+        raise InvalidInput(
+            f"{self.shape.name}: {said}",
+            hint="give the entries; for a map that starts empty, write `= Map()` in the class",
+        )
+
+    def summary(self) -> str:
+        """A line for the deployer, such as `winners: 2 entries, 300 in all`."""
+        count = len(self.entries)
+        told = ["1 entry" if count == 1 else f"{count:,} entries"]
+        for at, column in enumerate(self.shape.values):
+            if column.means in NUMBERS and count:
+                total = sum(loaded(NUMBERS[column.means], e.values[at]) for e in self.entries)
+                told.append(f"{column.name} " * (len(self.shape.values) > 1) + f"{total:,} in all")
+        notes = f" ({'; '.join(self.notes)})" if self.notes else ""
+        return escaped(f"{self.shape.name}: {', '.join(told)}{notes}")
+
+
+def read_entries(shape: MapShape, given: object, read: Read) -> Entries:
+    """Read a map or a set from a dict, a list, a pandas object, or a CSV or JSON file's `Path`.
+
+    `read` converts one part; `app_arguments.part_reader` makes it. Raises `InvalidInput`, which
+    names the row, and `TooLarge`.
+    """
+    with _about(shape.name, file_name(given)):
+        found = _read(shape, given, read)
+        _check_distinct(found)
+        if len(found.entries) > shape.capacity:
+            raise InvalidInput(
+                f"got {len(found.entries):,} entries, but its capacity is {shape.capacity:,}",
+                hint="raise capacity= in the class, or give fewer entries",
+            )
+    if isinstance(given, set | frozenset):  # it has no order, but one call must make one app
+        return Entries(shape, sorted(found.entries, key=lambda each: each.key))
+    return found
+
+
+def read_items(name: str, means: str, given: object, read: Read) -> Entries:
+    """Read a list field whose items have the type `means`, as `read_entries` reads a set.
+
+    An item may occur twice.
+    """
+    shape = MapShape(name, (Column("key", means, ""),), (), is_set=True)
+    with _about(name, file_name(given)):
+        return _read(shape, given, read)
+
+
+@contextmanager
+def _about(*places: str) -> Iterator[None]:
+    """Put these places before the message of an error."""
+    try:
+        yield
+    except (InvalidInput, TooLarge) as exc:
+        exc.args = (": ".join([*filter(None, places), str(exc)]),)
+        raise
+
+
+def _read(shape: MapShape, given: object, read: Read) -> Entries:
+    columns = columns_of(shape)
+
+    def reads(column: Column, cell: object) -> bool:
+        try:
+            read(shape.name, column, _typed(column, cell))
+        except InvalidInput:
+            return False
+        return True
+
+    def fits(cells: Sequence[str]) -> bool:
+        return len(cells) == len(columns) and all(map(reads, columns, cells))
+
+    keys = len(shape.keys)
+    source = source_of(given, Wanted(shape.name, keys, len(columns) - keys, fits))
+    table = _table(shape, source, reads)
+    if not table.rows and not source.may_be_empty:
+        used_up = isinstance(given, Iterator) and not isinstance(given, io.IOBase)
+        raise InvalidInput(
+            "got no entries" + (f": {table.notes[0]}, and nothing follows" if table.notes else ""),
+            hint="an iterator, such as zip, can be read only once: make it again"
+            if used_up
+            else "is it the right file or table? For a list that is empty on purpose, give []",
+        )
+    _check_gaps(shape, table.rows)
+    entry = partial(_entry, shape, read, is_text=source.form is Form.TEXT)
+    found = [entry(row, is_first=row is table.rows[0] and not table.notes) for row in table.rows]
+    if source.form is not Form.ITEMS:
+        _check_total(shape, found)
+    return Entries(shape, found, table.notes, [*source.doubts, *table.doubts])
+
+
+def _table(shape: MapShape, source: Source, reads: headers.Reads) -> Table:
+    if source.form is Form.TEXT:
+        return headers.of_text(shape, source.rows, reads)
+    if source.head is not None:
+        return headers.of_named(shape, source.head, source.rows, reads)
+    return Table([Row(place, _flat(shape, place, item)) for place, [item] in source.rows])
+
+
+def _flat(shape: MapShape, place: str, item: Any) -> Sequence[Any]:
+    """The parts of an item: a set's key, a pair of a key and a value, or a row with all parts."""
+    count, parts = len(columns_of(shape)), None
+    if shape.is_set:
+        parts = _parts(shape.keys, item)
+    elif isinstance(item, tuple | list) and len(item) == 2:
+        key, value = _parts(shape.keys, item[0]), _parts(shape.values, item[1])
+        parts = None if key is None or value is None else (*key, *value)
+    elif isinstance(item, tuple | list) and len(item) == count:
+        parts = item
+    if parts is None:
+        is_secret = any(column.means == "Seal" for column in shape.columns)
+        got = f"a {type(item).__name__}" if is_secret else as_given(item, 80)
+        raise InvalidInput(f"{place}: got {got}, expected {_expected(shape)}")
+    return parts
+
+
+def _expected(shape: MapShape) -> str:
+    names = names_of(shape)
+    return "one value" if len(names) == 1 else f"{len(names)} values: {', '.join(names)}"
+
+
+def _parts(columns: Sequence[Column], given: Any) -> Sequence[Any] | None:
+    if isinstance(given, Mapping) and given.keys() == {column.name for column in columns}:
+        given = [given[column.name] for column in columns]
+    elif isinstance(given, str) and len(columns) > 1:
+        given = _split_key(given, len(columns))
+    parts = given if isinstance(given, tuple | list) else (given,)
+    return parts if len(parts) == len(columns) else None
+
+
+def _split_key(text: str, count: int) -> list[str]:
+    """The parts of a key in JSON, which `--json` prints as `alice, 7` or `"a, b", 7`."""
+    parts: list[str] = []
+    while len(parts) < count - 1 and "," in text:
+        if quoted := re.match(r'\s*("(?:[^"\\\x00-\x1f]|\\["\\/bfnrt]|\\u[0-9a-f]{4})*"),', text):
+            part, text = json.loads(quoted[1]), text[quoted.end() :]
+        else:
+            part, _, text = text.partition(",")
+            part = part.strip()
+        parts.append(part)
+    return [*parts, text.strip()]
+
+
+def _check_gaps(shape: MapShape, rows: Sequence[Row]) -> None:
+    """Name a gap before any other fault: one gap makes pandas turn a whole column into floats."""
+    for row in rows:
+        for name, cell in zip(names_of(shape), row.cells, strict=False):
+            if is_gap(cell):
+                raise InvalidInput(
+                    f"{_place(shape, row)}: {name} is missing", hint="fill it in, or delete the row"
+                )
+
+
+def _place(shape: MapShape, row: Row) -> str:
+    """A row's place, with its key unless the place is a line. A seal's cell may be a secret."""
+    key = row.cells[: len(shape.keys)]
+    is_shown = not shape.is_set and all(column.means != "Seal" for column in shape.keys)
+    if not is_shown or not row.place.startswith("entry") or any(map(is_gap, key)):
+        return row.place
+    return f"{row.place} ({', '.join(as_given(getattr(k, 'name', k), 70) for k in key)})"
+
+
+def _entry(shape: MapShape, read: Read, row: Row, *, is_text: bool, is_first: bool) -> Entry:
+    columns, keys, at = columns_of(shape), len(shape.keys), None
+    try:
+        if len(row.cells) != len(columns):
+            raise _miscounted(shape, row)
+        cells, numbers = [], []
+        for at, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
+            if is_text:
+                _check_text(column, cell, is_needed=at < keys and not any(row.cells[:keys]))
+            cells.append(_typed(column, cell))
+            numbers.append(read(shape.name, column, cells[-1]))
+    except InvalidInput as exc:
+        said = str(exc).removeprefix(f"{shape.name}: {columns[at or 0].name}: ")
+        part = "" if at is None or len(columns) == 1 else f"{names_of(shape)[at]}: "
+        exc.args = (f"{_place(shape, row)}: {part}{said}",)
+        if isinstance(row.cells[0], str) and _TOTAL.fullmatch(row.cells[0]):
+            exc.hint = "delete the row of totals"
+        elif is_first and all(isinstance(c, str) and not re.search(r"\d", c) for c in row.cells):
+            header = f"write {','.join(names_of(shape))} there" if is_text else "leave it out"
+            header = f"if this is {'a title or ' * is_text}a header, {header}"
+            exc.hint = f"{header}. Else: {exc.hint}" if exc.hint else header
+        raise
+    return Entry(tuple(numbers[:keys]), tuple(numbers[keys:]) or (1,), cells, row.place)
+
+
+def _miscounted(shape: MapShape, row: Row) -> InvalidInput:
+    count = len(row.cells)
+    hint = "write each entry in a line of its own, with commas, semicolons or tabs between values"
+    if count > len(columns_of(shape)):
+        hint = "write 1000, not 1,000; delete other columns, or name all columns in a header"
+    got = "1 value" if count == 1 else f"{count} values"
+    return InvalidInput(f"got {got}, expected {_expected(shape)}", hint=hint)
+
+
+def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
+    if not cell and (is_needed or column.means != "Text"):
+        raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
+    if UNREADABLE in cell:
+        raise InvalidInput(
+            f"got {cell[:60]!r}, with characters that are not UTF-8",
+            hint='save the file as "CSV UTF-8"',
+        )
+
+
+def _typed(column: Column, cell: Any) -> Any:
+    """Convert the forms that files and pandas give to numbers and bools."""
+    if column.means == "Condition":
+        is_plain = isinstance(cell, str | int) or getattr(cell, "shape", None) == ()
+        if not is_plain or (word := pasted(str(cell)).lower()) not in _BOOLS:
+            raise InvalidInput(
+                f"got {as_given(cell, 60)}, expected yes or no, true or false, 1 or 0"
+            )
+        return _BOOLS[word]
+    if column.means not in {*NUMBERS, "Seal", "OracleKey"} or not isinstance(cell, str | float):
+        return cell
+    if isinstance(cell, str) and _INTEGER.fullmatch(text := pasted(cell)):
+        return int(text, 16 if text[:2].lower() == "0x" else 10)
+    if column.means not in NUMBERS:
+        return cell
+    hint = advice(cell[:100], "units") if isinstance(cell, str) else _FLOATS
+    raise InvalidInput(f"got {as_given(cell, 60)}, expected a whole number, digits only", hint=hint)
+
+
+_FLOATS = "give integers, in the smallest units; in pandas, convert whole floats with .astype(int)"
+
+
+def _check_distinct(found: Entries) -> None:
+    first: dict[Numbers, Entry] = {}
+    for entry in found.entries:
+        if (other := first.setdefault(entry.key, entry)) is not entry:
+            keys = zip(found.shape.keys, entry.cells, strict=False)
+            told = ("a seal" if c.means == "Seal" else as_given(key, 70) for c, key in keys)
+            raise InvalidInput(
+                f"{entry.place}: {', '.join(told)} is given twice, first in {other.place}",
+                hint="delete one of the two" + ", or add them up" * (not found.shape.is_set),
+            )
+
+
+def _check_total(shape: MapShape, entries: Sequence[Entry]) -> None:
+    """Refuse a last row "Total" that has the sum of the others. A text could be such a key."""
+    if shape.is_set or len(entries) < 2 or shape.values[0].means not in NUMBERS:
+        return
+    *others, last = [loaded(NUMBERS[shape.values[0].means], each.values[0]) for each in entries]
+    label = entries[-1].cells[0]
+    if isinstance(label, str) and _TOTAL.fullmatch(label) and last == sum(others):
+        raise InvalidInput(
+            f"{entries[-1].place}: {label!r} has the sum of the other rows, so it is no entry",
+            hint="delete the row of totals",
+        )

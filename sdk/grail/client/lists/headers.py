@@ -1,0 +1,332 @@
+"""Finds the header of a table, and the columns that hold the keys and the values.
+
+A row that could be a faulty entry is never taken for a header, and a column is never guessed among
+several of its type. Both would lose or change entries without an error.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from grail.client.lists.sources import SAMPLE, Row, is_gap
+from grail.contract.maps.journal import Column, MapShape
+from grail.contract.values import NUMBERS
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+
+Reads = Callable[[Column, Any], bool]
+"""Whether a cell is a valid value of a column."""
+
+_OWNERS = {"address", "addr", "wallet", "owner", "account", "recipient", "receiver", "holder"}
+_OWNERS |= {"member", "winner", "signer", "voter", "payee", "user", "who", "name", "to", "key"}
+_KEYS = {"key", "id", "no", "nr", "number", "index", "serial", "seat", "tick", "code", "label"}
+_VALUES = {"value", "amount", "price", "balance", "unit", "sat", "weight", "share", "quantity"}
+_VALUES |= {"qty", "count", "vote", "token", "reward", "cost", "fee", "score", "point"}
+"""Words that headers use for owners, for other keys, and for values; without a plural's s."""
+
+_NO_VALUE = re.compile(r"#.*|n/?a|nan|none|null|nil|tb[adc]|todo|unknown|missing", re.IGNORECASE)
+"""What people and programs write in place of a value."""
+
+
+@dataclass(frozen=True)
+class Table:
+    """The rows that are entries, with the cells of keys and values only; and how they were found.
+
+    `notes` say what was left out or assumed, and `doubts` what may be a mistake.
+    """
+
+    rows: list[Row]
+    notes: list[str] = field(default_factory=list)
+    doubts: list[str] = field(default_factory=list)
+
+
+def columns_of(shape: MapShape) -> tuple[Column, ...]:
+    """The parts of an entry that a deployer gives."""
+    return shape.keys if shape.is_set else shape.columns
+
+
+def names_of(shape: MapShape) -> list[str]:
+    """The names of these parts, as a map's `to_frame()` has them."""
+    keys = [f"key {at}" for at in range(len(shape.keys))] if len(shape.keys) > 1 else ["key"]
+    return keys if shape.is_set else [*keys, *(column.name for column in shape.values)]
+
+
+def _words(cell: str) -> set[str]:
+    spaced = re.sub("(?<=[a-z])(?=[A-Z])", " ", cell[:100])
+    found = re.findall(r"[^\W_]+", spaced.lower())
+    return {*found, *(word.removesuffix(end) for word in found for end in ("s", "es"))}
+
+
+def _plain(name: str) -> str:
+    return re.sub(r"[\W_]", "", name.lower())
+
+
+def _names_field(cell: str, shape: MapShape) -> bool:
+    name = _plain(shape.name)
+    return _plain(cell) in {name, name.removesuffix("s"), name.removesuffix("es")} - {""}
+
+
+def _is_known(cell: str, shape: MapShape) -> bool:
+    """Whether a cell has a word that headers use. A wallet's name such as user7 has none."""
+    known = _OWNERS | _KEYS | _VALUES | {part.name.lower() for part in shape.values}
+    return _names_field(cell, shape) or not known.isdisjoint(_words(cell))
+
+
+def _looks_like_data(cell: str) -> bool:
+    """Whether a cell is a number, an address or a hash, even a mistyped one."""
+    return bool(
+        re.match(r"\W*\d|(?=\S*\d)[0-9A-Za-z]{26}", cell[:100]) or _NO_VALUE.fullmatch(cell)
+    )
+
+
+def _is_name(cell: str) -> bool:
+    return bool(re.search(r"[^\W\d_]|\ufffd", cell)) and not _looks_like_data(cell)
+
+
+# ------------------------------------------------------------------------------------- the header
+
+
+def of_text(shape: MapShape, rows: list[Row], reads: Reads) -> Table:
+    """The entries among the rows of a CSV file. Raises `InvalidInput`."""
+    rows = _without_blank_columns(rows, len(columns_of(shape)))
+    at = _header_at(shape, rows[:SAMPLE], reads)
+    if at is None:
+        return Table(rows, *_without_header(shape, rows))
+    head, *body = _without_blank_columns(rows[at:], len(columns_of(shape)))
+    table = _below(shape, head, body, reads)
+    left_out = f"{head.place} is the header" + ", below a title" * bool(at)
+    return Table(table.rows, [left_out, *table.notes])
+
+
+def _without_blank_columns(rows: list[Row], needed: int) -> list[Row]:
+    """Remove the blank columns that a spreadsheet saves around a table."""
+    used = {at for row in rows for at, cell in enumerate(row.cells) if cell}
+    width = max((len(row.cells) for row in rows), default=0)
+    spare = [at for at in range(width) if at not in used]
+    kept = used | {*spare[: max(needed - len(used), 0)]}
+    if len(kept) == width:
+        return rows
+    return [Row(place, [c for at, c in enumerate(cells) if at in kept]) for place, cells in rows]
+
+
+def _header_at(shape: MapShape, rows: Sequence[Row], reads: Reads) -> int | None:
+    """The position of the first row that is a header, if only titles stand above it."""
+    columns = columns_of(shape)
+    owners = [column for column in columns if column.means == "Owner"]
+    for at, row in enumerate(rows):
+        if _is_header(shape, row, reads):
+            below = rows[at + 1 : at + 2]  # a title can look like a header too
+            return at + any(_is_plain_header(shape, each, reads) for each in below)
+        filled = [cell for cell in row.cells if cell]
+        is_entry = len(columns) == 1 and reads(columns[0], filled[0])
+        has_owner = any(reads(owner, filled[0]) for owner in owners[:1])
+        is_address = len(filled[0]) > 25 and " " not in filled[0]
+        # A title has one cell. In a map without owners, that could also be a key without its value.
+        is_key = not owners and columns[0].means != "Text" and reads(columns[0], filled[0])
+        if len(filled) > 1 or is_entry or has_owner or is_address or is_key:
+            return None
+    return None
+
+
+def _is_plain_header(shape: MapShape, row: Row, reads: Reads) -> bool:
+    is_typed = any(column.means != "Text" for column in columns_of(shape))
+    is_known = all(cell.isalpha() and _is_known(cell, shape) for cell in row.cells)
+    return is_typed and is_known and _is_header(shape, row, reads)
+
+
+def _is_header(shape: MapShape, row: Row, reads: Reads) -> bool:
+    columns, cells = columns_of(shape), [*row.cells]
+    if cells[0] in {"", "Unnamed: 0"} and len(cells) > 1:  # pandas' index
+        cells[0] = "key"
+        if cells[1:] == [*map(str, range(len(cells) - 1))]:
+            return True
+    if cells == [*map(str, range(len(cells)))]:  # pandas' names for columns without names
+        if len(cells) == len(columns) > 1 and all(map(reads, columns, cells)):
+            raise InvalidInput(
+                f"{row.place}: {','.join(cells)} can be an entry, or the header that pandas writes",
+                hint=f"for an entry, write the header {','.join(names_of(shape))} above it; for a "
+                "header, delete it",
+            )
+        return len(cells) >= len(columns) and not all(map(reads, columns, cells))
+    names = [cell for cell in cells if cell]
+    if len(names) < len(columns) or any(map(_looks_like_data, names[: len(columns)])):
+        return False
+    return sum(map(_is_name, names)) >= len(columns) and _has_names(shape, names, reads)
+
+
+def _has_names(shape: MapShape, cells: Sequence[str], reads: Reads) -> bool:
+    """Whether a row of words is a header, and not an entry, even a mistyped one."""
+    columns = columns_of(shape)
+    typed = [(c, cell) for c, cell in zip(columns, cells, strict=False) if c.means != "Text"]
+    if not typed:
+        return _names_all(shape, cells)
+    is_known = all(_is_known(cell, shape) for _, cell in typed)
+    if any(reads(column, cell) for column, cell in typed):  # a wallet may be called "owner"
+        return is_known and not all(reads(column, cell) for column, cell in typed)
+    if all(column.means == "Owner" for column, _ in typed):
+        return any(_is_known(cell, shape) and not re.search(r"\d", cell) for cell in cells)
+    # "USD 100" may be an amount. "amount 2027" is none.
+    return all(_is_known(cell, shape) or not re.search(r"\d", cell) for _, cell in typed)
+
+
+def _names_all(shape: MapShape, cells: Sequence[str]) -> bool:
+    """Whether a row of texts, which could be an entry, has the names of the field or its parts."""
+    if len(cells) > len(columns_of(shape)):
+        return any(_is_known(cell, shape) for cell in cells)
+    is_ours = [*map(_plain, cells)] == [*map(_plain, names_of(shape))]
+    return is_ours or any(_names_field(cell, shape) for cell in cells)
+
+
+def _without_header(shape: MapShape, rows: Sequence[Row]) -> tuple[list[str], list[str]]:
+    """The notes and the doubts about a first entry that could be a header."""
+    if not rows:
+        return [], []
+    place, cells = rows[0]
+    if cells != ["0"] and any(column.means != "Text" for column in columns_of(shape)):
+        return [], []
+    said = f"{place}, {as_given(','.join(cells), 60)}, is read as an entry"
+    if all(_words(cell) & (_OWNERS | _KEYS | _VALUES) for cell in cells):
+        return [], [f"{said}. If it is a header, write {','.join(names_of(shape))} there"]
+    return [said], []
+
+
+# ------------------------------------------------------------------------------------ the columns
+
+
+def of_named(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
+    """The entries of a DataFrame, or of a list of dicts. Raises `InvalidInput`."""
+    pairs = zip(columns_of(shape), head.cells, strict=False)
+    valid = [reads(c, n) and not _is_known(n, shape) for c, n in pairs if c.means != "Text"]
+    if any(valid) and [*head.cells] != [*map(str, range(len(head.cells)))]:
+        raise InvalidInput(
+            f"{head.place} has the columns {as_given(', '.join(head.cells), 100)}, which look "
+            "like an entry",
+            hint="if the file has no header, read it with header=None; else rename the columns",
+        )
+    return _below(shape, head, rows, reads)
+
+
+def _below(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
+    """The entries below a header."""
+    if not rows:
+        return Table([])
+    names = [*head.cells]
+    while names and not names[-1]:
+        names.pop()
+    for place, cells in rows:
+        if any(cells[len(names) :]):
+            raise InvalidInput(
+                f"{place}: got {len(cells)} values, but the header has {len(names)}",
+                hint="name each column in the header; and write 1000, not 1,000",
+            )
+    chosen = _chosen(shape, Row(head.place, names), rows[:SAMPLE], reads)
+    first, keys = chosen[0], [cells[chosen[0]] for _, cells in rows if len(cells) > chosen[0]]
+    is_unnamed = names[first] in {"", "Unnamed: 0"} and not shape.is_set
+    if is_unnamed and [*map(str, keys)] == [*map(str, range(len(keys)))]:
+        raise InvalidInput(
+            f"{head.place}: the keys would be the row numbers, since their column has no name",
+            hint="add a column of keys; if these are the keys, call their column key",
+        )
+    picked = [Row(place, [_cell(cells, at) for at in chosen]) for place, cells in rows]
+    parts = zip(names_of(shape), chosen, strict=True)
+    told = ", ".join(f"{part} from {as_given(names[at], 40)}" for part, at in parts)
+    is_plain = [_plain(names[at]) for at in chosen] == [*map(_plain, names_of(shape))]
+    kinds = {_kind(column) for column in columns_of(shape)}
+    is_evident = len(names) == len(chosen) == len(kinds)
+    return Table(picked, [] if is_plain or is_evident else [told])
+
+
+def _cell(cells: Sequence[Any], at: int) -> Any:
+    return cells[at] if at < len(cells) else None
+
+
+def _kind(column: Column) -> Column:
+    return Column("", "Number", "u64") if column.means in NUMBERS else Column("", column.means, "")
+
+
+def _chosen(shape: MapShape, head: Row, rows: Sequence[Row], reads: Reads) -> list[int]:
+    """The position of each part's column: by its name, else by its type, else by the order."""
+    columns, parts, names = columns_of(shape), names_of(shape), head.cells
+    free = [*range(len(names))]
+    if len(free) > len(columns) and names[0] in {"", "Unnamed: 0"}:
+        free.remove(0)
+    chosen = _by_name(shape, names, free)
+    free = [at for at in free if at not in chosen.values()]
+    lacking = [part for part in range(len(columns)) if part not in chosen]
+    by_type = _by_type([columns[part] for part in lacking], names, free, rows, reads)
+    if by_type is None and len(free) != len(lacking):
+        raise InvalidInput(
+            f"{head.place} has the columns {as_given(', '.join(names), 200)}, expected "
+            f"{len(columns)}: {', '.join(parts)}",
+            hint=f"give only these columns, or call them {', '.join(parts)}",
+        )
+    chosen |= zip(lacking, by_type or free, strict=False)
+    if not shape.is_set and {0, len(shape.keys)} <= {*lacking}:
+        key, value = (names[chosen[part]] for part in (0, len(shape.keys)))
+        if _kind(shape.keys[0]) == _kind(shape.values[0]) and _leaning(key) > _leaning(value):
+            raise InvalidInput(
+                f"{head.place}: the keys would come from {as_given(key, 40)}, and the values from "
+                f"{as_given(value, 40)}, which looks like the wrong order",
+                hint="put the keys first, or call the columns key and value",
+            )
+    return [chosen[part] for part in range(len(columns))]
+
+
+def _leaning(name: str) -> int:
+    """1 if a column's name suggests a value, -1 if it suggests a key, and else 0."""
+    return bool(_words(name) & _VALUES) - bool(_words(name) & _KEYS)
+
+
+def _by_name(shape: MapShape, names: Sequence[str], free: Sequence[int]) -> dict[int, int]:
+    parts, found = [*map(_plain, names_of(shape))], {}
+    for part, name in enumerate(parts):
+        places = [at for at in free if _plain(names[at]) == name]
+        if len(parts) == 1 and not places:
+            places = [at for at in free if _names_field(names[at], shape)]
+        if len(places) == 1 and places[0] not in found.values():
+            found[part] = places[0]
+    if parts == ["key", "value"] and [*found] == [1] and len(free) == 2:
+        return {}  # in "value,count", the first column has the keys
+    return found
+
+
+def _by_type(
+    columns: Sequence[Column],
+    names: Sequence[str],
+    free: Sequence[int],
+    rows: Sequence[Row],
+    reads: Reads,
+) -> list[int] | None:
+    """The columns that look like each type, if there are exactly as many as that type needs."""
+    chosen: dict[int, int] = {}
+    order = ["Owner", "Hash", "Seal", "Number", "Condition", "Text"]
+    for kind in sorted({*map(_kind, columns)}, key=lambda k: (*order, k.means).index(k.means)):
+        parts = [part for part, column in enumerate(columns) if _kind(column) == kind]
+        places = [
+            at
+            for at in free
+            if at not in chosen.values()
+            and _could_be(kind, names[at], [_cell(cells, at) for _, cells in rows], reads)
+        ]
+        if len(places) != len(parts):
+            return None
+        chosen |= zip(parts, places, strict=True)
+    return [chosen[part] for part in range(len(columns))]
+
+
+def _could_be(kind: Column, name: str, cells: Sequence[Any], reads: Reads) -> bool:
+    """Whether a column may be meant for this type, even if some or all of its cells are faulty."""
+    filled = [cell for cell in cells if not is_gap(cell) and str(cell)]
+    if kind.means == "Text":
+        return True
+    if kind.means == "Number":
+        amounts = (re.fullmatch(r"\D{0,4}\d[\d\s.,'_eE+-]*\D{0,12}", str(c)[:99]) for c in filled)
+        is_amounts = any(found and not re.search(r"@|\d-\d+-\d", found[0]) for found in amounts)
+        return is_amounts or _leaning(name) > 0
+    is_addresses = kind.means == "Owner" and bool(_words(name) & {"address", "wallet"})
+    return any(reads(kind, cell) for cell in filled) or (
+        is_addresses and "mail" not in name.lower()
+    )
