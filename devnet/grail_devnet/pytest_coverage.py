@@ -10,7 +10,7 @@ import argparse
 import os
 import sys
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -145,37 +145,38 @@ class CoveragePlugin:
             self._failures.append(f"the LCOV file was not written: {exc}")
 
     def _count(self) -> None:
-        from grail.contract.measure.coverage import items_of
-        from grail.contract.measure.recording import circuits_of
-        from grail.contract.pooled_compiler import describe
-        from grail.errors import GrailError
+        """Count the apps that tests deployed, and those that they only imported.
 
-        seen = set()  # a function may make the same class in each test
-        for app in self._apps():
-            home = _home(app)
-            with warnings.catch_warnings(action="ignore"):  # deploying has shown them
-                try:
-                    key = home, app.__qualname__, circuits_of(describe(app))
-                except GrailError:  # nobody can deploy the class, so it has no calls to cover
-                    continue
-                if key not in seen:
-                    seen.add(key)
-                    self._coverage.add(items_of(app, home, self._recorded.endings))
-
-    def _apps(self) -> list[type[PooledApp]]:
-        """Return the project's apps: those that tests deployed, and those that they only imported.
-
-        A base class of another app counts only if it was deployed.
+        Of a base class that was not deployed, only those methods count whose lines no derived class
+        runs.
         """
+        from grail.contract.measure.coverage import items_of
+
+        deployed, imported = self._recorded.deployed, self._imported()
+        with warnings.catch_warnings(action="ignore"):  # deploying has shown them
+            apps = _distinct([*deployed, *imported])
+            lines: dict[type, set[tuple[str, int]]] = {}
+            for app in sorted(filter(self._is_measured, apps), key=lambda a: -len(a.__mro__)):
+                alike = [each for each in apps if apps[each] == apps[app]]
+                is_only = ([each for each in alike if each in deployed] or alike) == [app]
+                items = [*items_of(app, _home(app), self._recorded.endings, opened=is_only)]
+                derived = [found for each, found in lines.items() if issubclass(each, app)]
+                ran = [item for item, _ in items if item.kind == "line"]
+                lines[app] = {(item.file, item.line) for item in ran}
+                if derived and app not in deployed:
+                    inherited = set().union(*derived)
+                    own = {item.method for item in ran if (item.file, item.line) not in inherited}
+                    items = [(item, count) for item, count in items if item.method in own]
+                self._coverage.add(items)
+
+    def _imported(self) -> list[type[PooledApp]]:
+        """Return the project's apps that have a name in their modules. The audit's copies do not."""
         from grail.contract.guarded import PooledApp
 
-        def is_named(app: type) -> bool:  # the audit's copies of an app are not
+        def is_named(app: type) -> bool:
             return getattr(sys.modules.get(app.__module__), app.__name__, None) is app
 
-        named = [app for app in _derived(PooledApp) if is_named(app) and self._is_measured(app)]
-        deployed: list[Any] = [app for app in self._recorded.deployed if self._is_measured(app)]
-        bases = {base for app in (*named, *deployed) for base in app.__mro__[1:]}
-        return [*dict.fromkeys([*deployed, *(app for app in named if app not in bases)])]
+        return [app for app in _derived(PooledApp) if is_named(app) and self._is_measured(app)]
 
     def _is_measured(self, app: type) -> bool:
         if not _home(app):
@@ -185,6 +186,19 @@ class CoveragePlugin:
             return any(map(path.is_relative_to, self._sources))
         is_installed = {"site-packages", "dist-packages"} & {*path.parts}
         return path.is_relative_to(self._config.rootpath.resolve()) and not is_installed
+
+
+def _distinct(apps: Iterable[Any]) -> dict[type[PooledApp], object]:
+    """Return each app with its rules. A function may make the same class in each test."""
+    from grail.contract.measure.recording import circuits_of, origin
+    from grail.contract.pooled_compiler import describe
+    from grail.errors import GrailError
+
+    first: dict[tuple[str, object], type[PooledApp]] = {}
+    for app in dict.fromkeys(apps):
+        with suppress(GrailError):  # nobody can deploy the class, so it has no calls to cover
+            first.setdefault((origin(app), circuits_of(describe(app))), app)
+    return {app: rules for (_, rules), app in first.items()}
 
 
 def _derived(base: type[PooledApp]) -> Iterator[type[PooledApp]]:

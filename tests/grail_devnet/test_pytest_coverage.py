@@ -86,6 +86,52 @@ def test_the_counts_are_the_same_however_the_tests_run(project, options):
     done.stdout.re_match_lines([r"deploy +\d+ +2 ", r"add +\d+ +1 ", r" +\d+ +1 +1 +nothing"])
 
 
+NAMESAKES = """
+import pytest, grail, tally, twin, idle
+
+def limited(most):
+    class Tally(tally.Base):
+        @grail.action
+        def add(self, tx, n: grail.U64):
+            tx.require(n <= most, "too much")
+            self.count += n
+    return Tally
+
+class Replaced(idle.Idle):
+    @grail.action
+    def add(self, tx, n: grail.U64):
+        self.count += n
+
+def test_add(net):
+    alice = net.wallet("alice")
+    classes = (tally.Tally, twin.Tally, limited(9), limited(0), Replaced)
+    first, _, large, small, replaced = map(alice.deploy, classes)
+    net.mine()
+    for app in (first, large, replaced):
+        alice.use(app.add(1))
+    for call in (first.add(0), small.add(1)):
+        with pytest.raises(grail.errors.Unsatisfied):
+            alice.use(call)
+"""
+
+
+def test_calls_count_only_for_the_class_that_ran(project):
+    project.makepyfile(NAMESAKES, twin=APP.format(name="Tally"))
+    done = project.runpytest_inprocess(*OPTIONS, "--grail-coverage")
+    done.assert_outcomes(passed=1)
+    found = re.findall(
+        r"(\w+)\.py: (\w+)(?: \(limited, (\S+), \w+\))?, (\d+ of \d+)", done.stdout.str()
+    )
+    assert [(file[:5], *rest) for file, *rest in found] == [
+        ("idle", "Idle", "", "0 of 3"),
+        ("tally", "Tally", "", "4 of 4"),
+        ("test_", "Replaced", "", "2 of 2"),
+        ("test_", "Tally", "most=0", "2 of 4"),
+        ("test_", "Tally", "most=9", "3 of 4"),
+        ("twin", "Tally", "", "1 of 4"),
+    ]
+
+
 def test_a_threshold_fails_where_no_app_was_found(pytester):
     pytester.makepyfile("def test_nothing(): pass")
     assert pytester.runpytest_inprocess(*OPTIONS, "--grail-coverage").ret == 0

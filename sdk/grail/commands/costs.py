@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import math
+import os
+import sys
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -61,11 +64,14 @@ def costs(
             saved = saved_costs.parse(raw)
     with prints_apart():
         found = measure(loaded(source), timed=not (save or check))
+    folder = file.resolve().parent
+    place = _place(source, folder)
+    key = saved_costs.key_of(saved, found.app, place, partial(_exists, folder))
     if save:
-        write_all({file: saved_costs.with_app(saved, found)})
+        write_all({file: saved_costs.with_app(saved, found, key, place)})
         emit(found.as_dict(), as_json=as_json, text=f"{found}\n\nsaved in {file}")
     elif check:
-        changes = saved_costs.changes(saved, found, tolerance)
+        changes = saved_costs.changes(saved, found, key, tolerance)
         said = [f"{file}: all costs are within {tolerance:g} %"]
         if changes:
             said = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
@@ -76,3 +82,19 @@ def costs(
             raise typer.Exit(1)
     else:
         show(found, as_json=as_json)
+
+
+def _place(source: str, folder: Path) -> str:
+    """`FILE:CLASS` as seen from a folder. An installed module keeps its name on every machine."""
+    where, _, name = source.rpartition(":")
+    is_file = where.lower().endswith(".py")
+    path = Path(where if is_file else sys.modules[where].__file__ or "").resolve()
+    is_own = path.is_relative_to(folder) and not any(p.endswith("-packages") for p in path.parts)
+    if is_file or is_own:
+        where = Path(os.path.relpath(path, folder)).as_posix()
+    return f"{where}:{name}"
+
+
+def _exists(folder: Path, place: str) -> bool:
+    where = place.rpartition(":")[0]
+    return not where.lower().endswith(".py") or os.path.isfile(folder / where)  # noqa: PTH113 -- it never raises

@@ -11,6 +11,17 @@ import shell
 APP = "map_apps:Poll"
 FILE = Path("costs.json")
 
+TILL = """
+import grail
+
+class Till(grail.PooledApp):
+    count: grail.U64 = 0
+
+    @grail.action
+    def add(self, tx):
+        self.count += {}
+"""
+
 
 @pytest.fixture(scope="module")
 def saved(tmp_path_factory):
@@ -46,6 +57,23 @@ def test_a_rise_or_fall_fails_unless_it_is_within_the_tolerance(saved, what, end
     FILE.write_text(json.dumps(costs))
     assert check() == (1, [["vote:", what]])
     assert check("--tolerance", "4") == (0, [])
+
+
+def test_two_classes_of_one_name_keep_their_own_figures():
+    for name, step in (("old", "1"), ("new", "self.count * self.count")):
+        Path(f"{name}.py").write_text(TILL.format(step))
+        shell.told("app", "costs", f"{name}.py:Till", "--save")
+    assert [*json.loads(FILE.read_text())] == ["Till", "new.py:Till"]
+    Path("old.py").rename("moved.py")
+    for source in ("moved.py:Till", "./new.py:Till"):
+        assert shell.told("app", "costs", source, "--check")["changes"] == []
+
+
+def test_a_file_without_sources_still_fits(saved):
+    costs = json.loads(saved)
+    del costs["Poll"]["deploy"]["source"]
+    FILE.write_text(json.dumps(costs))
+    assert check() == (0, [])
 
 
 def test_a_new_or_a_removed_action_fails(saved):

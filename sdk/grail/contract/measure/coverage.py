@@ -7,6 +7,7 @@ refused it.
 
 from __future__ import annotations
 
+import hashlib
 import inspect
 import json
 import linecache
@@ -14,13 +15,14 @@ import os
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Literal, NamedTuple
 
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.description import Claim, ExecutionPath, FailingPath, Method
 from grail.contract.guarded import PooledApp
-from grail.contract.measure.recording import Ending, circuits_of
+from grail.contract.measure.recording import Circuits, Ending, circuits_of, origin
 from grail.contract.measure.traces import Place, Trace, Tracer
 from grail.contract.pooled_compiler import describe
 from grail.display import Cell, text_table
@@ -32,7 +34,10 @@ Branches = tuple[bool, ...]
 
 
 class Item(NamedTuple):
-    """A path, a rule or a line of one method. `home` is the file that defines the app's class."""
+    """A path, a rule or a line of one method. `home` is the file that defines the app's class.
+
+    `variant` tells classes of one name and one file apart: a text for the user, and a hash.
+    """
 
     home: str
     app: str
@@ -42,6 +47,7 @@ class Item(NamedTuple):
     line: int
     text: str = ""
     branches: str = ""
+    variant: str = ""
 
 
 class Count(NamedTuple):
@@ -82,19 +88,20 @@ class Coverage:
 
     def text(self, root: Path) -> str:
         """A table for each app, and the total. Paths of files are relative to `root`."""
-        apps = defaultdict[tuple[str, str], list[tuple[Item, Count]]](list)
+        apps = defaultdict[tuple[str, str, str], list[tuple[Item, Count]]](list)
         for item, count in self.items.items():
             if item.kind != "line":
-                apps[item.home, item.app].append((item, count))
-        parts = []
-        for (home, app), items in sorted(apps.items()):
+                apps[item.home, item.app, item.variant].append((item, count))
+        parts, namesakes = [], Counter(key[:2] for key in apps)
+        for (home, app, variant), items in sorted(apps.items()):
             rows: list[list[Cell]] = []
             for (item, count), before in zip(items, [None, *items], strict=False):
                 method = "" if before and before[0].method == item.method else item.method
                 other = "" if item.file == home else "/".join(Path(item.file).parts[-2:]) + ":"
                 rows.append([method, f"{other}{item.line}", *count, _said(item, count)])
             table = text_table(("action", "line", "passed", "refused", "path or rule"), rows)
-            title = escaped(f"{os.path.relpath(home, root)}: {app}")
+            which = f" ({variant})" if namesakes[home, app] > 1 else ""
+            title = escaped(f"{os.path.relpath(home, root)}: {app}{which}")
             parts.append(f"{title}, {_share(items)}\n{table}")
         return "\n\n".join([*parts, f"total: {_share(self.items.items())}"])
 
@@ -139,12 +146,17 @@ def _said(item: Item, count: Count) -> str:
 
 
 def items_of(
-    app: type[PooledApp], home: str, endings: Iterable[Ending]
+    app: type[PooledApp], home: str, endings: Iterable[Ending], *, opened: bool = True
 ) -> Iterator[tuple[Item, Count]]:
-    """Yield the items of an app's actions and queries, with their counts. Raises `InvalidInput`."""
+    """Yield the items of an app's actions and queries, with their counts. Raises `InvalidInput`.
+
+    With `opened`, the calls of apps with these rules that were opened, and not deployed, count too.
+    """
     description = describe(app)
-    tracer, circuits = Tracer(app, description), circuits_of(description)
-    own = Counter(ending[1:] for ending in endings if ending[0] == circuits)
+    tracer, rules = Tracer(app, description), circuits_of(description)[1:]
+    ours = {(origin(app), *rules), *[("", *rules)] * opened}
+    own = Counter(ending[1:] for ending in endings if ending[0] in ours)
+    variant = _variant(app, rules)
     for name, method in description.methods.items():
         if name != STATE:
             function = inspect.unwrap(app.start if name == DEPLOY else getattr(app, name))
@@ -153,8 +165,19 @@ def items_of(
             at = tracer.statement(*at) if at[0] in tracer.files else (home, _class_line(app))
             ended = {(went, rule): n for (of, went, rule), n in own.items() if of == name}
             yield from _of_method(
-                Item(home, app.__name__, name, "path", *at), method, tracer, ended
+                Item(home, app.__name__, name, "path", *at, variant=variant), method, tracer, ended
             )
+
+
+def _variant(app: type, rules: Circuits) -> str:
+    """The function that made a class, the numbers that its methods took from there, and a hash."""
+    taken = {}
+    for function in map(inspect.unwrap, filter(inspect.isfunction, vars(app).values())):
+        with suppress(ValueError):  # a variable of that function has no value yet
+            taken |= inspect.getclosurevars(function).nonlocals
+    numbers = [f"{name}={n}" for name, n in sorted(taken.items()) if isinstance(n, int)]
+    maker = app.__qualname__.replace(".<locals>", "").split(".")[:-1]
+    return ", ".join([*maker, *numbers, hashlib.sha256(repr(rules).encode()).hexdigest()[:8]])
 
 
 def _class_line(app: type) -> int:

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from grail.contract.description import Description, ExecutionPath, Method
 from grail.errors import Unsatisfied
 
 Circuits = tuple[str | bytes, ...]
-"""Identifies an app's rules: the name of its class, and the hash of each circuit."""
+"""Identifies an app: the `origin` of its class, its name, and the hash of each circuit. The origin
+is empty for an app that was opened, and not deployed."""
 
 Ending = tuple[Circuits, str, tuple[bool, ...], int | None]
 """How a call ended: the app, the method, the results of its branches, and the first constraint of
@@ -42,15 +43,32 @@ def recording() -> Iterator[Recording]:
         _active.remove(recorded)
 
 
+class _Methods(dict[str, Method]):
+    """A description's methods, and the class that gave them. Two classes may compile alike."""
+
+    origin = ""
+
+
+def origin(app: type) -> str:
+    """Where a class is defined. All classes that one function makes have one origin."""
+    return f"{app.__module__}:{app.__qualname__}"
+
+
 def circuits_of(description: Description) -> Circuits:
-    """Identify an app's rules. Unlike the app's id, this ignores the first entries of its maps."""
-    return (description.name, *sorted(c.digest for c in description.compiled.circuits.values()))
+    """Identify an app. Unlike the app's id, this ignores the first entries of its maps."""
+    digests = sorted(each.digest for each in description.compiled.circuits.values())
+    return (getattr(description.methods, "origin", ""), description.name, *digests)
 
 
-def deployed(app: type) -> None:
-    """Record that the program deploys this class."""
+def deployed(app: type, description: Description) -> Description:
+    """Record that the program deploys this class. Returns the description to use for its calls."""
+    if not _active:
+        return description
     for each in _active:
         each.deployed.append(app)
+    methods = _Methods(description.methods)
+    methods.origin = origin(app)
+    return replace(description, methods=methods)
 
 
 def accepted(description: Description, method: Method, path: ExecutionPath) -> None:

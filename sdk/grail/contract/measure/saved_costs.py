@@ -1,24 +1,29 @@
 """The file of `grail app costs --save`, and the comparison that `--check` makes with it.
 
-The file is JSON: for each app and action, the lowest and highest constraints and vbytes.
+The file is JSON: for each app and action, the lowest and highest constraints and vbytes. An app is
+listed under the name of its class, and the line of its deploy says where that class is. If another
+class has that name already, the app is listed as `FILE:CLASS`.
 """
 
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 
 import msgspec
 
+from grail.contract.call import DEPLOY
 from grail.contract.measure.costs import Costs, span
 from grail.display.user_input import saved_json
 from grail.errors import InvalidInput
 
 
-class Figures(msgspec.Struct, forbid_unknown_fields=True):
-    """The saved costs of one action."""
+class Figures(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
+    """The saved costs of one action. Files of version 0.4.0 have no `source`."""
 
     constraints: tuple[int, int]
     vbytes: tuple[int, int]
+    source: str = ""
 
 
 Saved = dict[str, dict[str, Figures]]
@@ -34,11 +39,26 @@ def parse(raw: bytes) -> Saved:
         ) from exc
 
 
-def with_app(saved: Saved, costs: Costs) -> str:
+def key_of(saved: Saved, name: str, source: str, exists: Callable[[str], bool]) -> str:
+    """Return the key of the class `name` from `source`, which is `FILE:CLASS`.
+
+    `exists` says whether a saved source is still there. If not, its class may have moved.
+    """
+    sources = {key: each[DEPLOY].source for key, each in saved.items() if DEPLOY in each}
+    for key, other in sources.items():
+        if other == source:
+            return key
+    return source if sources.get(name) and exists(sources[name]) else name
+
+
+def with_app(saved: Saved, costs: Costs, key: str, source: str) -> str:
     """Return the file's text with this app's costs. Each action has one line, for short diffs."""
-    own = {name: Figures(c.constraints, c.vbytes) for name, c in costs.actions.items()}
+    own = {
+        name: Figures(cost.constraints, cost.vbytes, source if name == DEPLOY else "")
+        for name, cost in costs.actions.items()
+    }
     apps = []
-    for app, actions in sorted({**saved, costs.app: own}.items()):
+    for app, actions in sorted({**saved, key: own}.items()):
         lines = ",\n".join(
             f"    {json.dumps(name)}: {json.dumps(msgspec.to_builtins(figures))}"
             for name, figures in sorted(actions.items())
@@ -47,12 +67,12 @@ def with_app(saved: Saved, costs: Costs) -> str:
     return "{\n" + ",\n".join(apps) + "\n}\n"
 
 
-def changes(saved: Saved, costs: Costs, tolerance: float) -> list[str]:
+def changes(saved: Saved, costs: Costs, key: str, tolerance: float) -> list[str]:
     """Describe each difference of more than `tolerance` percent.
 
     A fall counts too: a file with too high figures would hide a later rise.
     """
-    before = saved.get(costs.app, {})
+    before = saved.get(key, {})
     found = [
         f"{name}: is in the file, but not in the app" for name in before.keys() - costs.actions
     ]
@@ -60,7 +80,7 @@ def changes(saved: Saved, costs: Costs, tolerance: float) -> list[str]:
         if name not in before:
             found.append(f"{name}: is not in the file")
             continue
-        for what in Figures.__struct_fields__:
+        for what in ("constraints", "vbytes"):
             old, new = getattr(before[name], what), getattr(cost, what)
             percent = max(
                 (100 * (b - a) / max(a, 1) for a, b in zip(old, new, strict=True)), key=abs
