@@ -170,7 +170,7 @@ class CoveragePlugin:
                 self._coverage.add(items)
 
     def _imported(self) -> list[type[PooledApp]]:
-        """Return the project's apps that have a name in their modules. The audit's copies do not."""
+        """Return the project's apps that have a name in their modules, unlike the audit's."""
         from grail.contract.guarded import PooledApp
 
         def is_named(app: type) -> bool:

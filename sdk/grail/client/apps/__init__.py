@@ -1,0 +1,1 @@
+"""What a handle of a deployed app knows beyond its calls."""
