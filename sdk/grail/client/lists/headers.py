@@ -281,7 +281,7 @@ def _leaning(name: str) -> int:
 
 
 def _by_name(shape: MapShape, names: Sequence[str], free: Sequence[int]) -> dict[int, int]:
-    parts, found = [*map(_plain, names_of(shape))], {}
+    parts, found = [*map(_plain, names_of(shape))], dict[int, int]()
     for part, name in enumerate(parts):
         places = [at for at in free if _plain(names[at]) == name]
         if len(parts) == 1 and not places:

@@ -171,7 +171,7 @@ def items_of(
 
 def _variant(app: type, rules: Circuits) -> str:
     """The function that made a class, the numbers that its methods took from there, and a hash."""
-    taken = {}
+    taken: dict[str, object] = {}
     for function in map(inspect.unwrap, filter(inspect.isfunction, vars(app).values())):
         with suppress(ValueError):  # a variable of that function has no value yet
             taken |= inspect.getclosurevars(function).nonlocals
