@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterator
 
+from grail.calls.user_warnings import warn
 from grail.contract.description import Description
 
 OF_A_COIN = frozenset({"as_dict", "fields", "handle", "what"})
@@ -28,7 +28,7 @@ def warn_of_hidden_names(description: Description) -> None:
     These are no errors, because earlier versions deployed such classes.
     """
     for text in _hidden(description):
-        warnings.warn(f"{text}, or choose another name", AppWarning, stacklevel=2)
+        warn(AppWarning(f"{text}, or choose another name"))
 
 
 def _hidden(description: Description) -> Iterator[str]:

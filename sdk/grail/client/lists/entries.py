@@ -94,8 +94,8 @@ class Entries:
 def read_entries(shape: MapShape, given: object, read: Read) -> Entries:
     """Read a map or a set from a dict, a list, a pandas object, or a CSV or JSON file's `Path`.
 
-    `read` converts one part; `app_arguments.part_reader` makes it. Raises `InvalidInput`, which
-    names the row, and `TooLarge`.
+    `read` converts one part, as `Reader.part` does. Raises `InvalidInput`, which names the row, and
+    `TooLarge`.
     """
     with _about(shape.name, file_name(given)):
         found = _read(shape, given, read)

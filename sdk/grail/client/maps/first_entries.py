@@ -7,13 +7,13 @@ operators' hosts serve. The pool has only their root.
 from __future__ import annotations
 
 import hashlib
-import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from os import PathLike
 
 from grail.bitcoin.script import ScriptType, classify
+from grail.calls.user_warnings import warn
 from grail.client.list_arguments import given_lists
 from grail.client.lists.entries import Entries, read_entries, read_items
 from grail.client.maps.views import Read
@@ -47,6 +47,10 @@ def read_maps(
     return [read_entries(each, parameters[each.name], read) for each in given_maps(description)]
 
 
+def _read(shape: MapShape, given: object, read: Read) -> bytes:
+    return pack_entries(read_entries(shape, given, read).pairs())
+
+
 def read_lists(
     description: Description, parameters: Mapping[str, object], read: Read
 ) -> list[Entries]:
@@ -73,7 +77,7 @@ def report(session: Session, description: Description, found: Sequence[Entries])
         doubts = [*each.doubts, *each.if_empty(pays_in=pays_in), *_never_senders(session, each)]
         say(each.summary())
         for doubt in doubts:
-            warnings.warn(f"{each.shape.name}: {doubt}", AppWarning, stacklevel=2)
+            warn(AppWarning(f"{each.shape.name}: {doubt}"))
 
 
 def _never_senders(session: Session, found: Entries) -> Iterator[str]:

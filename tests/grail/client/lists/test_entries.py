@@ -7,6 +7,8 @@ import io
 import itertools
 import json
 from contextlib import suppress
+from dataclasses import make_dataclass
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -14,7 +16,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.client.app_arguments import part_reader
+from grail.client.app_arguments import Reader
 from grail.client.lists import sources
 from grail.client.lists.entries import read_entries, read_items
 from grail.contract.maps.journal import Column, MapShape
@@ -24,13 +26,15 @@ PEOPLE = ["alice", "bob", "carol", "owner", *(f"bcrt1q{digit * 38}" for digit in
 QUICK = settings(max_examples=60, derandomize=True, deadline=None)
 
 
-def owner(given):
-    if not isinstance(given, str) or given not in PEOPLE:
-        raise InvalidInput(f"no wallet is called {given!r}")
-    return PEOPLE.index(given) + 1
+class Offline(Reader):
+    def _owner(self, _method, _name, given):
+        if not isinstance(given, str) or given not in PEOPLE:
+            raise InvalidInput(f"no wallet is called {given!r}")
+        return PEOPLE.index(given) + 1
 
 
-READ = part_reader(owner)
+NAMED = make_dataclass("Named", ["name"])
+READ = Offline(SimpleNamespace(method=NAMED), None, None).part
 
 
 def shape(name, keys, depth=2, **values):

@@ -83,4 +83,4 @@ def test_a_list_comes_from_a_file_and_a_hidden_name_is_told_at_the_users_line(wo
     with pytest.warns(AppWarning, match="Renamed.name") as caught:
         board = world.alice.deploy(Board, **given)
     assert board.state.signers == ["bob", "carol"]
-    assert len(caught) == 1
+    assert [each.filename for each in caught] == [__file__]
