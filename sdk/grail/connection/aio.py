@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import Future
 from contextlib import AbstractContextManager
 from contextvars import Context
 from functools import partial, wraps
 from threading import Thread, get_ident
-from typing import Any, Self, TypeVar
+from typing import Any, NoReturn, Self
 
 from grail.calls import open_payments
 from grail.calls.open_payments import CallContext
@@ -23,8 +23,6 @@ from grail.calls.sync_calls import STOPPING_SECONDS, StaysHere, SyncWrapper
 from grail.calls.user_warnings import callers_context
 from grail.connection.connection import Connection
 from grail.errors import WrongArguments
-
-T = TypeVar("T")
 
 READS = frozenset({"height", "positions", "roster", "state"})
 """The properties that ask the network. They are awaited: `await app.state`."""
@@ -34,6 +32,22 @@ IMMEDIATE = frozenset(
     | {"words"}
 )
 """The SDK's methods that wait for nothing, and so are not awaited."""
+
+
+class _Read:
+    """A property that is read when awaited. Tab completion may drop it without a warning."""
+
+    def __init__(self, blocking: object, name: str) -> None:
+        self._blocking, self._name = blocking, name
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return _started(partial(getattr, self._blocking, self._name), self._name).__await__()
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(f"await {self._name} first: (await x.{self._name}).{name}")
+
+    def __repr__(self) -> str:
+        return f"<{self._name}: put await in front to read it>"
 
 
 class Aio(StaysHere):
@@ -47,7 +61,7 @@ class Aio(StaysHere):
             raise AttributeError(name)
         declared = getattr(type(self.blocking), name, None)  # None for an app's own methods
         if name in READS and isinstance(declared, property):
-            return _started(partial(getattr, self.blocking, name))
+            return _Read(self.blocking, name)
         found = getattr(self.blocking, name)
         if name.startswith("_") or not (inspect.isroutine(found) or isinstance(found, partial)):
             return _wrapped(found)
@@ -55,7 +69,7 @@ class Aio(StaysHere):
         @wraps(found)
         def call(*given: object, **named: object) -> Any:
             bound = partial(found, *_unwrapped(given), **_unwrapped(named))
-            return _wrapped(bound()) if declared and name in IMMEDIATE else _started(bound)
+            return _wrapped(bound()) if declared and name in IMMEDIATE else _started(bound, name)
 
         return call
 
@@ -71,12 +85,18 @@ class Aio(StaysHere):
     def __hash__(self) -> int:
         return hash(self.blocking)
 
+    def __enter__(self) -> NoReturn:
+        raise WrongArguments("got `with` for an object of grail.aio", hint="write `async with`")
+
+    def __exit__(self, *_: object) -> None:
+        """Never runs. Python needs it to call `__enter__`."""
+
     async def __aenter__(self) -> Self:
-        await _started(self.blocking.__enter__)
+        await _started(self.blocking.__enter__, "__enter__")
         return self
 
     async def __aexit__(self, *error: object) -> None:
-        await _started(partial(self.blocking.__exit__, *error))
+        await _started(partial(self.blocking.__exit__, *error), "__exit__")
 
 
 def aio(blocking: Connection | SyncWrapper[Any] | Aio) -> Aio:
@@ -116,9 +136,11 @@ def _unwrapped(value: Any) -> Any:
     return value.blocking if isinstance(value, Aio) else value
 
 
-def _started(call: Callable[[], Any]) -> Coroutine[Any, Any, Any]:
+def _started(call: Callable[[], Any], name: str) -> Coroutine[Any, Any, Any]:
     """Return the coroutine of a call. The caller's line is read now: a task no longer has it."""
-    return _in_thread(call, callers_context())
+    coroutine = _in_thread(call, callers_context())
+    coroutine.__qualname__ = name  # for Python's warning if it is never awaited
+    return coroutine
 
 
 async def _in_thread(call: Callable[[], Any], variables: Context) -> Any:

@@ -137,6 +137,16 @@ def test_a_warning_names_the_line_of_the_call(run):
     run(main)
 
 
+def test_a_forgotten_await_or_async_is_named(started):
+    net = grail.aio(started)
+    with pytest.warns(RuntimeWarning, match="mine"):
+        net.mine()
+    with pytest.raises(AttributeError, match="await"):
+        net.roster.quorum  # noqa: B018
+    with pytest.raises(WrongArguments), net.undo():
+        pass
+
+
 def test_the_listed_names_exist(started):
     from grail.client.deployed_app import DeployedApp
     from grail.client.together.block import Together
