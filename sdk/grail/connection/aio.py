@@ -139,7 +139,7 @@ def _unwrapped(value: Any) -> Any:
 def _started(call: Callable[[], Any], name: str) -> Coroutine[Any, Any, Any]:
     """Return the coroutine of a call. The caller's line is read now: a task no longer has it."""
     coroutine = _in_thread(call, callers_context())
-    coroutine.__qualname__ = name  # for Python's warning if it is never awaited
+    coroutine.__qualname__ = name  # type: ignore[attr-defined]  # shown if it is never awaited
     return coroutine
 
 

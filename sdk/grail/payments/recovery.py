@@ -203,11 +203,13 @@ async def retry_all(session: SendContext, script: bytes) -> Receipts:
     return receipts
 
 
-async def cancel_all(session: SendContext, account: Account, rate: int | None = None) -> Receipts:
+async def cancel_all(
+    session: SendContext, account: Account, fee_rate: int | None = None
+) -> Receipts:
     """Cancel an account's pending transactions, by spending their coins to the account itself.
 
-    Also returns the receipts of transactions that were broadcast in the meantime. `rate` is in
-    sat/vB, and is raised to that of the pending transactions.
+    Also returns the receipts of transactions that were broadcast in the meantime. `fee_rate` is
+    in sat/vB, and is raised to that of the pending transactions.
     """
     script, receipts = account.script, Receipts()
     hints.may_complete(session.outbox.find(script))
@@ -217,8 +219,7 @@ async def cancel_all(session: SendContext, account: Account, rate: int | None = 
             receipts.append(replace(await retry(session, job.txid), earlier=True))
     if coins := coin_selection.to_cancel(session, script):
         purse = coin_selection.purse(session, script, Coins.UNCONFIRMED, cancel=True)
-        if rate is not None:
-            purse = replace(purse, rate=max(rate, coin_selection.cancel_rate(session)))
+        purse = session.at_rate(purse, fee_rate, cancel=True)
         draft = Draft(session.context())
         draft.spend(*coins)
         draft.keep_rest(script, CARRIER)

@@ -9,6 +9,7 @@ from typing import Protocol
 from grail.bitcoin.network import Network
 from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled, Context
+from grail.draft.draft import Purse
 from grail.node.node import Node
 from grail.payments.outbox import Outbox
 from grail.payments.receipt import Receipt
@@ -71,6 +72,9 @@ class SendContext(Protocol):
 
     def held(self, script: bytes, among: Sequence[OutPoint] | None = None) -> list[Coin]:
         """Return the coins at a script that no dropped transaction needs."""
+
+    def at_rate(self, purse: Purse, fee_rate: int | None, *, cancel: bool = False) -> Purse:
+        """Return a purse that pays the user's fee rate."""
 
     def outlook(self, txid: Txid) -> LiveStatus:
         """Return a transaction's live status."""
