@@ -6,6 +6,7 @@ A new page needs no entry here: its Python runs from top to bottom in an empty f
 from __future__ import annotations
 
 import json
+import linecache
 import pkgutil
 import re
 import shlex
@@ -85,6 +86,7 @@ def test_python_of_a_page_runs(page, tmp_path, monkeypatch):
         assert any(part in path.read_text() for path in tmp_path.rglob("*.py")), part
     code = "\n".join(each for each in snippets if not each.startswith(" "))
     names = {}
+    monkeypatch.setitem(linecache.cache, page, (0, None, code.splitlines(keepends=True), page))
     try:
         exec(compile(code, page, "exec", dont_inherit=True), names)
         for name in [name for name in names if name.startswith("test_")]:

@@ -168,9 +168,11 @@ def _before_asking(call: pytest.CallInfo[None]) -> bool:
 def _end_at_the_call(error: BaseException, project: Path) -> None:
     """Cut the traceback of a `GrailError` after the line that called the SDK.
 
-    The error's message explains the rest. Tests of the SDK itself keep the whole traceback.
+    The frames of an app that refuses stay, for `--pdb`. The error's message explains the rest.
+    Tests of the SDK itself keep the whole traceback.
     """
     import grail
+    from grail.calls.tracebacks import app_steps, chained
 
     library = Path(grail.__file__).parent
     if not isinstance(error, grail.GrailError) or library.is_relative_to(project / "sdk"):
@@ -179,7 +181,7 @@ def _end_at_the_call(error: BaseException, project: Path) -> None:
     while step is not None and step.tb_next is not None:
         if _package(step.tb_next) in {"grail", "grail_devnet"}:
             if _package(step) not in {"_pytest", "pluggy"}:  # else our own fixture failed
-                step.tb_next = None
+                step.tb_next = chained(app_steps(error))
             return
         step = step.tb_next
 

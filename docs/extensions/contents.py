@@ -15,7 +15,7 @@ TREES = {
     "docs/index": {
         "Start": [
             *("../README", "quickstart", "wallets", "containers"),
-            *("apps", "from-solidity", "../examples/apps/README"),
+            *("apps", "debugging", "from-solidity", "../examples/apps/README"),
             *("calls", "maps", "privacy", "together"),
             *("testing", "networks", "audit", "safe-apps", "batch"),
             *("operators", "keys", "own-node"),

@@ -224,6 +224,26 @@ class Unsatisfied(GrailError):
     ending: tuple[Any, ...] = ()
     """Identifies the rule of an app that refused a call, for the coverage of tests."""
 
+    call: Any = None
+    """The call that an app has refused, for `explanation`, debuggers and `net.trace`."""
+
+    @property
+    def explanation(self) -> str:
+        """The app's statement with the values of its operands and locals, if its class is known."""
+        return "" if self.call is None else str(self.call.explanation)
+
+    @property
+    def __notes__(self) -> list[str]:
+        """A traceback shows these. The call runs again only when they are first read."""
+        notes: list[str] = vars(self).setdefault("_notes", [])
+        if self.explanation and self.explanation not in notes:
+            notes.insert(0, self.explanation)
+        return notes
+
+    @__notes__.setter
+    def __notes__(self, notes: list[str]) -> None:
+        self._notes = notes
+
     def __init__(
         self,
         message: str,
@@ -237,6 +257,10 @@ class Unsatisfied(GrailError):
         self.file = file
         self.line = line
         self.values = dict(values or {})
+
+
+class AmountTooLarge(Unsatisfied, InvalidInput):
+    """An action would leave more than 64 bits of a token or of sats in one coin."""
 
 
 def escaped(text: str) -> str:

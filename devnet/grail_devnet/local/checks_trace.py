@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from grail.bitcoin.psbt import Psbt
-from grail.display import Cell, Renderable
+from grail.contract.debug.trace import CallTrace, Trace, folded
+from grail.display import Cell, Html, Renderable
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.requests.evidence import SigningRequest
 from grail.runtime.lru import Bounded
@@ -17,6 +18,9 @@ KEPT = 100
 """Maximum number of requests that are kept. The oldest ones are dropped first."""
 
 PASSED = "passed"
+
+UNSENT = Txid(bytes(32))
+"""The txid in the trace of a preview or a refusal."""
 
 
 @dataclass(frozen=True)
@@ -30,8 +34,8 @@ class Checked:
 
 
 @dataclass(frozen=True, repr=False)
-class RequestTrace(Renderable):
-    """The operators' checks of one transaction, in order."""
+class RequestTrace(Trace):
+    """What the apps did in one transaction (`calls`), and the operators' checks in order."""
 
     txid: Txid
     steps: Sequence[Checked]
@@ -55,6 +59,16 @@ class RequestTrace(Renderable):
             (check, *(_shown(cells.get((check, operator))) for operator in self._head()[1:]))
             for check in dict.fromkeys(each.check for each in self.steps)
         ]
+
+    def __str__(self) -> str:
+        checks = Renderable.__str__(self) if self.steps else ""
+        return "\n\n".join(filter(None, [super().__str__(), checks]))
+
+    def _parts(self) -> list[Html]:
+        checks = Renderable._parts(self) if self.steps else []  # noqa: SLF001 -- its base class
+        if self.calls and checks:
+            checks = [folded("the operators' checks", *checks, is_open=bool(self.refusals))]
+        return [*super()._parts(), *checks]
 
 
 def _shown(step: Checked | None) -> str:
@@ -90,7 +104,7 @@ class Traces:
         step = Checked(operator, check, verdict, nanoseconds / 1e9)
         self._at(digest).steps.append(step)
 
-    def of(self, txid: Txid | None) -> RequestTrace:
+    def of(self, txid: Txid | None, calls: Sequence[CallTrace] = ()) -> RequestTrace:
         """Return the checks of `txid`, or of the newest transaction. Raises `InvalidInput`."""
         found: list[Checked] = []
         for request in reversed(self._requests.values()):
@@ -99,12 +113,12 @@ class Traces:
                 if txid is None or this == txid:
                     txid = this
                     found = [*request.steps, *found]
-        if txid is None or not found:
+        if txid is None or not (found or calls):
             raise InvalidInput(
                 "no operator here checked this transaction",
                 hint=f"trace one of the last {KEPT} requests; plain payments ask no operator",
             )
-        return RequestTrace(txid, found)
+        return RequestTrace(txid, found, calls=calls)
 
 
 def _txid(request: bytes) -> Txid | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from grail.connection.connection import Connection, check_history
 from grail.connection.network_kinds import SavedState
@@ -14,9 +15,8 @@ from grail.errors import InvalidInput, Unavailable
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.storage.network_file import check_name
-from grail.types import Txid
 from grail.wallet.account import Account
-from grail_devnet.local.checks_trace import RequestTrace
+from grail_devnet.local.checks_trace import UNSENT, RequestTrace
 from grail_devnet.local.network import Client, LocalNetwork, Moment
 
 FUNDS = 100_000_000
@@ -133,14 +133,19 @@ class LocalConnection(Connection):
 
     # ---- inside the operators
 
-    def trace(self, which: Receipt | Txid | str | None = None) -> RequestTrace:
-        """Return each operator's checks of a transaction in order, with times in ms and refusals.
+    def trace(self, which: Any = None) -> RequestTrace:
+        """As on every network; and each operator's checks, with times in ms and refusals.
 
-        Without an argument, this returns the checks of the newest transaction that the operators
-        checked, even if they refused it. Raises `InvalidInput` if no operator checked the
-        transaction.
+        Without an argument, this traces the newest transaction that the operators checked, even if
+        they refused it. Raises `InvalidInput` if no operator checked it and no app has acted.
         """
-        return self.network.traces.of(None if which is None else txid_of(which))
+        from grail.client.tracing.traces import is_unsent, traces_in
+
+        if is_unsent(which):
+            return RequestTrace(UNSENT, (), calls=super().trace(which).calls)
+        txid = self.network.traces.of(None).txid if which is None else txid_of(which)
+        calls = self.portal.call(traces_in, self.session, txid)
+        return self.network.traces.of(txid, calls)
 
     # ---- blocks
 

@@ -1,8 +1,9 @@
-"""Shortens the traceback of a broken rule to the caller's lines and the app's line."""
+"""Shortens the traceback of a broken rule to the caller's lines and the app's lines."""
 
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from types import FrameType, FunctionType, TracebackType
 
 from grail.errors import Unsatisfied
@@ -12,24 +13,37 @@ LIBRARIES = frozenset({"grail", "grail_devnet", "anyio", "contextlib", "concurre
 
 
 def shorten(error: BaseException) -> None:
-    """Replace the SDK's frames in an `Unsatisfied` by a frame for the line of the app's rule.
+    """Replace the SDK's frames in an `Unsatisfied` by those of the app, where a debugger stops.
 
-    `python -X dev` keeps all frames. So do notebooks, which show errors in their own way.
+    Without the app's class, one frame stands for the line of its rule. `python -X dev` keeps the
+    SDK's frames too. So do notebooks, which show errors in their own way.
     """
-    if not isinstance(error, Unsatisfied) or sys.flags.dev_mode or _in_notebook():
+    if not isinstance(error, Unsatisfied):
         return
-    kept, step = [], error.__traceback__
+    own, keeps_all = app_steps(error), sys.flags.dev_mode or _in_notebook()
+    frames, kept, step = {each.tb_frame for each in own}, [], error.__traceback__
     while step is not None:
-        if str(step.tb_frame.f_globals.get("__name__")).partition(".")[0] not in LIBRARIES:
-            kept.append((step.tb_frame, step.tb_lasti, step.tb_lineno))
+        package = str(step.tb_frame.f_globals.get("__name__")).partition(".")[0]
+        if step.tb_frame not in frames and (keeps_all or package not in LIBRARIES):
+            kept.append(step)
         step = step.tb_next
-    places = [(frame.f_code.co_filename, line) for frame, _, line in kept]
-    if error.file and (error.file, error.line) not in places:
-        kept.append((_frame_at(error.file, error.line), 0, error.line))
-    shorter = None
-    for each in reversed(kept):
-        shorter = TracebackType(shorter, *each)
-    error.__traceback__ = shorter
+    places = [(each.tb_frame.f_code.co_filename, each.tb_lineno) for each in kept]
+    if not own and not keeps_all and error.file and (error.file, error.line) not in places:
+        own = [TracebackType(None, _frame_at(error.file, error.line), 0, error.line)]
+    error.__traceback__ = chained([*kept, *own])
+
+
+def app_steps(error: BaseException) -> Sequence[TracebackType]:
+    """Return the steps of an error's traceback that ran an app's methods as plain Python."""
+    return error.call.steps() if isinstance(error, Unsatisfied) and error.call else ()
+
+
+def chained(steps: Sequence[TracebackType]) -> TracebackType | None:
+    """Return a new traceback of these steps."""
+    found = None
+    for each in reversed(steps):
+        found = TracebackType(found, each.tb_frame, each.tb_lasti, each.tb_lineno)
+    return found
 
 
 def _in_notebook() -> bool:
@@ -38,7 +52,7 @@ def _in_notebook() -> bool:
 
 
 def _frame_at(file: str, line: int) -> FrameType:
-    """A frame that stands for a line of the app. The app's code ran only when it was compiled."""
+    """A frame that stands for a line of the app."""
 
     def rule() -> FrameType:
         return sys._getframe()  # noqa: SLF001 -- nothing else makes a frame

@@ -6,15 +6,16 @@ import contextlib
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from grail.calls.sync_calls import StaysHere
+from grail.calls.sync_calls import Portal, StaysHere
 from grail.errors import NotOnThisNetwork
-from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
 from grail.storage.network_file import ELSEWHERE, NetworkFile
-from grail.types import Txid
+
+if TYPE_CHECKING:
+    from grail.contract.debug.trace import Trace
 
 LOCAL: Final = "a local network"
 DEVNET: Final = "a devnet"
@@ -31,7 +32,7 @@ _CALLS = {
     (LOCAL, DEVNET, SHARED, REMOTE): "faucet mine travel",
     (LOCAL, DEVNET, REMOTE): "reorg",
     (LOCAL, DEVNET): "snapshot revert undo save network",
-    (LOCAL,): "without corrupt trace",
+    (LOCAL,): "without corrupt",
     (DEVNET,): "network.accept_build network.ask_to_leave network.change_roster network.cut "
     "network.drop_build network.equivocate network.heal network.impostor network.kill_zone "
     "network.partition network.processes network.retire network.status network.stop "
@@ -87,6 +88,7 @@ class NetworkControl(StaysHere):
     """The calls that local networks and devnets implement. Here they raise `NotOnThisNetwork`."""
 
     session: Session
+    portal: Portal
 
     def _lacks(self, call: str) -> NotOnThisNetwork:
         return lacks(kind_of(self.session.file), call)
@@ -131,6 +133,13 @@ class NetworkControl(StaysHere):
         """On a local network: have this many operators ignore the apps' rules."""
         raise self._lacks("corrupt")
 
-    def trace(self, which: Receipt | Txid | str | None = None) -> object:  # noqa: ARG002
-        """On a local network: each operator's checks of a transaction."""
-        raise self._lacks("trace")
+    def trace(self, which: object = None) -> Trace:
+        """Show what a call did: its lines, fields, entries of maps, payments and events.
+
+        `which` is a receipt, a txid, a preview, or the `Unsatisfied` of a refusal. By default, it
+        is the last transaction. The lines need the app's class, and this connection must have made
+        the call. Raises `InvalidInput` if no app has acted.
+        """
+        from grail.client.tracing.traces import trace_of  # loads plain Python's evaluator
+
+        return self.portal.call(trace_of, self.session, which)

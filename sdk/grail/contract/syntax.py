@@ -18,6 +18,7 @@ from types import FunctionType
 from typing import NoReturn
 
 from grail.contract import source
+from grail.contract.debug import printing
 from grail.contract.held import Pooled, Sats, is_action
 from grail.contract.language.edition import Correction
 from grail.errors import InvalidInput
@@ -127,8 +128,15 @@ _OPCODES = {"IS_OP": "`is`", "MATCH_CLASS": "`case` with a class", "SETUP_WITH":
 
 
 def check(app: type[Pooled]) -> None:
-    """Raise `InvalidInput` for the first form that an app may not use. The error names its line."""
-    for _, function in source.functions(app):
+    """Raise `InvalidInput` for the first form that an app may not use. The error names its line.
+
+    This also guards the app's prints and breakpoints, which may use any form.
+    """
+    functions = [*source.functions(app)]
+    printing.guard(functions)
+    printed = printing.only_printed(functions) if Correction.GUARDED_PRINTS.applies else set()
+    for function in (each for _, each in functions if each not in printed):
+        _check_breakpoints(function)
         tree = source.tree_of(function)
         if tree is None:
             _check_code(function)
@@ -142,6 +150,15 @@ def _refuse(function: FunctionType, line: int, what: str, instead: str) -> NoRet
         f"{location.place(file, line)}: {what}",
         hint=f"{instead} (docs/apps.md: which Python works)",
     )
+
+
+def _check_breakpoints(function: FunctionType) -> None:
+    """Refuse a breakpoint without a guard, which would stop the compiler instead of a call."""
+    code = function.__code__
+    has_one = any("breakpoint" in each.co_names for each in source.codes(code))
+    if has_one and printing.guard_of(code) is None and "breakpoint" not in function.__globals__:
+        what = f"{code.co_name} has a breakpoint(), but its source is missing or has been edited"
+        _refuse(function, code.co_firstlineno, what, "define it in a file or a cell, and load it")
 
 
 def _check_code(function: FunctionType) -> None:
@@ -169,6 +186,7 @@ class _Checked:
         }
         self._read = {n.id for n in ast.walk(tree) if isinstance(n, ast.Name) and not _is_set(n)}
         self._said = {part for node in ast.walk(tree) for part in _message(node)}
+        self._said |= printing.skipped_in(function, tree)
 
     def all(self) -> None:
         """Check each node in the order of the source. Raises `InvalidInput`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
+from grail.client.tracing.from_chain import actions_in
 from grail.display import Html, amount, html_table, tag
 from grail.errors import InvalidInput
 from grail.page.names import view_of
@@ -119,9 +120,11 @@ async def transaction(visit: PageRequest) -> PageResponse:
         where = "nowhere: the node has dropped it"
     fee = sum(p.sats for p in flow.spent) - sum(p.sats for p in flow.made) if flow else 0
     rate = f"{amount(fee)}, {fee / tx.vsize:.1f} for each virtual byte" if fee else ""
+    has_trace = bool(actions_in(session, tx))
     about = facts(
         ("txid", whole(txid)),
         ("what", ", ".join(_actions(session, tx, flow))),
+        ("trace", link("what each app did", "traces", str(txid)) if has_trace else ""),
         ("in", where),
         ("fee", rate),
         ("size", f"{tx.vsize:,} virtual bytes"),

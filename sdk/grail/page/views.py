@@ -14,6 +14,7 @@ from grail.page.chain import block, chain
 from grail.page.classroom import classroom, set_mining
 from grail.page.forms import toolbar
 from grail.page.requests import operators, request
+from grail.page.traces import trace
 from grail.page.transactions import transaction
 from grail.page.wallets import address, wallet, wallets
 from grail.storage import class_list
@@ -55,6 +56,7 @@ _VIEWS = (
     View("/", chain, menu="Chain"),
     View("/blocks/{height}", block),
     View("/transactions/{txid}", transaction),
+    View("/traces/{txid}", trace),
     View("/apps", apps, menu="Apps"),
     View("/apps/{name:path}", app),
     View("/operators", operators, menu="Operators", seconds=2.0),

@@ -36,6 +36,7 @@ class Correction(Enum):
     ORDERS_COPY = Edition.THIRD, "reordering a list of orders changes nobody's payment"
     LIST_REFERENCES = Edition.THIRD, "a list field refers to its list, as in Python"
     OUTSIDE_STATE = Edition.THIRD, "reading or changing state outside the app is refused"
+    GUARDED_PRINTS = Edition.CURRENT, "what `print` computes is no part of the app"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple
 
 from grail.contract import source, values
 from grail.contract.call import DEPLOY, STATE, check_answer, check_asserts
+from grail.contract.debug.recorded import Recorded
+from grail.contract.debug.replay import Replay
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
 from grail.contract.guarded import PooledApp
 from grail.contract.held import (
@@ -42,7 +44,7 @@ from grail.contract.plain.frozen import Constants, Frozen
 from grail.contract.plain.ids import NameOf, PlainId, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.numbers import Truth
-from grail.contract.plain.refusal import Refusal
+from grail.contract.plain.refusal import TOO_MUCH, Refusal
 from grail.contract.values import MAX_AMOUNT, in_python
 from grail.protocol.charms.app import script_fe
 
@@ -104,7 +106,7 @@ class PlainApp:
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
-        self.rules = Rules(app, frozen.constants, _digest(frozen))
+        self.rules, self.code = Rules(app, frozen.constants, _digest(frozen)), frozen.code()
         if code not in (None, self.rules.code):
             said = f"{app.__name__} was edited after it was deployed: its new methods run here"
             warnings.warn(said, stacklevel=2)
@@ -178,15 +180,18 @@ class PlainApp:
         height: int,
         sender: int = NO_SENDER,
         scope: tuple[int, int] = (0, 0),
+        shows: bool = False,
     ) -> PlainCall:
         """Run an action or a question; or `DEPLOY` on `first_pool`; or `STATE`, which is `before`.
+
+        Only with `shows` do its prints and breakpoints act.
 
         Raises `Refusal` if the app refuses, and `InvalidInput` for Python that no circuit can do.
         Any other error of the method passes through.
         """
         tx = PlainCall(self.types, self._has_wide, sender, height, scope)
         tx._deploys = deploys = name == DEPLOY  # noqa: SLF001 -- this is what runs it
-        tx.places = self.places(pool)
+        tx.places, tx.shows, tx.inputs = self.places(pool), shows, (self, name, pool, arguments)
         outer = in_python.set(tx)
         try:
             held: Any = self._take(pool)
@@ -223,8 +228,12 @@ class PlainApp:
         if tx.too_much_at[1]:
             most = max(units for coin in (*tx.after, *tx.payouts) for units in coin.holds)
             if most > MAX_AMOUNT:
-                refusal = Refusal("the amount in a coin does not fit 64 bits", {"value": most})
+                refusal = Refusal(TOO_MUCH, {"value": most})
                 raise refusal.at(tx.too_much_at)
+
+    def replay(self, call: Recorded) -> Replay:
+        """Return the runs with which a user looks into an earlier call."""
+        return Replay(call, self)
 
     def answer_of(self, tx: PlainCall) -> tuple[type, int] | None:
         """Return what a method has returned: the compiler's class, and the stored number."""

@@ -50,6 +50,9 @@ class PlainCall(Call):
     """Whether the method's values are only looked at now: see `refusal.is_looking`."""
 
     places: Places
+    shows: bool
+    inputs: tuple[Any, str, Coin, Sequence[Any]]
+    """The `PlainApp`, and the first three arguments of its `run`."""
 
     def __init__(
         self, types: FieldTypes, has_wide: bool, sender: int, height: int, scope: tuple[int, int]
@@ -78,6 +81,10 @@ class PlainCall(Call):
         if self.changes_supply:
             gets[0] += int(self.minted) - int(self.burned)
         return gets
+
+    def __dir__(self) -> list[str]:
+        """An editor's debugger reads all that is listed, and this read would restart the count."""
+        return [name for name in super().__dir__() if name != "blocks_since_last"]
 
     def __repr__(self) -> str:
         sender = self.types[values.Owner].read(self.sender_number)

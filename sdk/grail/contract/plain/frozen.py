@@ -2,7 +2,7 @@
 
 On a chain, an app keeps the rules that it was deployed with. So the copy has its own functions,
 class attributes, globals and closures. Its code objects are the author's, so that tracebacks and
-debuggers show his lines.
+debuggers show his lines. Only its prints and breakpoints are guarded: see `debug.printing`.
 """
 
 from __future__ import annotations
@@ -10,13 +10,16 @@ from __future__ import annotations
 import copy
 import sys
 import sysconfig
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 from grail.contract import source
+from grail.contract.debug import printing
+from grail.contract.debug.recompile import text_of_file
+from grail.contract.held import Pooled
 
 _SCALARS = (bool, int, float, str, bytes, type(None))
 _COLLECTIONS = (list, tuple, set, frozenset)
@@ -27,6 +30,15 @@ _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slot
 
 Constants = Mapping[tuple[str, str], object]
 """The plain data that a class reads, by the name of its class, module or function, and its own."""
+
+
+class Code(NamedTuple):
+    """The copies of an app's functions, and the text that each of their files had then."""
+
+    functions: Sequence[FunctionType]
+    texts: Mapping[str, str]
+    has_looks: bool
+    """Whether a function names `print` or `breakpoint`."""
 
 
 class Frozen:
@@ -40,10 +52,16 @@ class Frozen:
         self._made: dict[int, Any] = {id(old): new for old, new in bases.items()}
         self._roots = tuple(bases)
         self._originals: list[object] = []  # keeps each `id` in `_made` unique
-        self._earlier = constants or {}
+        self._earlier, self._has_looks = constants or {}, False
         self.constants: dict[tuple[str, str], object] = {}
         self.functions: list[FunctionType] = []
         """The copies of the app's functions."""
+
+    def code(self) -> Code:
+        """Return the functions that have been copied."""
+        files = {each.__code__.co_filename: each.__code__ for each in self.functions}
+        texts = {file: text_of_file(code) for file, code in files.items()}
+        return Code(self.functions, texts, self._has_looks)
 
     def of(self, value: Any) -> Any:
         """Return the copy of a value. What belongs to Python or to a library stays itself."""
@@ -100,6 +118,8 @@ class Frozen:
         is_own = is_plain and _is_authors(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
         if not is_own and not issubclass(old, self._roots):
             return old
+        if not self.functions and not self._originals and issubclass(old, Pooled):
+            printing.guard([*source.functions(old)])
         bases = tuple(map(self.of, old.__bases__))
         if id(old) not in self._made:  # a function of a base class may have named it
             about = {"__module__": old.__module__, "__qualname__": old.__qualname__}
@@ -139,6 +159,10 @@ class Frozen:
         for name in names:
             if name in outer:
                 inner[name] = self._used(old.__module__, name, outer[name], names)
+        if not printing.LOOKS.isdisjoint(names):
+            self._has_looks = True
+            if printing.guard_of(old.__code__) is None:
+                inner |= {n: printing.unguarded(n) for n in printing.LOOKS if n not in outer}
         return new
 
     def _used(self, holder: str, name: str, value: object, names: list[str]) -> Any:

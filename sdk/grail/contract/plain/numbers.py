@@ -191,6 +191,8 @@ def used(number: Any) -> Any:
     """Return a number with its final value. A quotient is rounded down from now on."""
     kind = type(number)
     if kind is Quotient:
+        if _is_printing():
+            return Unsigned(number)
         number.__class__ = Unsigned
     elif kind is RoundedUp:
         return Unsigned(number)
@@ -199,6 +201,11 @@ def used(number: Any) -> Any:
             return int(number)  # such as a member of an `IntEnum`
         _no_number(number)
     return number
+
+
+def _is_printing() -> bool:
+    call = values.in_python.get()
+    return call is not None and call.is_looking
 
 
 def _no_number(value: object) -> NoReturn:
@@ -234,6 +241,8 @@ def unsigned(value: Any) -> Any:
 def rounded_up(value: Any) -> Any:
     """Round a quotient up, unless it is used already. Any other number stays as it is."""
     if type(value) is Quotient:
+        if _is_printing():
+            return Unsigned(int(value) + 1)
         value.__class__ = RoundedUp  # type: ignore[assignment]
     return unsigned(value)
 

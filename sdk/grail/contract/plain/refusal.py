@@ -7,12 +7,17 @@ from collections.abc import Mapping
 from inspect import CO_OPTIMIZED
 from types import TracebackType
 
+from grail.calls.tracebacks import chained
+from grail.contract.debug.recorded import Recorded, inputs_of
 from grail.contract.values import in_python
-from grail.errors import Unsatisfied
+from grail.errors import AmountTooLarge, Unsatisfied
 from grail.zk import location
 
 Compared = tuple[int, str, int]
 """A comparison that failed: its left side, words such as "at least", and its right side."""
+
+
+TOO_MUCH = "the amount in a coin does not fit 64 bits"
 
 
 class Refusal(Exception):
@@ -20,6 +25,7 @@ class Refusal(Exception):
 
     - `values`: the operands of the operation that failed, by their roles.
     - `field`: the field whose new value does not fit, if that is the cause.
+    - `call`: the `PlainCall` that it ends.
     """
 
     field = ""
@@ -32,11 +38,17 @@ class Refusal(Exception):
         compared: Compared | None = None,
     ) -> None:
         self.message, self.values, self.compared = message, values or {}, compared
+        self.call = in_python.get()
+
+    @property
+    def words(self) -> str:
+        """The message, without the numbers that failed."""
+        if self.field:
+            return self.message.replace("the number", f"the field {self.field}", 1)
+        return self.message
 
     def __str__(self) -> str:
-        text = self.message
-        if self.field:
-            text = text.replace("the number", f"the field {self.field}", 1)
+        text = self.words
         if self.compared:
             got, expected, limit = self.compared
             text += f": got {got:,}, expected {f'{expected} {limit:,}'.lstrip()}"
@@ -48,27 +60,43 @@ class Refusal(Exception):
         return self
 
     @property
-    def step(self) -> TracebackType | None:
-        """The innermost step of the traceback that is in the app's own code."""
-        found, step = None, self.__traceback__
+    def steps(self) -> list[TracebackType]:
+        """The steps of the traceback that are in the app's own code, the innermost last."""
+        found, step = [], self.__traceback__
         while step is not None and not location.is_of_language(step.tb_frame):
             step = step.tb_next  # the callers of the app
         while step is not None:
-            found = found if location.is_of_language(step.tb_frame) else step
+            if not location.is_of_language(step.tb_frame):
+                found.append(step)
             step = step.tb_next
         return found
 
     @property
     def place(self) -> tuple[str, int]:
         """The file and line of the app's code that refuses."""
-        if self._place is None and (step := self.step):
-            return step.tb_frame.f_code.co_filename, step.tb_lineno
+        if self._place is None and (steps := self.steps):
+            return steps[-1].tb_frame.f_code.co_filename, steps[-1].tb_lineno
         return self._place or ("", 0)
 
     def error(self) -> Unsatisfied:
-        """Return the error for the user."""
-        values = {role: int(number) for role, number in self.values.items()}
-        return location.unsatisfied(str(self), *self.place, values)
+        """Return the error for the user. Its traceback has the app's own frames."""
+        text, values = str(self), {role: int(number) for role, number in self.values.items()}
+        call = None if self.call is None else inputs_of(self.call)
+        if call is not None and call.has_secrets and call.replay:
+            hidden = call.replay.hidden_message(self)
+            text, values = (text, values) if hidden is None else (hidden, {})
+        error = location.unsatisfied(text, *self.place, values)
+        if self.message == TOO_MUCH:
+            error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
+        if call is not None:
+            error.call, call.raised = call, self.steps
+            error.__traceback__ = chained(call.raised if _is_usual(call) else call.steps())
+        return error
+
+
+def _is_usual(call: Recorded) -> bool:
+    """Whether the frames of a refusal can be shown as they are, without running the call again."""
+    return bool(call.raised) and not call.has_secrets
 
 
 def is_looking() -> bool:

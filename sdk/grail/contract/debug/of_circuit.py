@@ -1,0 +1,167 @@
+"""Records a call from the facts and the wires of its circuit."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from grail.contract.call import DEPLOY
+from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
+from grail.contract.description import Description, FactKey, Method, Outcome, Terms
+from grail.contract.held import CARRIER
+from grail.contract.maps.journal import EventShape, Numbers
+from grail.contract.maps.tree import Tree, end_rank
+from grail.errors import AmountTooLarge, Unsatisfied, escaped
+from grail.protocol.charms.fact_list import IN, OWN, AppRef, Fact, Name
+from grail.zk import location
+
+ESCROW = -1
+"""The kind of an escrow, as in `plain.coins`."""
+
+
+class CircuitCall:
+    """A call whose circuit is about to run. `app` identifies the app on its network."""
+
+    def __init__(
+        self,
+        description: Description,
+        method: Method,
+        facts: Mapping[FactKey, int],
+        private: Mapping[str, int],
+        trees: Sequence[Tree],
+        *,
+        app: object,
+    ) -> None:
+        self._description, self._method, self._facts = description, method, facts
+        self._private, self._trees, self._app = private, trees, app
+        self._refs: tuple[AppRef, ...] = (OWN, *description.tokens)
+        self._count: Counter[int] = Counter()
+        self._taken: list[CoinNumbers] = []
+        self._escrows: list[CoinNumbers] = []
+
+    def refused(self, error: Unsatisfied) -> Unsatisfied:
+        """Give an error its call, and return it."""
+        has_class = self._description.python is not None
+        error.call = self._recorded([{**t.entries} if has_class else {} for t in self._trees])
+        return error
+
+    def accepted(self, outcome: Outcome) -> Recorded:
+        """Return the record of the call. Raises `AmountTooLarge`."""
+        way, trees, python = outcome.way, self._trees, self._description.python
+        after = [
+            (c.kind, tuple(map(outcome.value, c.fields)), self._held(outcome, c.units, c.sats))
+            for c in way.coins
+        ]
+        payouts = [self._held(outcome, each.units, each.sats) for each in way.payouts]
+        payments = [self._held(outcome, each.units, each.sats) for each in way.payments]
+        for *units, sats in (*(holds for _, _, holds in after), *payouts, *payments):
+            for name, amount in (("an amount", max(units)), ("sats", sats + CARRIER)):
+                if amount >> 64:
+                    raise self._too_large(name, amount)
+        reads: list[dict[Numbers, Numbers | None]] = [{} for _ in trees]
+        for access in way.accesses:
+            tree = trees[access.map]
+            key = tuple(map(outcome.value, access.numbers[: len(tree.shape.keys)]))
+            reads[access.map][key] = tree.entries.get(key)
+        is_shown = python is not None and python.code.has_looks  # a print may read any entry
+        pairs = zip(trees, reads, strict=True)
+        call = self._recorded([{**t.entries} if is_shown else _near(t, read) for t, read in pairs])
+        journal, answer = self._description.journal, way.answer
+        entries = journal.read(after[0][1]) if journal and self._method.is_action else []
+        call.effects = Effects(
+            self._taken,
+            after,
+            [(c, (ESCROW, c[1], left)) for c, left in zip(self._escrows, payouts, strict=False)],
+            [
+                (outcome.value(payment.to), place, units)
+                for payment, holds in zip(way.payments, payments, strict=True)
+                for place, units in enumerate(holds)
+                if units
+            ],
+            outcome.minted,
+            reads,
+            [{w.key: w.new for w in outcome.writes if w.shape == tree.shape} for tree in trees],
+            [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
+            None if answer is None else (way.answer_type or "Number", outcome.value(answer)),
+        )
+        return call
+
+    def _too_large(self, name: str, amount: int) -> AmountTooLarge:
+        """No constraint of the app checks its amounts, so only its class knows the line."""
+        call = self.refused(Unsatisfied("")).call
+        refusal = call.replay.run.refusal if call.replay else None
+        file, line = refusal.place if refusal else ("", 0)
+        at = location.place(file, line) if file else f"{self._description.name} {call.name}"
+        size = "a hidden number" if call.has_secrets else f"{amount:,}"
+        text = f"{at}: {name} would be {size}, which does not fit in 64 bits"
+        error = AmountTooLarge(escaped(text), file=file, line=line)
+        error.call = call
+        return error
+
+    def _held(self, outcome: Outcome, units: Sequence[tuple[AppRef, Terms]], sats: Terms) -> Any:
+        found = dict(units)
+        amounts = (outcome.value(found.get(ref, ())) for ref in self._refs)
+        return (*amounts, outcome.value(sats) - CARRIER)
+
+    def _recorded(self, maps: Sequence[Mapping[Numbers, Numbers]]) -> Recorded:
+        description, facts, name = self._description, self._facts, self._method.name
+        self._count.clear()
+        self._taken = []
+        pool = None if name == DEPLOY else self._coin(0)
+        arguments = {n: self._argument(n, type_) for n, type_ in self._method.parameters.items()}
+        return Recorded(
+            name,
+            pool,
+            arguments,
+            maps,
+            facts[Fact(Name.HEIGHT, ())],
+            facts[Fact(Name.SIGNER, (0,))],
+            (facts[Fact(Name.SELF, ())], facts[Fact(Name.NET, ())]),
+            description.python,
+            description,
+            app=self._app,
+        )
+
+    def _argument(self, name: str, type_: str) -> Any:
+        if name in self._private:
+            return self._private[name]
+        escrow, classes = self._description.escrow, [each.name for each in self._description.coins]
+        if escrow is not None and type_ in {escrow.name, f"list[{escrow.name}]"}:
+            self._escrows = self._rows(len(escrow.fields))
+            return self._escrows[0] if type_ == escrow.name else self._escrows
+        if coins := [self._coin(classes.index(n)) for n in type_.split(", ") if n in classes]:
+            return coins if len(coins) > 1 else coins[0]
+        parts = (each.partition(".") for each in self._private)
+        return {part: self._private[f"{name}.{part}"] for of, _, part in parts if of == name}
+
+    def _coin(self, kind: int) -> CoinNumbers:
+        """Return the next coin of this kind that the call takes."""
+        facts, at = self._facts, (IN, kind, self._count[kind])
+        self._count[kind] += 1
+        count = len(self._description.coins[kind].fields)
+        fields = tuple(facts.get(Fact(Name.STATE, (*at, i)), 0) for i in range(count))
+        units = (facts.get(Fact(Name.UNITS, (*at, ref)), 0) for ref in self._refs)
+        self._taken.append((kind, fields, (*units, facts.get(Fact(Name.SATS, at), 0) - CARRIER)))
+        return self._taken[-1]
+
+    def _rows(self, terms: int) -> list[CoinNumbers]:
+        """Return the escrows. Each row has a flag, sats and units with their payouts, and terms."""
+        tokens = self._description.tokens
+        rows, width = Fact(Name.ROWS, tokens), 3 + 2 * len(tokens) + terms
+        found: list[CoinNumbers] = []
+        for start in range(1, 1 + width * self._facts[rows, 0], width):
+            _, sats, _, *rest = (self._facts.get((rows, start + i), 0) for i in range(width))
+            units, fields = rest[: 2 * len(tokens) : 2], rest[2 * len(tokens) :]
+            found.append((ESCROW, tuple(fields), (0, *units, sats - CARRIER)))
+        return found
+
+
+def _near(tree: Tree, reads: Mapping[Numbers, Numbers | None]) -> Seen:
+    """Return the entries that were read. In an ordered map, `after` also needs their neighbours."""
+    found = dict(reads)
+    for key in reads if tree.shape.is_ordered else ():
+        for rank in tree.look(key)[1:3]:
+            if 0 < rank < end_rank(tree.shape):
+                found[rank - 1,] = tree.entries.get((rank - 1,))
+    return Seen(found, len(tree.entries))

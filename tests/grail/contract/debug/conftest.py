@@ -1,0 +1,1 @@
+from debugged_apps import _town, town  # noqa: F401  (fixtures)
