@@ -9,7 +9,10 @@ import pytest
 import grail
 from grail import SATS, U64, Escrow, Guarded, Map, Owner, PooledApp, Seal, Secret, Token, action
 
-NETWORKS = {"local": lambda: grail.local(1, 1, proofs=False, automine=True)}
+NETWORKS = {
+    "local": lambda: grail.local(1, 1, proofs=False, automine=True),
+    "simulation": grail.simulate,
+}
 
 SECRET = 987_654_321
 

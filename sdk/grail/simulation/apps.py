@@ -144,7 +144,7 @@ class SimulatedApp(Renderable):
         world = self._simulation.world
         state = world.state_of(self._deployed)
         try:
-            return SimulatedPreview(Plan(world, state, STATE, (), NO_SENDER)).state
+            return SimulatedPreview(Plan(world, state, STATE, (), NO_SENDER, shows=False)).state
         except Unsatisfied as exc:
             said = f"`before` fails; this is the state that the last action left: {exc}"
         warnings.warn(f"{self.name}: {said}", stacklevel=2)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, Self
 
 from grail.connection.connection import Connection
+from grail.contract.debug.trace import Trace
 from grail.display import Cell, Listed, Renderable, amount
 from grail.display.user_input import nearest, whole
 from grail.errors import InvalidInput, Unavailable
@@ -19,6 +20,7 @@ from grail.simulation.lacking import missing
 from grail.simulation.once import paid_once
 from grail.simulation.receipts import SimulatedPayment
 from grail.simulation.replay import Replay, replay
+from grail.simulation.traces import trace_of
 from grail.simulation.wallet import SimulatedWallet
 from grail.simulation.world import SATS_NUMBER, Directory, World
 from grail.types import MAX_MONEY
@@ -73,6 +75,10 @@ class Simulation(Renderable):
             ("apps", _listed(apps)),
             ("calls of apps", f"{sum(each.actions - 1 for each in world.apps.values()):,}"),
         ]
+
+    def trace(self, which: object = None) -> Trace:
+        """Show what a call did, as `Connection.trace` does. By default, it is the last call."""
+        return trace_of(self.world, which)
 
     # ---- wallets, tokens and apps
 

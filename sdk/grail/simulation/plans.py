@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
+from grail.contract.call import STATE
 from grail.contract.held import CARRIER
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
@@ -13,7 +15,7 @@ from grail.contract.plain.maps import writes_of
 from grail.contract.plain.refusal import Refusal
 from grail.draft.app_call import only_carrier
 from grail.draft.escrow import SERVICE_MARGIN
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.arguments import Coins, position
 from grail.simulation.changes import Balances, Effect, Flow, balances_after
 from grail.simulation.log import Row
@@ -44,9 +46,19 @@ class Plan:
     taken: Sequence[tuple[int, int]] = ()
 
     def __init__(
-        self, world: World, state: AppState, name: str, arguments: Sequence[Any], sender: int
+        self,
+        world: World,
+        state: AppState,
+        name: str,
+        arguments: Sequence[Any],
+        sender: int,
+        *,
+        shows: bool = True,
     ) -> None:
-        """Run the call. Raises `Unsatisfied` if the app refuses, and `InvalidInput`."""
+        """Run the call. Raises `Unsatisfied` if the app refuses, and `InvalidInput`.
+
+        Without `shows`, an accepted call does not print until `show()`.
+        """
         self.world, self.state, self.name, self.sender = world, state, name, sender
         self.arguments, self.height = arguments, world.height
         given = arguments
@@ -63,13 +75,25 @@ class Plan:
                 height=self.height,
                 sender=sender,
                 scope=app.scope,
+                shows=shows,
             )
         except Refusal as refusal:
-            raise refusal.error().with_traceback(refusal.__traceback__) from None
+            __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
+            error = refusal.error()
+            error.call.app = world, state
+            if not shows and name != STATE:
+                with suppress(Unsatisfied):
+                    self.show()
+            raise error from None
         self.tx: PlainCall = tx
         self.gets = tx.gets()
         if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys:  # noqa: SLF001
             self._add_other_coins()
+
+    def show(self) -> None:
+        """Run the call again with its prints and breakpoints, if it has any."""
+        if self.state.app.plain.code.has_looks:
+            Plan(self.world, self.state, self.name, self.arguments, self.sender)
 
     @property
     def app_name(self) -> str:

@@ -178,14 +178,14 @@ class SimulatedPreview(_Result):
         """The action's name."""
         return self.action
 
-    def again(self, world: World, sender: int, *more: object) -> Plan:
+    def again(self, world: World, sender: int, *more: object, shows: bool = True) -> Plan:
         """Plan the previewed call for the present state. `more` has no further arguments."""
         if any(more):
             raise InvalidInput(
                 "a preview has its arguments already", hint="give no others: alice.use(preview)"
             )
-        plan = self.plan
-        return Plan(world, world.state_of(plan.state.app), plan.name, plan.arguments, sender)
+        plan, state = self.plan, world.state_of(self.plan.state.app)
+        return Plan(world, state, plan.name, plan.arguments, sender, shows=shows)
 
     @cached_property
     def state(self) -> CoinView:

@@ -107,7 +107,7 @@ class SimulatedTogether(Renderable):
         self._check_open()
         world, sender = self._world, self._wallet.number
         if isinstance(action, SimulatedPreview):
-            step = _Step(action.again(world, sender, given, named))
+            step = _Step(action.again(world, sender, given, named, shows=False))
             self._limits.compare(quoted(action.plan), quoted(step.plan), NAME, self._slippage)
         else:
             wanted, arguments, keywords = call_of(action, given, named)
@@ -117,7 +117,9 @@ class SimulatedTogether(Renderable):
                     hint=f"write wallet.together({name}=..)",
                 )
             read = wanted.parameters.read(world, arguments, keywords)
-            plan = Plan(world, world.state_of(wanted.deployed), wanted.name, read, sender)
+            plan = Plan(
+                world, world.state_of(wanted.deployed), wanted.name, read, sender, shows=False
+            )
             values = {**dict(zip(wanted.method.parameters, arguments, strict=False)), **keywords}
             links = {n: f for n, v in values.items() if (f := formula_of(v, self)) is not None}
             step = _Step(plan, wanted, values, links)
@@ -169,9 +171,8 @@ class SimulatedTogether(Renderable):
             if step.action is not None and step.links:
                 followed = {name: evaluate(formula, read) for name, formula in step.links.items()}
                 arguments = step.action.parameters.read(world, (), {**step.values, **followed})
-            plans.append(
-                Plan(world, world.state_of(old.state.app), old.name, arguments, old.sender)
-            )
+            state = world.state_of(old.state.app)
+            plans.append(Plan(world, state, old.name, arguments, old.sender, shows=False))
         self._limits.compare(self._quoted(before), self._quoted(plans), NAME, self._slippage)
         return plans
 
@@ -195,6 +196,8 @@ class SimulatedTogether(Renderable):
         return replace(quoted(plans[0]), own=own, written={})
 
     def _checked(self, plans: Sequence[Plan]) -> Balances:
+        for plan in plans:
+            plan.show()
         self._limits.check_least(_gains(plans))
         flows = [flow for plan in plans for flow in plan.flows()]
         return balances_after(self._world, flows, lambda: NAME)
@@ -212,6 +215,7 @@ class SimulatedTogether(Renderable):
             plans = self._plans()
             balances, keys = self._checked(plans), [plan.state.app.key for plan in plans]
             commit(self._world, ("use", *keys), balances, [plan.effect() for plan in plans])
+            self._world.last = plans
             return self._result(NAME, [*map(SimulatedReceipt, plans)])
 
         identity = [(step.plan.state.app.key, step.plan.name) for step in self._steps]

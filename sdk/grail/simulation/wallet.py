@@ -354,6 +354,7 @@ class SimulatedWallet(Renderable, Owned):
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:
     commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
+    plan.world.last = (plan,)
     return SimulatedReceipt(plan)
 
 

@@ -148,7 +148,10 @@ class World:
 
     - `steps`: what users have done, in order, for a replay. An app's own log has its calls.
     - `done`: the calls with a `once=` key, and their results.
+    - `last`: the plans of the last transaction, for `net.trace()`. Copies and pickles lack them.
     """
+
+    last: Sequence[Any] = ()
 
     def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
         self.directory, self.height, self.automine = directory, height, automine
@@ -162,6 +165,9 @@ class World:
         self.steps, self.count = Log(), 0
         self.secrets = Secrets()
         self.done: dict[tuple[int, str], tuple[object, Any]] = {}
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "last": ()}
 
     def copy(self) -> World:
         """Return a world that changes apart from this one."""

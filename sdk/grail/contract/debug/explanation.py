@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import TracebackType
 
 from grail.contract.debug.recorder import Operand, Statement
-from grail.contract.plain.numbers import Truth
 from grail.errors import escaped
 from grail.zk import location
 
@@ -29,9 +28,7 @@ Row = tuple[str, str]
 
 def value_text(value: int | str) -> str:
     """Return the text of a recorded value."""
-    if isinstance(value, str):
-        return escaped(value)
-    return repr(value) if isinstance(value, Truth | bool) else f"{value:,}"
+    return escaped(value) if isinstance(value, str) else f"{value:,}"
 
 
 def explained(

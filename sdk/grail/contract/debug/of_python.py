@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from grail.contract.debug.recorded import Effects, Recorded, inputs_of
+from grail.contract.debug.recorded import Effects, Recorded, Seen, inputs_of
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.maps import reads_of, writes_of
 
@@ -10,6 +10,7 @@ from grail.contract.plain.maps import reads_of, writes_of
 def accepted(tx: PlainCall) -> Recorded:
     """Return the record of a call that the app has accepted."""
     call = inputs_of(tx)
+    call.maps = [Seen(each, 0) for each in call.maps]  # a map may be full only by now
     answer = call.python.answer_of(tx)
     call.effects = Effects(
         tx.before[tx._deploys :],  # noqa: SLF001 -- public names belong to the app's methods

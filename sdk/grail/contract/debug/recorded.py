@@ -6,8 +6,8 @@ Making one is cheap. The call runs again only when somebody looks into it.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from grail.calls import deferred
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import EventShape, Numbers
-from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
     from grail.contract.description import Description

@@ -26,7 +26,7 @@ from grail.contract.maps.hashes import Note
 from grail.contract.plain.brought import PlainSecret
 from grail.contract.plain.coins import PlainHeld
 from grail.contract.plain.maps import PlainEntries
-from grail.contract.plain.numbers import Quotient
+from grail.contract.plain.numbers import Quotient, Truth
 
 MAX_ITEMS = 16
 """Maximum number of items that are shown of a list."""
@@ -176,7 +176,7 @@ class Recorder:
         if is_hidden and isinstance(node, ast.NamedExpr):
             self._names.add(node.target.id)
         if node is getattr(statement.node, "test", None) or _name_of(node) == "opens":
-            is_hidden &= not (isinstance(value, int) and repr(value) in {"True", "False"})
+            is_hidden &= not isinstance(value, Truth | bool)
         operand.is_done = True
         operand.is_inexact = type(value) is Quotient and isinstance(node, ast.BinOp | ast.Call)
         operand.value = None if of.is_owner else self._shown(value, is_hidden=is_hidden)
@@ -224,6 +224,8 @@ class Recorder:
             return Said(repr(value))
         if is_hidden or self.hides_all:
             return HIDDEN
+        if isinstance(value, Truth | bool):
+            return Said(bool(value))
         if isinstance(value, int):
             return value
         parts = _parts(value)
