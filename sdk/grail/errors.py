@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 import unicodedata
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -234,8 +235,13 @@ class Unsatisfied(GrailError):
 
     @property
     def __notes__(self) -> list[str]:
-        """A traceback shows these. The call runs again only when they are first read."""
+        """A traceback shows these. The call runs again only when they are first read.
+
+        `pytest.raises(match=..)` gets no explanation, so that a pattern can end with `$`.
+        """
         notes: list[str] = vars(self).setdefault("_notes", [])
+        if sys._getframe(1).f_code.co_name.endswith("stringify_exception"):  # noqa: SLF001
+            return [each for each in notes if each.startswith("hint: ")]
         if self.explanation and self.explanation not in notes:
             notes.insert(0, self.explanation)
         return notes

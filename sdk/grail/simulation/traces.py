@@ -19,7 +19,7 @@ def trace_of(world: World, which: Any) -> Trace:
             raise InvalidInput("got a refusal of another network", hint="give it to that network")
         return Trace(calls=[_tracer(*call.app).trace(call, refusal=str(which))])
     steps = getattr(which, "steps", None) or [which]
-    plans = world.last if which is None else [getattr(each, "plan", None) for each in steps]
+    plans: Any = world.last if which is None else [getattr(each, "plan", None) for each in steps]
     if not plans or not all(isinstance(each, Plan) for each in plans):
         raise no_call("the simulation" if which is None else f"this {type(which).__name__}")
     return Trace(calls=[_tracer(p.world, p.state).trace(accepted(p.tx)) for p in plans])

@@ -63,6 +63,11 @@ def test_a_refusal_shows_each_operand(town, name, given, expected):
     assert values(error).items() >= expected.items()
 
 
+def test_a_pattern_of_pytest_still_matches_the_end_of_the_first_line(town):
+    with pytest.raises(grail.errors.Unsatisfied, match=r"expected at most 5$"):
+        town.alice.use(town.shop.buy(1_000, 5))
+
+
 def test_a_payment_that_overflows_names_its_line(town):
     error = refusal(town.alice, town.rules.pay(2**62, 2**30))
     assert isinstance(error, InvalidInput)  # as in release 0.4
