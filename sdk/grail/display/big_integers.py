@@ -45,6 +45,13 @@ class BigIntDtype(_EXTENSIONS.ExtensionDtype):  # type: ignore[misc,name-defined
         """The class of the columns."""
         return BigIntArray
 
+    def __str__(self) -> str:
+        """The type that pyarrow writes into a Parquet file. Programs without this SDK know it."""
+        return "Int64"
+
+    def __repr__(self) -> str:
+        return self.name
+
     def _get_common_dtype(self, dtypes: list[Any]) -> Any:
         kinds = {each.kind for each in dtypes}
         if kinds <= {"i", "u"}:
@@ -314,6 +321,11 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
             sums = pd.arrays.IntegerArray(part, self.gaps)._groupby_op(how=how, **groups)  # noqa: SLF001
             total = self._from_sequence(sums) * (1 << shift) + total
         return total
+
+    def value_counts(self, dropna: bool = True) -> Any:
+        """How often each value occurs."""
+        counts = pd.Series(self.to_numpy(object)).value_counts(sort=False, dropna=dropna)
+        return counts.set_axis(pd.Index(self._from_sequence(counts.index)))
 
     def round(self, decimals: int = 0, **_: Any) -> BigIntArray:
         """Round to tens, hundreds and so on if `decimals` is negative."""

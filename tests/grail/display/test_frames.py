@@ -138,6 +138,11 @@ def test_no_other_operand_makes_a_product_wrap() -> None:
         table.loc[0, "x"] = 0.5
 
 
+def test_a_parquet_file_names_a_type_that_pandas_knows() -> None:
+    stored = str(frame_of_columns(SMALL).x.dtype)  # pyarrow writes this text
+    assert pd.api.types.pandas_dtype(stored) == pd.Int64Dtype()
+
+
 def test_numbers_of_128_bits_can_be_plotted(pyplot) -> None:
     table = frame_of_columns({"sum": [0, 2**100, None], "$a_$": [1, 2, 3], "who": [*"abc"]})
     assert table.plot(y="sum").lines[0].get_ydata()[1] == 2.0**100
