@@ -135,9 +135,7 @@ class Item:
         self._of, self._at = of, at
 
     def __get__(self, coin: object, _: object = None) -> Any:
-        if coin is None:
-            raise AttributeError(f"{self._of}_{self._at}")  # the list has the default values
-        return getattr(coin, self._of)[self._at]
+        return self if coin is None else getattr(coin, self._of)[self._at]
 
     def __set__(self, coin: object, value: object) -> None:
         getattr(coin, self._of)[self._at] = value

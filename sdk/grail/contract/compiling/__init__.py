@@ -1,1 +1,1 @@
-"""Parts of the compiler: the bytes of circuits, and the limits on their size."""
+"""Parts of the compiler: the bytes of circuits, the limits on their size, and reloaded classes."""

@@ -18,7 +18,7 @@ from grail.zk import location
 from grail.zk.circuit import Circuit, size_check
 
 SHOWN_LINES = 3
-"""Number of lines that the error names."""
+"""Most lines that the error names. It leaves out those below a hundredth of the first."""
 
 _HINT = (
     "do less in one action, and hash fewer values; give maps less room, as in Map(capacity=4_000); "
@@ -94,6 +94,7 @@ class Sizes:
         lines = [
             f"{at} in {method} ({counts[method, at]:,} constraints, {size / 1e6:,.1f} MB)"
             for (method, at), size in sizes.most_common(SHOWN_LINES)
+            if 100 * size >= max(sizes.values())
         ]
         text = f"{self._app.__name__} is too large: {excess}. These cost most: {'; '.join(lines)}"
         return TooLarge(text, hint=_HINT)

@@ -4,10 +4,11 @@
 
 import importlib
 import os
+import time
 from types import SimpleNamespace
 
 import pytest
-from IPython.extensions.autoreload import superreload
+from IPython.extensions.autoreload import AutoreloadMagics, superreload
 
 import grail
 from grail import U64, PooledApp, action
@@ -93,6 +94,59 @@ def test_autoreload_changes_a_constant_a_default_and_the_fields(alice, edited):
     for each in (old, till):
         alice.use(each.add(5))
     assert (old.state.total, till.state.total, till.state.calls) == (5, 1_035, 7)
+
+
+BOXES = """
+from grail import I64, U64, U128, Guarded, Map, PooledApp, action
+
+
+class Till(PooledApp):
+    total: I64 = 0
+    votes: list[U64] = [0] * 2
+
+    class Box(Guarded):
+        size: U64
+
+    @action
+    def add(self, tx, amount: U64):
+        self.total += amount
+
+    @action
+    def shut(self, tx, box: Box):
+        tx.close(box)
+"""
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("amount: U64", "amount: I64"),
+        ("amount: U64):", "amount: U64, more: U64):\n        self.total += more"),
+        ("total: I64", "total: U128"),
+        ("[0] * 2", "[1]"),
+        ("size: U64", "size: U128"),
+        ("size: U64", "size: U64\n        more: U64 = 1"),
+    ],
+)
+def test_a_reloaded_class_is_the_app_that_its_file_says(tmp_path, monkeypatch, old, new):
+    monkeypatch.syspath_prepend(tmp_path)
+    name, fresh = (f"{each}_{tmp_path.name}" for each in ("reloaded", "fresh"))
+    (file := tmp_path / f"{name}.py").write_text(BOXES)
+    (tmp_path / f"{fresh}.py").write_text(BOXES.replace(old, new))
+    app, expected = (importlib.import_module(each).Till for each in (name, fresh))
+    before = describe(app).compiled.vk
+    magics = AutoreloadMagics(shell=None)
+    shell = SimpleNamespace(
+        magics_manager=SimpleNamespace(registry={"AutoreloadMagics": magics}),
+        compile=SimpleNamespace(format_code_name=lambda _: None),
+    )
+    monkeypatch.setattr("IPython.get_ipython", lambda: shell)
+    magics._reloader.mark_module_reloadable(name)
+    magics._reloader.enabled, magics._reloader.check_all = True, False
+    file.write_text(BOXES.replace(old, new))
+    os.utime(file, (time.time() + 5,) * 2)
+    magics._reloader.check()
+    assert before != describe(app).compiled.vk == describe(expected).compiled.vk
 
 
 def test_costs_are_those_of_the_edited_class():
