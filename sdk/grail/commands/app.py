@@ -196,6 +196,7 @@ def together(
         ),
     ] = None,
     patience: Patience = 0,
+    fee_rate: FeeRate = None,
     fee_limit: FeeLimit = None,
     once: Once = None,
     network: Network = None,
@@ -205,7 +206,12 @@ def together(
     least = read_limits(at_least or ())
     with opened(network) as net:
         whole = net.existing(wallet).together(
-            at_least=least, slippage=slippage, fee_limit=fee_limit, once=once, patience=patience
+            at_least=least,
+            slippage=slippage,
+            fee_rate=fee_rate,
+            fee_limit=fee_limit,
+            once=once,
+            patience=patience,
         )
         add_steps(net, whole, steps)
         if preview and not _confirmed(whole.preview(), as_json=as_json):

@@ -167,6 +167,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         *,
         at_least: AtLeast | None = None,
         slippage: int | None = None,
+        fee_rate: int | None = None,
         fee_limit: int | None = None,
         once: str | None = None,
         patience: float = 0,
@@ -187,7 +188,12 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
                 t.use(pool.swap(seized.gets["GOLD"], a_to_b=True))
         """
         inner = self.inner.together(
-            at_least=at_least, slippage=slippage, fee_limit=fee_limit, once=once, patience=patience
+            at_least=at_least,
+            slippage=slippage,
+            fee_rate=fee_rate,
+            fee_limit=fee_limit,
+            once=once,
+            patience=patience,
         )
         return Together(inner, self.portal)
 

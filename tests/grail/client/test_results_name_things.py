@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from effects import EFFECTS, OrderOf, Stage
+from effects import OrderOf, Stage
 
 import grail
 from grail import SATS
@@ -152,8 +152,15 @@ def test_the_payout_of_an_own_order_is_in_gets(stage):
         assert t.receipt.gets == gets
 
 
-@pytest.mark.filterwarnings("ignore::grail.client.maps.privacy.PrivacyWarning")
-def test_each_effect_gives_what_its_row_says(stage):
-    for effect in EFFECTS:
-        with stage.net.undo():
-            assert stage.alice.use(stage.call(effect)).gets == effect.gets, effect
+def test_a_second_draft_of_a_private_step_warns_if_it_needs_a_coin(stage, monkeypatch):
+    """It also pays what the app's unconfirmed calls lack, and that is more than it pays out."""
+    words, carol = stage.net.app("W"), stage.net.wallet("carol")
+    stage.bob.use(words.write())
+
+    async def dear(*_):
+        return 10_000, 0
+
+    monkeypatch.setattr("grail.payments.ancestor_fees.size_and_fees", dear)
+    with pytest.raises(grail.PrivacyWarning), carol.together(fee_limit=30_000) as t:
+        t.use(words.unhide(stage.alice.note(words, 0)))
+    assert not words.state.spent

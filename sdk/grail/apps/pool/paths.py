@@ -20,6 +20,9 @@ from grail.protocol.charms.app import App
 MAX_POOLS = 3
 """Maximum number of pools in a path that the search finds."""
 
+SWAP_VSIZE, POOL_VSIZE = 400, 476
+"""A swap's transaction has approximately `SWAP_VSIZE` vB, plus `POOL_VSIZE` for each pool."""
+
 
 @dataclass(frozen=True)
 class Hop:
@@ -95,13 +98,22 @@ def fair_output(hops: Sequence[Hop], paid: int) -> Fraction:
 
 
 def best_path(
-    ports: Iterable[PoolPort], give: App, take: App, units: int, *, buying: bool = False
+    ports: Iterable[PoolPort],
+    give: App,
+    take: App,
+    units: int,
+    *,
+    buying: bool = False,
+    toll: int = 0,
 ) -> list[Hop] | None:
     """The path of at most `MAX_POOLS` pools that gives the most for `units`; None if there is none.
 
     With `buying`, it is the path that gives `units` for the smallest payment. Of equally good
     paths, the shortest is chosen. The time is linear in the number of pools: more input never gives
     less output, so only the best ways to each token in between are followed.
+
+    `toll` is what each pool adds to the transaction's fee, in units of `take`; with `buying`, in
+    units of `give`. It counts against the output, or towards the payment.
     """
     start, goal = (take, give) if buying else (give, take)
     leaving = defaultdict[App, list[tuple[Hop, App]]](list)
@@ -110,7 +122,7 @@ def best_path(
             leaving[here].append((Hop(port, there if buying else here), there))
 
     def rank(way: tuple[int, list[Hop]]) -> tuple[int, int]:
-        return way[0] if buying else -way[0], len(way[1])
+        return (way[0] if buying else -way[0]) + toll * len(way[1]), len(way[1])
 
     reached, found = {start: [(units, list[Hop]())]}, list[tuple[int, list[Hop]]]()
     for _ in range(MAX_POOLS):
@@ -129,6 +141,14 @@ def best_path(
         return None
     path = min(found, key=rank)[1]
     return path[::-1] if buying else path
+
+
+def worth(ports: Iterable[PoolPort], give: App, take: App, units: int) -> int:
+    """The units of `take` that `units` of `give` buy on the best path; 0 if there is none."""
+    if give == take:
+        return units
+    hops = best_path(ports, give, take, units)
+    return quote_path(hops, units)[-1].taken if hops else 0
 
 
 def _across(hop: Hop, units: int, *, buying: bool) -> int:

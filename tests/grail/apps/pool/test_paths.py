@@ -81,6 +81,18 @@ def test_no_payment_on_any_path_buys_an_amount_for_less(pools, give, take, wante
     assert not hops or quote_path(hops, best[0])[-1].taken >= wanted
 
 
+@settings(max_examples=100, derandomize=True)
+@given(pools, token, token, units, units)
+def test_no_path_is_better_after_the_fee_than_the_one_found(pools, give, take, size, toll):
+    paths, ends = [*all_paths(pools, give, take)], (ports_of(pools), TOKENS[give], TOKENS[take])
+    left = [got - toll * len(path) for path in paths if (got := output(path, size))]
+    hops = best_path(*ends, size, toll=toll)
+    assert max(left, default=None) == (hops and quote_path(hops, size)[-1].taken - toll * len(hops))
+    costs = [paid + toll * len(path) for path in paths if (paid := cheapest(path, size))]
+    hops = best_path(*ends, size, buying=True, toll=toll)
+    assert min(costs, default=None) == (hops and cost_of(hops, size) + toll * len(hops))
+
+
 def test_a_round_trip_keeps_the_best_first_pool_for_its_way_back_if_that_is_better():
     deep, shallow = ((0, 1), 10**6, 2 * 10**6, 30), ((0, 1), 100, 5_000, 30)
     pools = [shallow, deep]
