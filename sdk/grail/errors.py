@@ -107,6 +107,16 @@ class Indefinite(NotCanonical):
     """A CBOR string, array or map does not begin with its length."""
 
 
+class TooManyTokens(InvalidInput):
+    """The coins that a call needs hold more other tokens than a transaction has room for.
+
+    `coins` are the outpoints of these coins, and `tokens` the tokens that the call needs from them.
+    """
+
+    coins: tuple[Any, ...] = ()
+    tokens: tuple[Any, ...] = ()
+
+
 class InsufficientFunds(InvalidInput):
     """The wallet has too few units of a token, or too few sats on coins that hold only sats."""
 

@@ -211,5 +211,6 @@ def local(
     connection = LocalConnection(network, history, funds)
     if automine:
         network.line.automine = connection.session.faucet().script
+        connection.session.automine = True
     notebook.started(connection)
     return connection

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from grail.draft.assembled import Assembled
-from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse
+from grail.draft.draft import INPUT_VSIZE, Draft, Payment, Purse, fits_a_spell
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
 from grail.payments import coin_selection
@@ -22,10 +22,32 @@ from grail.wallet.shortlist import Shortlist
 
 WHAT = "merge"
 
+MOST_MIXTURES = 32
+"""Maximum number of different sets of charms in one transaction. Each set gets an output."""
+
+
+def _batches(coins: Sequence[Coin]) -> Iterator[list[Coin]]:
+    """Cut a list of coins into parts that each fit into one transaction."""
+    batch, mixtures = list[Coin](), set[frozenset[App]]()
+    for coin in coins:
+        charms = frozenset(coin.charms)
+        fits = charms in mixtures or (
+            len(mixtures) < MOST_MIXTURES and fits_a_spell(charms.union(*mixtures))
+        )
+        if batch and (len(batch) == MOST_COINS or not fits):
+            yield batch
+            batch, mixtures = [], set()
+        batch.append(coin)
+        mixtures.add(charms)
+    if batch:
+        yield batch
+
 
 @dataclass(frozen=True)
 class Merging:
     """Merges a wallet's coins that hold `token`. Without `token`, it merges coins of sats only.
+
+    The token ends in a coin of its own: other charms of its coins go to other outputs.
 
     `fee_limit` is the maximum fee of each transaction. `once` is the user's idempotency key: a
     second call with the same key does not merge again.
@@ -57,10 +79,9 @@ class Merging:
         coins, for_fees = self._worth_merging(purse), Shortlist()
         if self.token is not None:
             for_fees.fill(purse.coins)
-        for start in range(0, len(coins), MOST_COINS):
-            batch = coins[start : start + MOST_COINS]
-            if len(batch) == 1 and not batch[0].old:
-                break
+        for batch in _batches(coins):
+            if len(batch) == 1 and not batch[0].old and len(batch[0].charms) <= 1:
+                continue
             try:
                 self._check(batch, purse)
             except InvalidInput:  # largest coins come first, so later batches would fail too
@@ -100,8 +121,9 @@ class Merging:
         token = self.token
         if token is None:
             return [coin for coin in plain(free) if coin.sats > INPUT_VSIZE * purse.rate]
+        free += [coin for coin in purse.coins if coin.height is None and len(coin.charms) > 1]
         held = [coin for coin in free if coin.units(token)]
-        return sorted(held, key=lambda coin: (-coin.units(token), coin.outpoint))
+        return sorted(held, key=lambda coin: (len(coin.charms), -coin.units(token), coin.outpoint))
 
     def _check(self, batch: Sequence[Coin], purse: Purse) -> None:
         """Raise `InvalidInput` if the fee would be too high for the merged sats.
@@ -117,7 +139,7 @@ class Merging:
         draft = Draft(self.wallet.session.context())
         draft.spend(*batch)
         if self.token is not None:
-            draft.keep_rest(purse.keep_at, CARRIER)
+            draft.keep_apart(purse.keep_at, needed=[self.token])
         else:
             draft.change = Payment(purse.keep_at, sum(coin.sats for coin in batch))
         return draft

@@ -151,8 +151,7 @@ def draft_escrow(
     output = terms.output(context, contract, context.roster)
     draft.pay(output.script_pubkey, CARRIER + holding.get(SATS, 0), units)
     draft.pay(terms.note(), 0)
-    draft.keep_rest(purse.keep_at, CARRIER)
-    draft.fund(purse)
+    draft.finish(purse)
     return draft.assemble()
 
 
@@ -209,8 +208,7 @@ def draft_take_back(
         witness = sizes.recovery_witness(leaf)
         draft.spends.append(Spend(coin, witness, sequence=terms.delay, recovery=leaf))
         if coin.charms:
-            draft.keep_rest(purse.keep_at, CARRIER)
-            draft.fund(purse)
+            draft.finish(purse)
         else:
             draft.pay(purse.keep_at, coin.sats - fee)
         return draft.assemble()

@@ -31,14 +31,16 @@ async def built(
     This at most doubles the fee, unless the user set a higher limit. Operators allow at most `last`
     unconfirmed ancestors. A transaction with exactly that many must pay as much as all of them
     together, so that miners take the whole chain sooner. To have fewer ancestors, the transaction
-    leaves out the user's unconfirmed coins if the confirmed ones are enough.
+    leaves out the user's unconfirmed coins if the confirmed ones are enough, and hold no further
+    tokens.
     """
     made = build(purse)
     if own_ancestors(ledger, made):
         confirmed = [coin for coin in purse.coins if coin.height is not None]
         with contextlib.suppress(InsufficientFunds, InvalidInput):
-            made = build(replace(purse, coins=confirmed))
-            purse = replace(purse, coins=confirmed)
+            other = build(replace(purse, coins=confirmed))
+            if _apps(other) <= _apps(made):
+                made, purse = other, replace(purse, coins=confirmed)
     if all(spend.guarded is None or spend.coin.height is not None for spend in made.spends):
         return made
     above = ledger.unconfirmed_ancestors(made.tx)
@@ -51,6 +53,10 @@ async def built(
             if fee_limit.allows(both.fee, both.vsize):
                 return both
     return made
+
+
+def _apps(made: Assembled) -> int:
+    return 0 if made.spell is None else len(made.spell.apps)
 
 
 def own_ancestors(ledger: Ledger, made: Assembled) -> int:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
-from grail.draft.draft import CARRIER, Draft
+from grail.draft.draft import Draft
 from grail.errors import CoinsTaken, NodeError, QuorumNotReached, Refused, Superseded
 from grail.payments import ancestor_fees, coin_selection, hints, signing, steps
 from grail.payments.operation import Coins, key_of, under_key
@@ -222,7 +222,7 @@ async def cancel_all(
         purse = session.at_rate(purse, fee_rate, cancel=True)
         draft = Draft(session.context())
         draft.spend(*coins)
-        draft.keep_rest(script, CARRIER)
+        draft.keep_apart(script)
         draft.fund(replace(purse, coins=[*coins, *(c for c in purse.coins if c not in coins)]))
         built = draft.assemble()
         receipts.append(

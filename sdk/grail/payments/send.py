@@ -28,8 +28,9 @@ from grail.errors import (
     NodeError,
     QuorumNotReached,
     Refused,
+    TooManyTokens,
 )
-from grail.payments import ancestor_fees, coin_selection, hints, recovery, steps
+from grail.payments import ancestor_fees, coin_selection, hints, recovery, splitting, steps
 from grail.payments.operation import Coins, Operation, intent_of, key_of
 from grail.payments.outbox import key_hash
 from grail.payments.receipt import Receipt
@@ -160,9 +161,40 @@ async def send(
         call = _Call(
             session, account, wallet.shortlist, operation, intent, step, wallet.shown, fee_rate
         )
-        if operation.app is None:
-            return await _rebuilding_if_overtaken(call)
-        return await _in_turn(call, [operation.app, *operation.other_apps], patience)
+        deadline = anyio.current_time() + patience
+        try:
+            return await _carry_out(call, patience)
+        except TooManyTokens as exc:
+            # Operators accept the new coins only after a block.
+            needs_block = Coins.UNCONFIRMED not in operation.coins
+            if needs_block and not (patience or session.automine):
+                raise
+            other = partial(send, wallet, fee_rate=fee_rate)
+            splits = await splitting.set_apart(session, exc, operation.fee_limit, other)
+        await _confirmed(call, splits if needs_block else (), deadline)
+        return await _carry_out(call, max(0, deadline - anyio.current_time()))
+
+
+async def _carry_out(call: _Call, patience: float) -> Receipt:
+    if (app := call.operation.app) is None:
+        return await _rebuilding_if_overtaken(call)
+    return await _in_turn(call, [app, *call.operation.other_apps], patience)
+
+
+async def _confirmed(call: _Call, receipts: Sequence[Receipt], deadline: float) -> None:
+    """Refresh until blocks have these transactions. Raises `ChainFull` at the deadline."""
+    session = call.session
+    await session.refresh()
+    for receipt in receipts:
+        while not session.ledger.confirmations(receipt.txid):
+            call.step("wait for a block")
+            if not await _next_block(session, session.ledger.height, deadline):
+                raise ChainFull(
+                    f"{call.operation.name} not done: its tokens got coins of their own in "
+                    f"{receipt.txid}, and no block has that yet",
+                    hint=hints.ROOM_HINT,
+                )
+            await session.refresh()
 
 
 async def _in_turn(call: _Call, apps: Sequence[Contract], patience: float) -> Receipt:

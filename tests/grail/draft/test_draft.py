@@ -133,9 +133,10 @@ def test_transfer_keeps_the_rest_and_is_correct() -> None:
     coins = [coin(1, 1_000, {TOKENS[0]: 100, TOKENS[1]: 7}), coin(2, 50_000)]
     built = draft_transfer(CONTEXT, Purse(coins, ALICE.script, 2), TOKENS[0], 40, to=BOB.script)
     checked = built.check()
-    assert [dict(charms) for charms in checked.charms[:2]] == [
+    assert [dict(charms) for charms in checked.charms[:3]] == [
         {TOKENS[0]: 40},
-        {TOKENS[0]: 60, TOKENS[1]: 7},
+        {TOKENS[1]: 7},
+        {TOKENS[0]: 60},
     ]
     assert not checked.quorum_inputs
     signed = built.signed_by(ALICE)

@@ -30,8 +30,7 @@ def draft_transfer(
     draft = Draft(context)
     draft.spend_units(purse, app, amount)
     draft.pay(to, CARRIER, {app: amount})
-    draft.keep_rest(purse.keep_at, CARRIER)
-    draft.fund(purse)
+    draft.finish(purse)
     return draft.assemble()
 
 

@@ -67,6 +67,7 @@ def draft_peg_out(
     token = context.zkbtc.token
     chosen = Draft(context)
     chosen.spend_units(purse, token, burn)
+    chosen.check_room({token})
     mine = [spent.coin for spent in chosen.spends]
     taken = select_vault(vault, burn)
     left = sum(coin.sats for coin in taken) - burn

@@ -24,7 +24,7 @@ from grail.zk.location import centered
 
 ASSUMED = (
     "vbytes are an upper bound, if the sender pays from one coin of sats and one\n"
-    "coin of each token, and these coins hold no other tokens"
+    "coin of each token that he pays, and these coins hold no other tokens"
 )
 
 TAPROOT = bytes(34)
@@ -75,8 +75,7 @@ class Sizer:
         pays = tuple(range(len(outs), len(outs) + len(call.paid)))
         outs += [self._units((r, n.element) for r, n in units.items()) for _, units in call.paid]
         flows = {ref: self._flow(call, ref) for ref in self._tokens}
-        if rest := self._units(flows.items()):
-            outs.append(rest)
+        outs += [{token: units} for token, units in self._units(flows.items()).items()]
         # The sender needs a coin of a token unless each term of what he gets is positive.
         owed = sum(any(centered(by) < 0 for by in flow.terms.values()) for flow in flows.values())
         sender = guarded + len(rows)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 
 import pytest
+from mixed_coins import put_in_one_coin
 from map_apps import Airdrop, Ledger, PrivatePool
 
 import grail
@@ -92,11 +93,11 @@ def test_a_pool_with_shares(world):
 
 
 def test_a_further_token_in_the_senders_coin_adds_under_90_vbytes(world):
-    _, alice, _ = world
+    net, alice, _ = world
     app = alice.deploy(Shelf(token="A"))
     alone = alice.use(app.put(700))
-    alice.deploy(Pool(asset_a="A", asset_b="B", fee=30, a=10**9, b=10**9))  # joins B and shares
-    assert 0 < alice.use(app.put(700)).vsize - alone.vsize < 2 * 90
+    put_in_one_coin(net, alice)
+    assert 0 < alice.use(app.put(700)).vsize - alone.vsize - 43 < 90  # B also gets an output
 
 
 def test_a_write_to_a_map_costs_its_own_line():
@@ -111,7 +112,8 @@ def test_a_write_to_a_map_costs_its_own_line():
 @pytest.mark.nightly
 def test_given_maps_and_private_calls(world):
     net, alice, bob = world
-    drop, first = deployed(net, alice, Airdrop(token="A", winners={bob: 100}, stock=1_000))
+    airdrop = Airdrop(token="A", giver=alice, winners={bob: 100}, stock=1_000, blocks=100)
+    drop, first = deployed(net, alice, airdrop)
     compare(Airdrop, [first, ("claim", bob.use(drop.claim()))])
     pool = alice.deploy(PrivatePool)
     note = alice.note(pool, 0)
