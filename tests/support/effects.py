@@ -176,13 +176,17 @@ class OrderOf:
 
 @dataclass(frozen=True)
 class Effect:
-    """A call by alice, and what she gets by it. `to` is a wallet's name, `box` a serial number."""
+    """A call by alice, and what she gets by it. `to` is a wallet's name, `box` a serial number.
+
+    `closes` is 1 or -1 if she also gets or pays the 1,000 sats of a coin, which `gets` leaves out.
+    """
 
     name: str
     app: str
     action: str
     arguments: dict[str, object] = field(default_factory=dict)
     gets: dict[str, int] = field(default_factory=dict)
+    closes: int = 0
 
     def __str__(self):
         return self.name
@@ -198,15 +202,15 @@ EFFECTS = [
     Effect("pay_in token", "M", "token_in", {"n": 70}, {"GOLD": -70}),
     Effect("pay_in all units", "M", "token_in", {"n": 940}, {"GOLD": -940}),
     Effect("pay_out token", "M", "token_out", {}, {"GOLD": 70}),
-    Effect("token to=bob", "M", "token_to", {"to": "bob"}),
+    Effect("token to=bob", "M", "token_to", {"to": "bob"}, closes=-1),
     Effect("token to=sender", "M", "token_to", {"to": "alice"}, {"GOLD": 70}),
     Effect("all units and sats", "M", "sell", {}, {"GOLD": -940, "M": 40, "sats": -1_000}),
     Effect("mint", "M", "mint", {}, {"M": 40}),
-    Effect("mint to=bob", "M", "mint_to", {"to": "bob"}),
+    Effect("mint to=bob", "M", "mint_to", {"to": "bob"}, closes=-1),
     Effect("burn", "M", "burn", {}, {"M": -40}),
-    Effect("open", "M", "open", {"sats": 0}, {"GOLD": -30}),
+    Effect("open", "M", "open", {"sats": 0}, {"GOLD": -30}, closes=-1),
     Effect("open with sats", "M", "open", {"sats": 5_000}, {"GOLD": -30, "sats": -6_000}),
-    Effect("close", "M", "close", {"box": 1}, {"GOLD": 30}),
+    Effect("close", "M", "close", {"box": 1}, {"GOLD": 30}, closes=1),
     Effect("close with sats", "M", "close", {"box": 2}, {"GOLD": 30, "sats": 6_000}),
     Effect("give", "M", "give", {"box": 1, "to": "bob"}),
     Effect("height", "M", "look"),
