@@ -26,6 +26,7 @@ NO_NEWS = re.compile(
     r"[0-9a-f]{8,}|bcrt1[0-9a-z]+|py-\d+-\w+"  # ids, addresses, networks without a name
     r"|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d"
     r"|(?<![\d,.])[\d,.]+ (ms|s|min|MB)\b"  # times and memory
+    r"| *\d+%\|.*"  # progress bars
     r"|(?<= ) +|-{3,}"  # the widths of columns
     r'|<([bi]) title="[^"]* (signed|did not sign)">[^<]*</[bi]>'  # which were the first to sign
 )
@@ -80,6 +81,8 @@ def tidy(book: nbformat.NotebookNode) -> None:
             cell.execution_count = count
             cell.outputs = [each for each in cell.outputs if each.get("data", True)]
             for output in cell.outputs:
+                if output.get("name") == "stderr":  # of a progress bar, only its last state
+                    output.text = re.sub(r"[^\n]*\r(?!\n)", "", output.text)
                 if "execution_count" in output:
                     output.execution_count = count
 

@@ -160,26 +160,27 @@ def test_lending(shown: Callable[[str], Run]) -> None:
     assert "12 of 16 operators" in text
 
 
-def amm_with(traders: int, folder: Path) -> Run:
-    """Run the AMM's notebook, and check what it shows with any number of traders."""
+def amm_with(trades: int, folder: Path) -> Run:
+    """Run the AMM's notebook, and check what it shows with any number of trades."""
     path = folder / AMM.name
-    path.write_text(AMM.read_text().replace("TRADERS = 200", f"TRADERS = {traders}"))
+    path.write_text(AMM.read_text().replace("TRADES = 100_000", f"TRADES = {trades:_}"))
     run = asyncio.run(Run.of(path, folder))
     text = run.outputs["text/plain"]
     assert not run.errors
     assert not [secret for secret in run.secrets if secret in json.dumps(run.book)]
-    assert re.search(r"Zoe began without tokens, and has [1-9]", text)
+    assert re.search(r"Zoe began without tokens, and has \d", text)
     assert re.search(r"Surge: fees 0?[.\d]*[1-9]\d* %, loss -", text)
-    assert "100,000 GOLD bought 195,882 USD" in text
+    assert "Surge earns most with a base fee of" in text
+    assert "the network agrees with the simulation on 20 calls" in text
     assert "image/png" in run.outputs
     return run
 
 
 @pytest.mark.docs
-def test_your_own_amm_with_a_few_traders(tmp_path: Path) -> None:
-    amm_with(10, tmp_path)
+def test_your_own_amm_with_a_few_trades(tmp_path: Path) -> None:
+    amm_with(600, tmp_path)
 
 
 @pytest.mark.nightly
 def test_your_own_amm_holds_what_it_shows_now(tmp_path: Path) -> None:
-    assert_holds(AMM, amm_with(200, tmp_path))
+    assert_holds(AMM, amm_with(100_000, tmp_path))

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from typing import cast
 
 from grail.apps.shipped import shipped
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection
 from grail.payments.session import Session
+from grail.simulation.lacking import lacks
+from grail.simulation.network import simulate
 from grail.storage.private_files import read_private
 from grail.storage.store import FAUCET, MemoryStore
 from grail_devnet.connection import DevnetConnection
@@ -119,7 +122,28 @@ class OnDevnet:
             self._devnet.close()
 
 
-NetworkForTests = OnLocal | OnDevnet
+class OnSimulation:
+    """A new simulation for each test. As on the other networks, only `mine` makes a block."""
+
+    @property
+    def operators(self) -> Faults:
+        """Raises `NotOnThisNetwork`, so that the test is skipped."""
+        lacks("the fixture `operators`", hint="pytest --grail-network=quick")
+
+    @contextlib.contextmanager
+    def fresh(self) -> Iterator[Connection]:
+        """Yield a new simulation."""
+        yield cast(Connection, simulate(automine=False))
+
+    def logs(self) -> str:
+        """Return nothing: there are no operators."""
+        return ""
+
+    def close(self) -> None:
+        """Do nothing."""
+
+
+NetworkForTests = OnLocal | OnDevnet | OnSimulation
 """A network for a series of tests. `fresh()` yields a connection for each test."""
 
 

@@ -8,6 +8,7 @@
 
     local        in this process, and reset in milliseconds after each test (the default)
     quick        like local, with a single operator and without real proofs
+    simulate     no chain and no circuits: apps run as plain Python, as in `grail.simulate()`
     devnet       real processes and a real Bitcoin node
     containers   like devnet, in containers
 
@@ -50,27 +51,35 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     pytest_coverage.add_options(parser.getgroup("grail"))
     parser.getgroup("grail").addoption(
         "--grail-network",
-        choices=("local", "quick", "devnet", "containers"),
+        choices=("local", "quick", "simulate", "devnet", "containers"),
         default="local",
         help="where tests with `net` run: in this process (local, the default), the same with one "
-        "operator and no real proofs (quick), on real processes (devnet), or in containers",
+        "operator and no real proofs (quick), as plain Python (simulate), on real processes "
+        "(devnet), or in containers",
     )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Measure the coverage of apps, if an option asks for it."""
     if pytest_coverage.is_wanted(config):
+        if config.getoption("--grail-network") == "simulate":
+            raise pytest.UsageError(
+                "--grail-coverage counts the paths of circuits, and a simulation has none: "
+                "use --grail-network=quick"
+            )
         config.pluginmanager.register(pytest_coverage.CoveragePlugin(config))
 
 
 @contextmanager
 def _chosen(config: pytest.Config, fixture: str) -> Iterator[NetworkForTests]:
-    from grail_devnet.networks_for_tests import OnDevnet, OnLocal
+    from grail_devnet.networks_for_tests import OnDevnet, OnLocal, OnSimulation
 
     chosen = config.getoption("--grail-network")
     network: NetworkForTests
     if chosen in ("devnet", "containers"):
         network = OnDevnet(containers=chosen == "containers")
+    elif chosen == "simulate":
+        network = OnSimulation()
     else:
         network = OnLocal(chosen == "quick")
     config.stash.setdefault(NETWORKS, {})[fixture] = network
@@ -119,7 +128,7 @@ def pytest_runtest_makereport(
         report.outcome = "skipped"
         report.longrepr = (str(item.path), (item.location[1] or 0) + 1, f"Skipped: {reason}")
     if report.failed and call.when == "call" and not _before_asking(call):
-        report.sections += [("operators' logs", _logs(network)) for network in used]
+        report.sections += [("operators' logs", logs) for logs in map(_logs, used) if logs]
     return report
 
 

@@ -176,3 +176,19 @@ def test_pytest_says_when_no_test_used_the_chosen_network(pytester) -> None:
     pytester.makepyfile("def test_it(): pass")
     pytester.runpytest_inprocess(*QUICK).stdout.fnmatch_lines(["*quick had no effect*"])
     pytester.runpytest_inprocess(*QUICK[:-1]).stdout.no_fnmatch_line("*had no effect*")
+
+
+def test_the_fixture_is_a_simulation(pytester):
+    pytester.makepyfile("""
+        def test_pays(net):
+            net.wallet("alice").pay(5_000, net.wallet("bob"))
+            assert net.wallet("alice").balance().sats == 99_995_000
+
+        def test_fee(net):
+            assert net.wallet("alice").pay(5_000, "alice").fee
+
+        def test_operators(operators):
+            pass
+    """)
+    pytester.runpytest("--grail-network=simulate").assert_outcomes(passed=1, skipped=2)
+    assert pytester.runpytest("--grail-network=simulate", "--grail-coverage").ret == 4
