@@ -1,0 +1,39 @@
+# `make test` on Debian 12, as .ci/run calls it.
+name: test
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: rust:1-bookworm
+      options: --privileged  # the enclaves' sandbox makes namespaces
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: cache the crate, the Bitcoin node and keys
+        uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/grail-pro
+            /usr/local/cargo/registry
+            sdk/native/target
+          key: test-${{ hashFiles('uv.lock', '**/Cargo.lock') }}
+          restore-keys: test-
+      - name: install what make test begins with
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update
+          apt-get install -y --no-install-recommends python3 make
+          rustup component add clippy rustfmt
+      # Published vectors lie beside the repository. Without CI, the tests that lack them skip.
+      - run: env -u CI make test
