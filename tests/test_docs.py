@@ -7,6 +7,7 @@ import re
 import tomllib
 import traceback
 from pathlib import Path
+from runpy import run_path
 
 import command_line
 
@@ -121,3 +122,8 @@ def test_changelog_gives_each_version_twenty_lines_at_most() -> None:
         assert len(lines) <= 20, version
         assert max(map(len, lines)) <= 140, version
         assert "**To upgrade**" in lines or version == "0.1.0"
+
+
+def test_diagrams_are_what_their_script_draws() -> None:
+    drawn = run_path(str(DOCS / "diagrams.py"))["DIAGRAMS"]
+    assert drawn == {path.name: path.read_text() for path in (DOCS / "static").glob("*.svg")}
