@@ -375,12 +375,8 @@ class Devnet(Renderable):
 
         Raises `InvalidInput` for an address of another chain, or an amount below the dust limit.
         """
-        return self._portal.call(
-            self._faucet().pay,
-            [(address, whole(sats))],
-            confirm=confirm,
-            fee_rate=limit(fee_rate, "sat/vB"),
-        )
+        payments, rate = [(address, whole(sats))], limit(fee_rate, "sat/vB")
+        return self._portal.call(self._faucet().pay, payments, confirm=confirm, fee_rate=rate)
 
     def mine(self, blocks: int = 1) -> list[BlockHash]:
         """Mine blocks. Raises `InvalidInput`."""

@@ -291,4 +291,4 @@ def test_each_verb_that_pays_takes_a_fee_rate() -> None:
 
     options = {v.name: {p.name for p in v.params} for v in verbs(typer.main.get_command(build()))}
     lacking = {name for name, has in options.items() if "once" in has and "fee_rate" not in has}
-    assert lacking == {"raise-fee", "together"}
+    assert lacking == {"raise-fee"}  # its rate is an argument

@@ -12,7 +12,30 @@ from grail.apps.batch.rules import Exchange
 from grail.errors import InvalidInput
 from grail.payments.ancestor_fees import size_and_fees
 
-pytestmark = pytest.mark.operators(1)
+
+@pytest.fixture(scope="module")
+def started():
+    with grail.local(1, 1, proofs=False) as net:
+        alice, _ = net.wallet("alice"), net.wallet("bob")
+        alice.issue(10**7, "TOK")
+        net.faucet(alice, 500_000)  # a second coin, to merge
+        yield net
+
+
+@pytest.fixture
+def net(started):
+    with started.undo():
+        yield started
+
+
+@pytest.fixture
+def alice(net):
+    return net.wallet("alice")
+
+
+@pytest.fixture
+def bob(net):
+    return net.wallet("bob")
 
 
 def rate_of(net, txid):
@@ -37,6 +60,7 @@ def test_each_call_pays_its_fee_rate(net, alice, bob):
         "swap": lambda **o: alice.swap("P", "NEW", 1_000, **o),
         "add_liquidity": lambda **o: alice.add_liquidity("P", 1_000, 1_000, **o),
         "remove_liquidity": lambda **o: alice.remove_liquidity("P", 500, **o),
+        "a path": lambda **o: alice.swap("P", "NEW", buy=1_000, **o),
         "merge": lambda **o: alice.merge(**o)[0],
         "deploy": lambda **o: (alice.deploy(market, name="X", **o), net.receipts[-1])[1],
         "use": lambda **o: alice.use(net.app("X").swap, 1_000, True, **o),
