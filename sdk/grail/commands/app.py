@@ -10,7 +10,7 @@ import typer
 
 from grail.commands.app_arguments import read, value
 from grail.commands.class_file import loaded, prints_apart
-from grail.commands.map_arguments import entries, read_with_notes
+from grail.commands.map_arguments import read_with_notes, with_files
 from grail.commands.shared_options import (
     FeeRate,
     Network,
@@ -95,9 +95,7 @@ def deploy(
         values, named = read(describe(found).method(DEPLOY), given or ())
         if values:
             raise InvalidInput(f"got {values[0]!r:.60}, expected NAME=VALUE for each parameter")
-        for shape in describe(found).maps:
-            if shape.name in named:
-                named[shape.name] = entries(shape, str(named[shape.name]))
+        named = with_files(describe(found), named)
         if fee_rate and "fee_rate" in describe(found).method(DEPLOY).parameters.keys() - named:
             raise InvalidInput(
                 "the app's parameter fee_rate is missing: --fee-rate is for the miners",

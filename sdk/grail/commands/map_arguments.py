@@ -44,7 +44,7 @@ def read_with_notes(
     return [*map(noted, names, values)], {key: noted(key, each) for key, each in keywords.items()}
 
 
-def entries(shape: MapShape, text: str) -> Path:
+def _file(shape: MapShape, text: str) -> Path:
     """The file that `@FILE` names for a map or a set. Raises `InvalidInput` for another text."""
     if not text.startswith("@"):
         raise InvalidInput(f"{shape.name}: expected @FILE, with entries as JSON or CSV")
@@ -58,7 +58,7 @@ def with_files(description: Description, named: Mapping[str, object]) -> dict[st
     found = dict(named)
     for shape in description.maps:
         if shape.name in named:
-            found[shape.name] = entries(shape, str(named[shape.name]))
+            found[shape.name] = _file(shape, str(named[shape.name]))
     for name in given_lists(description).keys() & named.keys():
         text = str(named[name])
         if text.startswith("@") and ("," not in text or _path(text).exists()):  # not @ann,@ben

@@ -37,17 +37,18 @@ def test_three_apps_work_from_a_second_state_folder(running, tmp_path):
 def test_the_shell_deploys_uses_and_shows_maps_and_notes(running, tmp_path):
     ann, _ = map(running.wallet, ("ann", "ben"))
     ann.issue(1_000, "TIN")
+    far = grail.Account.generate("far", running.session.network.chain).address
     running.mine()
-    (tmp_path / "winners.csv").write_text("who,units\nben,70\n")
+    (tmp_path / "winners.csv").write_text(f"who,units\nben,70\n{far},1\n")
     winners, by_ann = f"winners=@{tmp_path / 'winners.csv'}", ("--wallet", "ann")
     drop = ("map_apps:Airdrop", "token=TIN", "giver=ann", "stock=70", winners, "--name", "DROP")
-    told("app", "deploy", *drop, *by_ann)
+    assert "winners: 2 entries, 71 in all" in shell("app", "deploy", *drop, *by_ann).stderr
     told("app", "deploy", "map_apps:PrivatePool", "--name", "MIX", *by_ann)
     running.mine()
     assert told("app", "use", "DROP", "claim", "--wallet", "ben")["wrote"] == {"claimed[ben]": True}
     state = told("app", "show", "DROP")["state"]
-    assert (state["winners"], state["claimed"]) == ({"ben": 70}, ["ben"])
-    assert "winners: 1 entry" in shell("app", "show", "DROP").stdout
+    assert (state["winners"], state["claimed"]) == ({"ben": 70, far: 1}, ["ben"])
+    assert "winners: 2 entries" in shell("app", "show", "DROP").stdout
     told("app", "use", "MIX", "deposit", "ann:0", *by_ann)
     paid = told("app", "use", "MIX", "withdraw", "note=ann:0", "--wallet", "ben")
     assert paid["gets"] == {"sats": SIZE}
