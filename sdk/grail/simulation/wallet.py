@@ -11,7 +11,7 @@ from typing import Any
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
 from grail.client.holdings import Holdings
-from grail.client.maps.first_entries import _read, given_maps
+from grail.client.maps.first_entries import read_lists, read_maps, report
 from grail.client.name_clashes import warn_of_hidden_names
 from grail.client.together.block import AtLeast, limits_of
 from grail.connection.blocking_wallet import Wallet
@@ -221,23 +221,22 @@ class SimulatedWallet(Renderable, Owned):
             lacks("deploy(keys=..)")
         name, outline, plain = options.get("name"), deployed.outline, deployed.plain
         warn_of_hidden_names(outline)
+        read = SimulatedReader(world, deployed).part
+        lists = read_lists(outline, given, read)
+        given |= {each.shape.name: [item.cells[0] for item in each.entries] for each in lists}
         arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), given)
 
         def pay() -> Deployed:
-            first = {
-                s.name: dict(
-                    replace(
-                        s, first=_read(s, given[s.name], SimulatedReader(world, deployed).part)
-                    ).first_entries()
-                )
-                for s in given_maps(outline)
-            }
+            entries = read_maps(outline, given, read)
+            first = {each.shape.name: dict(each.pairs()) for each in entries}
             token = self._new_token(deployed.contract.token, name, name or outline.name)
             pool = plain.first_pool(fields, world.height)
             tokens = (token.fe, *(pool.fields[at] for at in plain.token_fields), SATS_NUMBER)
             maps = [Stored(first.get(each.name, ())) for each in plain.maps]
             state = AppState(deployed, tokens, pool, maps)
             plan = Plan(world, state, DEPLOY, arguments, self.number)
+            pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < -CARRIER
+            report([*lists, *entries], lambda _: None, pays_in=pays_in)
             effects = [plan.effect(), (world.apps.__setitem__, (deployed.key, state))]
             step = (DEPLOY, deployed.key, name, pool.fields, first)
             commit(world, step, plan.balances(), [*effects, (self._enter, (token, name))])

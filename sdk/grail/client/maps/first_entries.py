@@ -7,7 +7,7 @@ operators' hosts serve. The pool has only their root.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from os import PathLike
@@ -28,6 +28,9 @@ from grail.draft.draft import CARRIER
 from grail.errors import TooLarge
 from grail.payments.session import Session
 
+ScriptOf = Callable[[int], bytes | None]
+"""Returns the script of an owner, if it is known."""
+
 _KEYS = {ScriptType.P2TR, ScriptType.P2WPKH}
 """The outputs whose owners can be `tx.sender`."""
 
@@ -47,10 +50,6 @@ def read_maps(
     return [read_entries(each, parameters[each.name], read) for each in given_maps(description)]
 
 
-def _read(shape: MapShape, given: object, read: Read) -> bytes:
-    return pack_entries(read_entries(shape, given, read).pairs())
-
-
 def read_lists(
     description: Description, parameters: Mapping[str, object], read: Read
 ) -> list[Entries]:
@@ -65,28 +64,34 @@ def read_lists(
     return found
 
 
-def report(session: Session, description: Description, found: Sequence[Entries]) -> None:
+def takes_money(description: Description) -> bool:
+    """Return whether an app's deploy can pay tokens or sats into its pool."""
+    ways = [way for way in description.method(DEPLOY).ways if isinstance(way, ExecutionPath)]
+    return any(
+        any(terms for _, terms in pool.units) or dict(pool.sats) not in ({}, {0: CARRIER})
+        for pool in (way.coins[0] for way in ways)
+    )
+
+
+def report(found: Sequence[Entries], script_of: ScriptOf, *, pays_in: bool) -> None:
     """Tell the deployer what was read, and warn of what may be a mistake.
 
-    Raises `InvalidInput` if the deploy would pay into an app with an empty map.
+    Raises `InvalidInput` if the deploy `pays_in`, and a map is empty.
     """
-    ways = [way for way in description.method(DEPLOY).ways if isinstance(way, ExecutionPath)]
-    held = [(*(terms for _, terms in way.coins[0].units), way.coins[0].sats) for way in ways]
-    pays_in = any(any(units) or dict(sats) not in ({}, {0: CARRIER}) for *units, sats in held)
     for each in found:
-        doubts = [*each.doubts, *each.if_empty(pays_in=pays_in), *_never_senders(session, each)]
+        doubts = [*each.doubts, *each.if_empty(pays_in=pays_in), *_never_senders(each, script_of)]
         say(each.summary())
         for doubt in doubts:
             warn(AppWarning(f"{each.shape.name}: {doubt}"))
 
 
-def _never_senders(session: Session, found: Entries) -> Iterator[str]:
+def _never_senders(found: Entries, script_of: ScriptOf) -> Iterator[str]:
     owners = [at for at, column in enumerate(found.shape.keys) if column.means == "Owner"]
     places = [
         entry.place
         for entry in found.entries
         for at in owners
-        if (script := session.ledger.owner_script(entry.key[at])) and classify(script) not in _KEYS
+        if (script := script_of(entry.key[at])) and classify(script) not in _KEYS
     ]
     if places:
         others = f" and {len(places) - 1:,} more" * (len(places) > 1)

@@ -69,6 +69,17 @@ def test_no_money_goes_into_an_app_with_an_empty_map(world):
         world.alice.deploy(Funded, amounts={"bob": 1}, barred=[], stock=5_000)
 
 
+def test_a_simulation_reads_the_same_lists(tmp_path, capsys):
+    sim = grail.simulate()
+    alice, _ = sim.wallet("alice"), sim.wallet("bob")
+    (tmp_path / "a.csv").write_text("who,units\nbob,100\n")
+    assert dict(alice.deploy(Grants, amounts=tmp_path / "a.csv").state.amounts) == {"bob": 100}
+    assert "amounts: 1 entry, 100 in all" in capsys.readouterr().err
+    assert len(alice.deploy(Grants, amounts={}).state.amounts) == 0
+    with pytest.raises(InvalidInput, match="amounts"):
+        alice.deploy(Funded, amounts={}, barred=["bob"], stock=5_000)
+
+
 def test_an_address_that_can_never_send_gets_a_warning_before_anything_is_paid(world):
     script = to_address(b"\x00\x20" + bytes(range(32)), "bcrt")
     before = world.alice.balance()
