@@ -46,7 +46,7 @@ from grail_devnet.local.operators import (
     Operators,
 )
 from grail_devnet.local.rule_switches import SWITCHES, shared_rules
-from grail_devnet.local.sharing_enclave import SharingEnclave, ShownHeaders
+from grail_devnet.local.sharing_enclave import AuditedParts, SharingEnclave, ShownHeaders
 from grail_enclave.enclave import Enclave
 from grail_enclave.rules.rule import RequestRule
 from grail_host.chain.follower import frame_end
@@ -110,6 +110,7 @@ class LocalNetwork:
         self._rules = shared_rules()
         self.switched_off: tuple[str, ...] = ()
         self._shown = ShownHeaders()
+        self._audited = AuditedParts()
         self._undone: dict[str, bytes] = {}
         self._ahead = 0.0
         try:
@@ -148,7 +149,7 @@ class LocalNetwork:
         note = partial(self.traces.note, name)
         made = SharingEnclave(self.configuration, key, module=module, trace=note)
         made.share(self._rules)
-        made.shown = self._shown
+        made.shown, made.audited = self._shown, self._audited
         return Operator(name, key.public, EnclaveHere(made))
 
     def session(self, history: HistoryKind = "full") -> Session:
@@ -236,6 +237,7 @@ class LocalNetwork:
             self.line.up = to.node_up
         self._ahead = to.ahead
         self._shown.clear()
+        self._audited.clear()
         self._undone |= self.keys()
         self.store.restore(to.store)
         for name in self.keys():

@@ -13,6 +13,9 @@ import grail
 from grail.bitcoin.spv import MAX_HEADERS, HeaderChain, Tip
 from grail.protocol.requests.frames import HEADERS, Frame
 from grail_devnet.local import network
+from grail_enclave.rules.audit import Audit
+from grail_enclave.state.caches import Verdict
+from grail_host.chain import auditor
 
 pytestmark = pytest.mark.devnet
 
@@ -75,3 +78,30 @@ def test_hosts_that_look_at_different_moments_have_headers_checked_once(
         assert tips == {net.height}
         # The first frame of each host begins elsewhere; all others are equal.
         assert len(checked) <= (9 + len(hosts)) * MAX_HEADERS
+
+
+def test_a_history_is_audited_once_but_an_enclave_finds_its_own_contradiction(monkeypatch):
+    checks, real = [], Audit.check
+    monkeypatch.setattr(auditor, "PAUSE", 3_600.0)  # only this test lets the hosts look
+    monkeypatch.setattr(Audit, "check", lambda *given: checks.append(1) or real(*given))
+    with grail.local(proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        tokens = [alice.issue(10**9, name).token for name in "AB"]
+        pool = alice.create_pool(tokens[0], 10**8, tokens[1], 10**8)
+        txid = alice.swap(pool, "A", 10_000).txid
+        alice.swap(pool, "A", 10_000)
+        operators = [*net.network.operators]
+        enclaves = [each.line.enclave for each in operators]
+        counts = []
+        for operator, enclave in zip(operators, enclaves, strict=True):
+            if operator is operators[-1]:  # it has trusted other charms than the check finds
+                block, verdict = enclaves[0]._verdicts.get(txid)
+                enclave._verdicts.keep(txid, block, Verdict(verdict.charms[::-1], whole=False), 1)
+            net.portal.call(operator.host.service.follower.sync)
+            net.portal.call(operator.host.service.auditor.look)
+            counts.append(len(checks))
+            checks.clear()
+        assert counts[0] > 0
+        assert counts[1:] == [0, 0, 1]
+        assert all(each._verdicts.get(txid)[1].whole for each in enclaves)
+        assert [each._audit.alarm for each in enclaves] == [None, None, None, txid]
