@@ -34,8 +34,8 @@ def finds_a_hash(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
 def updated_parts(outcome: Outcome, maps: Sequence[MapShape]) -> set[tuple[str, Numbers, int]]:
     """Return the written parts that depend on stored values, as `+=` does and `= price` does not.
 
-    A part is its map's name, its key and its position in the value. To find them, the circuit runs
-    once more with other stored values.
+    A part is its map's name, its key and its position in the value. To find them, the path's sketch
+    runs once more with other stored values.
     """
     if not outcome.writes:
         return set()
@@ -48,7 +48,7 @@ def updated_parts(outcome: Outcome, maps: Sequence[MapShape]) -> set[tuple[str, 
     ]
     for step, name in enumerate(stored, 1):  # different steps, so that they do not cancel
         private[name] = private.get(name, 0) + step
-    other = Outcome(way, way.run_once(outcome.facts, private)[0])
+    other = Outcome(way, way.sketch.run_once(outcome.facts, private)[0])
     return {
         (maps[access.map].name, key, i)
         for _, access, key in _accesses(outcome, maps)

@@ -149,10 +149,10 @@ class Tree:
         low, *rest = self._leaves[self._low(rank)]
         return [int(low == rank), low, *rest]
 
-    def opening(self, key: Numbers) -> list[int]:
+    def opening(self, key: Numbers, *, path: bool = True) -> list[int]:
         """Return the slot, the leaf and the path that prove a key's value, or its absence."""
         slot = self._low(rank_of(self.shape, key))
-        return [slot, *self._leaves[slot], *self.path(slot)]
+        return [slot, *self._leaves[slot], *(self.path(slot) if path else ())]
 
     def writing(self, key: Numbers, values: Numbers) -> list[int]:
         """Write an entry. Returns the path to its slot, after the opened leaf has changed."""

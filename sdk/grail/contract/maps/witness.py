@@ -51,31 +51,48 @@ def solve(
     run: Callable[[Mapping[str, int]], Run],
     *,
     proven: bool,
+    paths: bool = True,
+    guess: Sequence[int] | None = None,
 ) -> tuple[Run, dict[str, int], tuple[Write, ...]]:
     """Run a circuit with the private inputs of its accesses. The trees are left as they were.
 
     A key or a value may depend on an earlier read. So the circuit runs again until all of them stay
     the same, which takes three runs for most methods. Only a `proven` circuit needs Merkle paths.
+    Without `paths`, it gets its leaves but no paths, and no node is hashed. `guess` has wires with
+    the likely keys and values: if they are right, one run is enough.
+
     Returns the last run, the inputs, and the writes. Raises `InvalidInput`.
     """
     inputs: dict[str, int] = {}
     writes: tuple[Write, ...] = ()
     used: list[Numbers] = []
+    if guess is not None:
+        used = _numbers(accesses, guess)
+        inputs, writes = _replay(accesses, used, trees, proven=proven, paths=paths)
     for _ in range(len(accesses) + 2):  # each run settles at least one more access
         wires, _ = result = run(inputs)
-        numbers = [
-            tuple(sum(wires[wire] * by for wire, by in terms) % MODULUS for terms in each.numbers)
-            for each in accesses
-        ]
+        numbers = _numbers(accesses, wires)
         if numbers == used:
             return result, inputs, writes
         used = numbers
-        inputs, writes = _replay(accesses, numbers, trees, proven=proven)
+        inputs, writes = _replay(accesses, numbers, trees, proven=proven, paths=paths)
     raise InvalidInput("the app's description contradicts itself: a key depends on its own value")
 
 
+def _numbers(accesses: Sequence[Access], wires: Sequence[int]) -> list[Numbers]:
+    return [
+        tuple(sum(wires[wire] * by for wire, by in terms) % MODULUS for terms in each.numbers)
+        for each in accesses
+    ]
+
+
 def _replay(
-    accesses: Sequence[Access], numbers: Sequence[Numbers], trees: Sequence[Tree], *, proven: bool
+    accesses: Sequence[Access],
+    numbers: Sequence[Numbers],
+    trees: Sequence[Tree],
+    *,
+    proven: bool,
+    paths: bool,
 ) -> tuple[dict[str, int], tuple[Write, ...]]:
     inputs: dict[str, int] = {}
     writes: dict[tuple[int, Numbers], Write] = {}
@@ -88,9 +105,12 @@ def _replay(
                 earlier = writes.get((access.map, key))
                 old = tree.entries.get(key) if earlier is None else earlier.old
                 writes[access.map, key] = Write(tree.shape, key, old, values)
+                if not paths:
+                    tree.put(key, values)
+                    continue
                 found = tree.writing(key, values)
             else:
-                found = tree.opening(key) if proven else tree.look(key)
+                found = tree.opening(key, path=paths) if proven else tree.look(key)
             inputs |= {input_name(at, i): number % MODULUS for i, number in enumerate(found)}
     finally:
         for tree, mark in zip(trees, marks, strict=True):
