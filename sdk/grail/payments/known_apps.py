@@ -173,7 +173,7 @@ class KnownApps:
         operator = random.SystemRandom().randrange(len(hosts.hosts))
         with contextlib.suppress(GrailError, TimeoutError), anyio.fail_after(SECONDS):
             body = apps.ask(vk, "description")
-            return apps.read_answer(await hosts.post(operator, apps.ASK, body)) is not None
+            return await hosts.post(operator, apps.ASK, body) != apps.answer(None)
         return True
 
 
