@@ -21,6 +21,7 @@ from grail.contract.escrow import escrows_of
 from grail.contract.held import Layout, elements_of, fields_of, parameters, place, units_of
 from grail.contract.language.edition import Correction
 from grail.contract.language.outside import ChangedOutside, Outside
+from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
@@ -198,7 +199,7 @@ def _dead_end(exc: Exception, went: tuple[bool, ...]) -> FailingPath:
     if isinstance(exc, RefusedHere | Unsatisfied):
         return FailingPath(went, getattr(exc, "message", str(exc)), exc.file, exc.line)
     frame, line = list(traceback.walk_tb(exc.__traceback__))[-1]
-    return FailingPath(went, str(exc) or "does not hold", frame.f_code.co_filename, line)
+    return FailingPath(went, unmarked(str(exc)) or "does not hold", frame.f_code.co_filename, line)
 
 
 def made(found: Found) -> Sequence[TracedCall]:

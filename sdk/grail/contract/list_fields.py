@@ -24,6 +24,7 @@ from grail.contract.values import (
     as_condition,
     as_number,
     as_signed,
+    mark_used,
     misused,
     state_that,
     where,
@@ -213,6 +214,7 @@ class Cells(MutableSequence[Any]):
             self.items[at] = self._written(value)
         else:
             for i, yes in enumerate(self._places(at)):
+                mark_used(yes.element)  # even if this item is the value itself
                 item = self.items[i] = self._of.assigned(_either(yes, value, self[i]))
                 self._converted[id(item)] = item, item
 

@@ -8,8 +8,10 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 from typing import ClassVar, Protocol, Self, cast
 
+from grail.contract.language.edition import Correction
+from grail.contract.maps.hashes import Hash
 from grail.contract.traced.call import TracedCall
-from grail.contract.values import U64, Number, OracleKey, Token, mul_div, state_that
+from grail.contract.values import U64, Number, OracleKey, Seal, Token, mul_div, state_that
 from grail.crypto import babyjub
 from grail.crypto.poseidon import poseidon as hashed
 from grail.display.user_input import whole
@@ -97,6 +99,11 @@ class Price:
 
     def _require_signature(self, key: OracleKey, of: Token | None) -> None:
         call = self._call
+        if Correction.ORACLE_TYPES.applies:  # no price could pass, so the app would keep its coins
+            if not isinstance(key, Hash | Seal):
+                OracleKey.assigned(key)
+            if of is not None:
+                Token.assigned(of)
         which = Field.constant(0) if of is None else of.field
         scope = which, call.fact(Name.SELF), call.fact(Name.NET)
         if not call.leaves_out(self._verify, key.field, *scope):

@@ -10,13 +10,17 @@ from __future__ import annotations
 
 import linecache
 from collections.abc import Callable, Mapping
-from contextvars import ContextVar
 from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
 from grail.contract.language.edition import Correction
+from grail.contract.language.running import answering as answering  # noqa: PLC0414
+from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
+from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
+from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
 from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 -- exports it
+from grail.contract.language.texts import check_fixed, formatted
 from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
 from grail.display.user_input import as_given
@@ -38,21 +42,8 @@ MAX_AMOUNT = (1 << 64) - 1
 BIAS = 1 << 63
 """An `I64` is stored as its value plus this number. So it is a u64 on chain, in the same order."""
 
-answering: ContextVar[Callable[[Condition], bool]] = ContextVar("who answers an `if`")
-"""While a method runs, holds the function that decides which branch an `if` takes on this path."""
-
-in_python: ContextVar[Any] = ContextVar("in_python", default=None)
-"""While a method runs as plain Python, holds its `PlainCall`, which then does the computing."""
-
 DIVISION = "a division by zero, or by too small a number"
 """The message of a division's constraints. It is part of apps' ids; users see `division_fault`."""
-
-skipping: ContextVar[bool] = ContextVar("skipping", default=False)
-"""True while `grail.contract.branches` tests whether padding a list of orders with zeros changes
-what a method does. During that test, `x - 0` and `0 // x` add no constraints."""
-
-has_wide: ContextVar[bool] = ContextVar("has_wide", default=False)
-"""True while a method runs whose app has a `U128` or an `I64`. `mul_div` then has no limit."""
 
 
 def misused(what: str, instead: str) -> NoReturn:
@@ -137,6 +128,10 @@ class Condition:
     def __ne__(self, other: object) -> Condition:  # type: ignore[override]
         return ~(self == other)
 
+    def __format__(self, spec: str = "") -> str:
+        return formatted("a condition")
+
+    __str__ = __repr__ = __format__
     __xor__ = __rxor__ = __ne__
     __hash__ = _no_key
     __int__ = __index__ = __float__ = __neg__ = __pos__ = __abs__ = _no_number
@@ -283,13 +278,10 @@ class Number:
     def __bool__(self) -> bool:
         return bool(self != 0)
 
-    def __format__(self, spec: str) -> str:
-        return self.element.name or "a number"
+    def __format__(self, spec: str = "") -> str:
+        return formatted(self.element.name or "a number")
 
-    def __str__(self) -> str:
-        return format(self)
-
-    __repr__ = __str__
+    __str__ = __repr__ = __format__
 
     # ---- unsupported operations: the number is unknown when the app is compiled
 
@@ -458,6 +450,12 @@ class Id:
         """The field element that represents this value in a state."""
         return self.field
 
+    def __format__(self, spec: str = "") -> str:
+        name = self.field.name
+        return formatted(name if name.isidentifier() else f"this {type(self).__name__}")
+
+    __str__ = __repr__ = __format__
+
     if not TYPE_CHECKING:  # type checkers should see the ordinary `==`, which returns a bool
 
         def __eq__(self, other: object) -> Condition:
@@ -531,9 +529,10 @@ class Text(Id):
 
     def __init__(self, field: Field | str, ref: FieldRef | None = None) -> None:
         """Raises `InvalidInput` for a text that is too long."""
-        super().__init__(
-            Field.constant(text_number(field)) if isinstance(field, str) else field, ref
-        )
+        if isinstance(field, str):
+            check_fixed(field)
+            field = Field.constant(text_number(field))
+        super().__init__(field, ref)
 
     @classmethod
     def assigned(cls, value: object) -> Self:

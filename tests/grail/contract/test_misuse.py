@@ -227,7 +227,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
 @pytest.mark.parametrize(
     ("method", "said", "instead"),
     [
-        (while_over_data, "with too many branches", "fixed number of steps"),
+        (while_over_data, "expected at most 24", "fixed number of steps"),
         (range_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
         (true_division, "`/` gives a fraction", "ceil_div(a, b)"),
         (power, "`\\*\\*`", "x * x"),

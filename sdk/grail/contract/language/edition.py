@@ -37,6 +37,8 @@ class Correction(Enum):
     LIST_REFERENCES = Edition.THIRD, "a list field refers to its list, as in Python"
     OUTSIDE_STATE = Edition.THIRD, "reading or changing state outside the app is refused"
     GUARDED_PRINTS = Edition.CURRENT, "what `print` computes is no part of the app"
+    FORMATTED_TEXTS = Edition.CURRENT, "only a message may format a value of the app"
+    ORACLE_TYPES = Edition.CURRENT, "a price is signed by an `OracleKey`, for a `Token`"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

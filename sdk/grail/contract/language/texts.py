@@ -2,10 +2,41 @@
 
 from __future__ import annotations
 
+import sys
+
+from grail.contract.language.edition import Correction
+from grail.contract.language.running import answering
 from grail.errors import InvalidInput
+from grail.zk import location
 
 MAX_TEXT = 31
 """Maximum number of bytes in a text. Texts are stored as ids, which have 253 bits."""
+
+
+MARK = "\ufdd0"
+"""Marks the name of a traced value in a text that a method has formatted. It is no character."""
+
+
+def formatted(name: str) -> str:
+    """Return what a traced value formats as: its name, with a `MARK` if a method formats it."""
+    asking = sys._getframe(2)  # noqa: SLF001 -- the caller of `__format__`
+    is_method = answering.get(None) is not None and not location.is_of_language(asking)
+    return MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
+
+
+def unmarked(message: str) -> str:
+    """Return a rule's message. There, a value of the app may stand by its name."""
+    return message.replace(MARK, "") if isinstance(message, str) else message
+
+
+def check_fixed(text: str) -> None:
+    """Raise `InvalidInput` with the line if a text was formatted from a value of the app."""
+    if MARK in text:
+        raise InvalidInput(
+            f"{location.place(*location.app_line())}: {unmarked(text)!r:.60} has the name of a "
+            "value, and not the value, which is unknown when the app is compiled",
+            hint="use the value itself; a map's key may be a tuple: Map[tuple[str, U64], U64]",
+        )
 
 
 def text_number(text: str) -> int:

@@ -43,6 +43,7 @@ from grail.contract.language.chosen_tokens import Chosen, Units
 from grail.contract.language.edition import Correction
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
+from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.proven import Proven
@@ -250,7 +251,7 @@ class TracedCall(Call):
         return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
 
     def _require(self, condition: bool, message: str) -> None:
-        found = as_condition(condition)
+        found, message = as_condition(condition), unmarked(message)
         if found.answer is not None:  # `and` or `or` has already branched on this condition
             if not found.answer:
                 raise RefusedHere(message, *location.app_line())
@@ -466,8 +467,9 @@ class TracedCall(Call):
         at = len(self.went)
         if at >= MAX_QUESTIONS:
             misused(
-                "the app has a loop or a method with too many branches",
-                "loop over a fixed number of steps, and use where(condition, a, b) in each",
+                f"too many branches on one execution path, expected at most {MAX_QUESTIONS}",
+                "each `assert` is a branch, and tx.require(..) is none; in a loop, take a fixed "
+                "number of steps, and use where(condition, a, b) in each",
             )
         answer = self._way[at] if at < len(self._way) else True
         condition.answer = answer
