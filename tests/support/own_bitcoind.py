@@ -45,6 +45,8 @@ class OwnBitcoind:
         self.log, self.cookie = folder / "log", folder / "cookie"
         chain = ["-signet", f"-signetchallenge={challenge.hex()}"] if challenge else ["-regtest"]
         access = [f"-rpccookiefile={self.cookie}"]
+        # This option forbids -connect. Without seeds, the node still knows no address to call.
+        nobody = [] if "-privatebroadcast" in options else ["0"]
         if login:
             self.cookie.write_text(f"{login}\n")
             user, _, password = login.partition(":")
@@ -57,7 +59,7 @@ class OwnBitcoind:
                 *(f"-rpcbind={address}", f"-rpcport={rpc_port}"),
                 *(f"-rpcallowip={each}" for each in (address, "127.0.0.1", *allow)),
                 *("-listen=1", f"-bind={self.peer}", "-whitelist=noban@0.0.0.0/0"),  # no delays
-                *(f"-connect={peer}" for peer in peers or ["0"]),
+                *(f"-connect={peer}" for peer in peers or nobody),
                 *("-dnsseed=0", "-fixedseeds=0", "-listenonion=0", "-natpmp=0", "-discover=0"),
                 *("-txindex=1", "-dbcache=16", "-maxsigcachesize=1", "-nodebuglogfile"),
                 *options,
