@@ -189,6 +189,8 @@ def test_R6_nobody_is_called_guilty_on_a_hosts_word() -> None:
     hangs.add(1)  # it is a row as if it were dead
     view = asyncio.run(roster_view(session))
     assert [each.in_step for each in view.members] == [True, None, True, True]
+    assert [each.trouble for each in view.members] == ["", "timeout", "", ""]
+    assert "timeout" in str(view)
 
 
 def test_each_members_measurement_is_shown() -> None:
