@@ -110,6 +110,12 @@ class Safe(PooledApp):
         self.tries += 1
         return more
 
+    @action
+    def swap(self, tx, secret: Secret, out: U64):
+        tx.require(secret.opens(self.seal), "wrong number")
+        tx.pay_in(SATS, secret.number)
+        tx.pay_out(SATS, out)
+
     def _below(self, tx, number, bound):
         tx.require(number < bound, f"{number} is too large")
 

@@ -23,6 +23,7 @@ from grail.contract import source
 from grail.contract.debug.recompile import hook, placed, recompiled, text_of_file
 from grail.contract.language.edition import Correction
 from grail.contract.values import answering, in_python
+from grail.display import notebook
 from grail.zk import location
 
 LOOKS = frozenset({"print", "breakpoint"})
@@ -82,7 +83,11 @@ class Guard:
     def allowed(function: Callable[..., Any]) -> Callable[..., Any]:
         """Return `print` or `breakpoint` if it may act now, and else a function without effect."""
         call = in_python.get()
-        return function if (not _is_compiling() if call is None else call.shows) else _nothing
+        if call is None:
+            return _nothing if _is_compiling() else function
+        if not call.shows:
+            return _nothing
+        return _stop_in_notebook if function is breakpoint and _is_hook_idle() else function
 
 
 @contextmanager
@@ -103,6 +108,18 @@ def _looking(call: Any) -> Iterator[None]:
 def quits_debugger(error: Exception) -> bool:
     """Return whether a user has raised this error by quitting a debugger."""
     return type(error).__name__ == "BdbQuit"
+
+
+def _is_hook_idle() -> bool:
+    """Jupyter's kernel gives `breakpoint()` to debugpy, which ignores it without its panel."""
+    if "pydev" not in (getattr(sys.breakpointhook, "__module__", "") or "") or not notebook.shell():
+        return False
+    debugpy = sys.modules.get("debugpy")
+    return debugpy is None or not debugpy.is_client_connected()
+
+
+def _stop_in_notebook() -> None:
+    sys.modules["IPython.core.debugger"].Pdb().set_trace(sys._getframe(1))  # noqa: SLF001 -- the method's frame
 
 
 def _is_compiling() -> bool:

@@ -80,7 +80,7 @@ class Recorded:
     raised: Sequence[TracebackType] | None = field(default=None, kw_only=True)
     """The app's steps in the traceback of a refusal, once the call has run as plain Python."""
 
-    @cached_property
+    @property
     def has_secrets(self) -> bool:
         """Whether an argument is a secret or a note."""
         return any(map(is_secret, self.arguments.values()))
@@ -129,7 +129,7 @@ class Explained(NamedTuple):
 
 def is_secret(argument: object) -> bool:
     """Return whether the numbers of an argument are those of a secret or a note."""
-    if not isinstance(argument, Mapping):
+    if type(argument) is int or not isinstance(argument, Mapping):
         return False
     return NOTE_PART in argument or argument.keys() >= {"number", "salt"}
 

@@ -33,8 +33,11 @@ MAX_ITEMS = 16
 
 _MUTABLE = (list, dict, set, Cells, PlainEntries)
 _INNER = (ast.Lambda, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
-_OF_TX = ("holds", "shares", "minted", "burned")
-"""The names whose values a payment changes."""
+_OF_TX = (
+    *("holds", "shares", "minted", "burned", "pay_in", "pay_out", "leave"),
+    *("mint", "burn", "buy_shares", "mint_share", "burn_share"),
+)
+"""The names of what a payment changes, and of the methods that read it."""
 
 
 class Said(str):
@@ -161,14 +164,14 @@ class Recorder:
         now = self._frames[-1]
         now.open.append(Operand(of, len(now.open), self._hidden_reads))
         now.statements[-1].operands.append(now.open[-1])
+        self._hidden_reads += _name_of(of.node) in self._names  # now, since a call may refuse
 
     def end(self, value: object) -> None:
         """The innermost open expression has this value."""
         now = self._frames[-1]
         operand, statement = now.open.pop(), now.statements[-1]
         of, node = operand.of, operand.of.node
-        if _name_of(node) in self._names or self._is_hidden(value):
-            self._hidden_reads += 1
+        self._hidden_reads += self._is_hidden(value)
         if isinstance(value, _MUTABLE) or _calls(statement.node, "setattr"):
             now.mutable += [value, value.items] if isinstance(value, Cells) else [value]
         since = statement.hidden_reads if of.is_inner else operand.hidden_reads

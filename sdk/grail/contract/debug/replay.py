@@ -151,7 +151,8 @@ class Replay:
     def hidden_message(self, refusal: Refusal) -> str | None:
         """Return a refusal's text without its numbers, if they may come from a secret."""
         run = self.run
-        if run.failed and not run.recorder.hides_all and not run.failed[-1].is_secret:
+        sources = run.failed[-1:] if refusal.steps else run.statements  # else any line may count
+        if run.failed and not run.recorder.hides_all and not any(s.is_secret for s in sources):
             return None
         again = run.refusal or refusal  # pytest has not rewritten the `assert` of this one
         text = again.words

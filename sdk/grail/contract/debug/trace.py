@@ -27,7 +27,8 @@ MAX_LINES = 200
 NameOf = Callable[[str, int], str]
 Value = int | bool | str | None
 
-_UNSHOWN = ("Root", "Size", "Journal")
+_UNSHOWN = ("Root", "Size", "Journal", "Token", "OracleKey")
+"""The types of the SDK's own fields, and of those that never change."""
 _OF_THE_SDK = ("shares", "opened", "last_block", "serial")
 _CODE = "white-space:pre-wrap;font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
 
@@ -92,8 +93,11 @@ class CallTrace(Renderable):
             rows = [(n, _cell(c.before), _cell(c.after), _difference(c)) for n, c in fields]
             yield "fields", ("field", "before", "after", "change"), rows
         entries: list[Sequence[Cell]] = [(n, "read", _cell(v), None) for n, v in self.read.items()]
-        entries += [(n, "written", *map(_cell, each)) for n, each in self.wrote.items()]
-        yield "maps", ("entry", "was", "before", "after"), entries
+        entries += [(n, "write", *map(_cell, each)) for n, each in self.wrote.items()]
+        head = (
+            ("entry", "access", "before", "after") if self.wrote else ("entry", "access", "value")
+        )
+        yield "maps", head, [row[: len(head)] for row in entries]
         verbs = {True: "gets", False: "pays"}
         paid = [(f"{who} {verbs[n > 0]}", amount(abs(n), token)) for who, token, n in self.payments]
         results = [*paid, *(("emits", each) for each in self.events)]
@@ -298,7 +302,7 @@ class Tracer:
             return {}
         held, found = self._class_of(coin), dict[str, Value]()
         for (name, _), means, number in zip(held.fields, held.means, coin[1], strict=False):
-            if means not in _UNSHOWN and not (coin[0] < 0 and name == "mark"):
+            if means.partition("[")[0] not in _UNSHOWN and not (coin[0] < 0 and name == "mark"):
                 listed = means.partition("[")[2].removesuffix("]")
                 shown = f"{listed}[{name.rpartition('_')[2]}]" if listed else name
                 found[shown] = self._value(means, number)

@@ -8,7 +8,7 @@ from inspect import CO_OPTIMIZED
 from types import TracebackType
 
 from grail.calls.tracebacks import chained
-from grail.contract.debug.recorded import Recorded, inputs_of
+from grail.contract.debug.recorded import inputs_of
 from grail.contract.values import in_python
 from grail.errors import AmountTooLarge, Unsatisfied
 from grail.zk import location
@@ -74,29 +74,28 @@ class Refusal(Exception):
     @property
     def place(self) -> tuple[str, int]:
         """The file and line of the app's code that refuses."""
-        if self._place is None and (steps := self.steps):
+        return self._blamed(self.steps)
+
+    def _blamed(self, steps: list[TracebackType]) -> tuple[str, int]:
+        if self._place is None and steps:
             return steps[-1].tb_frame.f_code.co_filename, steps[-1].tb_lineno
         return self._place or ("", 0)
 
     def error(self) -> Unsatisfied:
         """Return the error for the user. Its traceback has the app's own frames."""
         text, values = str(self), {role: int(number) for role, number in self.values.items()}
-        call = None if self.call is None else inputs_of(self.call)
-        if call is not None and call.has_secrets and call.replay:
+        call, steps = None if self.call is None else inputs_of(self.call), self.steps
+        if has_secrets := call is not None and call.has_secrets:
+            assert call is not None
             hidden = call.replay.hidden_message(self)
             text, values = (text, values) if hidden is None else (hidden, {})
-        error = location.unsatisfied(text, *self.place, values)
+        error = location.unsatisfied(text, *self._blamed(steps), values)
         if self.message == TOO_MUCH:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
         if call is not None:
-            error.call, call.raised = call, self.steps
-            error.__traceback__ = chained(call.raised if _is_usual(call) else call.steps())
+            error.call, call.raised = call, steps
+            error.__traceback__ = chained(steps if steps and not has_secrets else call.steps())
         return error
-
-
-def _is_usual(call: Recorded) -> bool:
-    """Whether the frames of a refusal can be shown as they are, without running the call again."""
-    return bool(call.raised) and not call.has_secrets
 
 
 def is_looking() -> bool:

@@ -134,6 +134,12 @@ def test_no_error_or_trace_has_a_secret_or_a_number_computed_from_it(town, limit
     assert str(dict(town.secret)["salt"]) not in said
 
 
+def test_no_error_has_a_holding_that_a_secret_has_changed(town):
+    error = refusal(town.alice, town.safe.swap(town.secret, 2**40))
+    assert values(error)["out"] == f"{2**40:,}"
+    assert str(SECRET // 10**4) not in digits(error, error.values, town.net.trace(error))
+
+
 @pytest.mark.filterwarnings("ignore:.*private call")
 @pytest.mark.parametrize("limit", [1, 9])
 def test_no_error_or_trace_has_a_note_or_its_hash(town, limit):

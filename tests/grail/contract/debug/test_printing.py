@@ -6,14 +6,17 @@ import importlib
 import sys
 import textwrap
 import threading
+from types import SimpleNamespace
 
 import pytest
 from debugged_apps import Shop, on_a_chain, refusal
+from IPython.core.debugger import Pdb
 
 from grail import U64, PooledApp, action
 from grail.contract.language import edition
 from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.display import notebook
 from grail.errors import InvalidInput
 
 TILL = '''
@@ -183,6 +186,18 @@ def test_a_breakpoint_stops_once_in_the_action_and_in_the_callers_thread(town, m
     town.alice.use(town.shop.buy(76, 1_000))
     town.alice.use(town.shop.buy(77, 1_000))
     assert stops == [("buy", 256, threading.get_ident())]
+
+
+def test_a_breakpoint_stops_in_a_kernel_whose_debugger_panel_is_off(town, monkeypatch):
+    def ignored():
+        pass
+
+    ignored.__module__, stops = "pydevd", []
+    monkeypatch.setattr(sys, "breakpointhook", ignored)
+    monkeypatch.setattr(notebook, "shell", lambda: SimpleNamespace())
+    monkeypatch.setattr(Pdb, "set_trace", lambda _, frame: stops.append(frame.f_code.co_name))
+    town.alice.use(town.shop.buy(77, 1_000))
+    assert stops == ["buy"]
 
 
 def test_only_a_handle_with_the_class_prints(town, capsys):

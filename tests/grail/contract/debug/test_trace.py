@@ -32,7 +32,7 @@ def test_a_receipt_and_its_preview_have_lines_fields_entries_payments_and_events
         ("buy", "3,334"),
     ]
     assert effects(call) == (
-        {"coin": ("GOLD", "GOLD"), "sold": (1, 2), "holds GOLD": (10, 3_344)},
+        {"sold": (1, 2), "holds GOLD": (10, 3_344)},
         {"points[alice]": (3, 1_003)},
         [("alice", "GOLD", -3_334)],
         ["Bought(who alice, amount 1,000)"],
