@@ -16,6 +16,7 @@ from grail.contract.held import (
     maps_of,
     several_of,
 )
+from grail.contract.list_fields import Item
 from grail.contract.plain.field_types import FieldType, FieldTypes
 from grail.contract.plain.ids import PlainOwner, PlainToken
 from grail.contract.plain.lists import ListField
@@ -70,7 +71,8 @@ class Kind:
             if several.names
         }
         self.defaults = {
-            name: getattr(plain, name, value) for name, value in defaults_of(held).items()
+            name: value if isinstance(own := getattr(plain, name, value), Item) else own
+            for name, value in defaults_of(held).items()
         }
         hidden = {item for each in self.lists.values() for item in each.of.names}
         hidden |= {name for each in maps_of(held).values() for name in each.fields}
