@@ -32,7 +32,7 @@ def no_lock(players: Players, refused: Deed, *, exits: Collection[str]) -> Promi
         state = step.state
         if _overflow(chain, refused, state) is None or _works(players, refused, state):
             return True
-        later = [replace(state, height=state.height + blocks) for blocks in WAITS]
+        later = [state.at(state.height + blocks) for blocks in WAITS]
         others = [*_next_states(players, state)]
         if others and refused.action not in exits:
             return True

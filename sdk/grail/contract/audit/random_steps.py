@@ -15,7 +15,6 @@ from random import Random
 from typing import Any, cast
 
 from grail.contract import source
-from grail.contract.audit.plain_maps import NOTES, FirstEntries, plain
 from grail.contract.audit.simulation import (
     OWNERS,
     STRANGER,
@@ -23,17 +22,19 @@ from grail.contract.audit.simulation import (
     Coin,
     CoinRef,
     Deed,
+    FirstEntries,
     Left,
     Named,
+    NumberedNote,
     PlainText,
     Quote,
     State,
     Value,
 )
+from grail.contract.audit.views import plain
 from grail.contract.call import DEPLOY
 from grail.contract.escrow import escrows_of
 from grail.contract.held import (
-    Guarded,
     Pooled,
     actions_of,
     coins_of,
@@ -69,6 +70,8 @@ SECRETS = tuple(Secret(*each) for each in ((0, 1), (1, 0), (2, 0), (3, 0), (5, 4
 
 TEXTS = (PlainText("gold"), PlainText("silver"))
 
+NOTES = tuple(map(NumberedNote, range(1, 7)))
+
 HASHES = tuple(Named(hashes.hash(note), f"the hash of {note!r}") for note in NOTES)
 
 WAITS = (1, 2, 5, 10, 50, 144, 1_000, 52_560)
@@ -103,6 +106,27 @@ class Players:
         self.indexes = _indexes(chain)
         known = [*map(PlainText, sorted(set(_texts(chain.app))))]
         self.texts = (*TEXTS, *known, *known)
+        self._times = self.ends | self.lasts
+        self._choices: Mapping[object, Sequence[Value]] = {
+            Condition: (0, 1),
+            bool: (0, 1),
+            Text: self.texts,
+            str: self.texts,
+            Owner: OWNERS,
+            Token: chain.tokens,
+            OracleKey: (*chain.keys, STRANGER),
+            Note: NOTES,
+        }
+        self._brought = {
+            name: [
+                (each, tuple(map(number, coins_of(t))), typing.get_origin(t) is tuple)
+                for each, t in given.items()
+                if coins_of(t) or _is_price(t)
+            ]
+            for name, given in self.actions.items()
+        }
+        """For each action its coins and prices: the name, the kinds, and whether it is a tuple."""
+        self._last_maps: tuple[object, dict[type, list[int]]] = (), {}
 
     def deployment(self, *, any_owners: bool = False) -> Deed:
         """Return a deployment by alice. With `any_owners`, two fields may name the same person."""
@@ -135,14 +159,21 @@ class Players:
         shown = plain(of, content, self.chain.shown)
         return FirstEntries(content, repr(shown if isinstance(shown, dict) else sorted(shown)))
 
-    def _in_maps(self, state: State) -> Iterator[tuple[type, int]]:
-        """Yield the parts of all keys and values in the app's maps, each with its type."""
-        chain = self.chain
-        for of in maps_of(chain.app).values():
-            root = state.pool.fields[chain.names[0].index(of.shape.root_field)]
-            for key, values in chain.contents[root].items():
-                for type_, number in zip((*of.keys, *of.values), (*key, *values), strict=True):
-                    yield type_, chain.shown(type_, number)
+    def _in_maps(self, state: State | None) -> Mapping[type, list[int]]:
+        """Return the parts of all keys and values in the app's maps, by their types."""
+        if state is None or not state.maps:
+            return {}
+        if state.maps is not self._last_maps[0]:
+            found: dict[type, list[int]] = {}
+            for each, content in zip(self.chain.plain.maps, state.maps, strict=True):
+                rows = [key + values for key, values in content.items()]
+                columns = zip(*rows, strict=True)
+                for type_, column in zip((*each.of.keys, *each.of.values), columns, strict=False):
+                    found.setdefault(type_, []).extend(column)
+            if Signed in found:
+                found[Signed] = [self.chain.shown(Signed, n) for n in found[Signed]]
+            self._last_maps = state.maps, found
+        return self._last_maps[1]
 
     def _owners(self) -> Iterator[Named]:
         """Yield the users, and then owners who never act. The last user often stays an outsider."""
@@ -175,34 +206,37 @@ class Players:
 
     def use(self, name: str, state: State) -> Deed:
         """Return a call of this action, usually by an owner of the coins that the action takes."""
-        by, given = self.random.choice(OWNERS), dict[str, Value]()
+        by = self.random.choice(OWNERS)
+        given: dict[str, Value] = {}
         taken: list[Coin] = []
-        for parameter, type_ in self.actions[name].items():
-            if kinds := coins_of(type_):
+        for parameter, kinds, is_tuple in self._brought[name]:
+            if kinds:
                 found = self._choose_coins(kinds, state, taken)
-                given[parameter] = found if typing.get_origin(type_) is tuple else found[0]
-            elif _is_price(type_):
+                given[parameter] = found if is_tuple else found[0]
+            else:
                 given[parameter] = self._quote(parameter, state)
-        owners = [each for coin in taken for each in self.chain.owners(coin)]
-        if owners and self.random.random() < 0.6:
-            by = self.random.choice(owners)
+        if taken:
+            owners = [each for coin in taken for each in self.chain.owners(coin)]
+            if owners and self.random.random() < 0.6:
+                by = self.random.choice(owners)
+        ordered: dict[str, Value] = {}
         for parameter, type_ in self.actions[name].items():
-            length = self.indexes.get(parameter) if type_ in (Number, int) else None
-            if length and self.random.random() < 0.7:
-                given[parameter] = self.random.randrange(length)
-            elif parameter not in given:
-                given[parameter] = self._time(parameter, state) or self._value(
-                    type_, by, state, taken
-                )
-        ordered = {parameter: given[parameter] for parameter in self.actions[name]}
+            length = self.indexes.get(parameter) if type_ is Number or type_ is int else None
+            if parameter in given:
+                ordered[parameter] = given[parameter]
+            elif length and self.random.random() < 0.7:
+                ordered[parameter] = self.random.randrange(length)
+            else:
+                time = parameter in self._times and self._time(parameter, state)
+                ordered[parameter] = time or self._value(type_, by, state, taken)
         return Deed(by, name, ordered)
 
     def _choose_coins(
-        self, kinds: tuple[type[Guarded], ...], state: State, taken: list[Coin]
+        self, kinds: Sequence[int], state: State, taken: list[Coin]
     ) -> tuple[CoinRef, ...]:
-        """For each class, choose a coin and add it to `taken`. Serial 0 means that none is left."""
+        """For each kind, choose a coin and add it to `taken`. Serial 0 means that none is left."""
         refs = []
-        for kind in map(self.chain.layout.number, kinds):
+        for kind in kinds:
             free = [coin for coin in state.coins if coin.kind == kind and coin not in taken]
             if free:  # take the larger of two random coins: small amounts reveal few bugs
                 two = self.random.choices(free, k=2)
@@ -213,7 +247,7 @@ class Players:
     def _wait(self, state: State) -> Deed:
         """Let prices change and time pass. Some waits end near a deadline that the app stores."""
         numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
-        numbers += [n for type_, n in self._in_maps(state) if type_ is Number]
+        numbers += self._in_maps(state).get(Number, ())
         ahead = [n - state.height for n in numbers if 0 < n - state.height <= WAITS[-1]]
         blocks = self.random.choice(ahead if ahead and self.random.random() < 0.5 else WAITS)
         if ahead:
@@ -243,27 +277,18 @@ class Players:
         taken: Sequence[Coin] = (),
     ) -> Value:
         """Return a random argument of this type. Raises `InvalidInput` for an unsupported type."""
+        if type_ is Number or type_ is int:
+            return self._number(by, state, taken)
+        if type_ in self._choices:
+            return self.random.choice(self._choices[type_])
         if left := escrows_of(type_):
             numbers = len(fields_of(left[0])) - 1
             if type_ is left[0]:
                 return self._escrow(numbers, by, state)
             count = self.random.choice((1, 1, 2, 3))
             return tuple(self._escrow(numbers, by, state) for _ in range(count))
-        choices: Mapping[object, Sequence[int]] = {
-            Condition: (0, 1),
-            bool: (0, 1),
-            Text: self.texts,
-            str: self.texts,
-            Owner: OWNERS,
-            Token: self.chain.tokens,
-            OracleKey: (*self.chain.keys, STRANGER),
-        }
-        if type_ in choices:
-            return self.random.choice(choices[type_])
-        if type_ is Note:
-            return self.random.choice(NOTES)
         if type_ is Hash:  # often a hash that the app has stored
-            kept = [] if state is None else [n for t, n in self._in_maps(state) if t is Hash]
+            kept = self._in_maps(state).get(Hash, ())
             n = self.random.choice((*HASHES, *kept, *kept))
             return next((each for each in HASHES if each == n), Named(n, f"hash {n >> 229:06x}"))
         if type_ is Seal:
@@ -275,11 +300,7 @@ class Players:
             return self.random.choice(fit if fit and self.random.random() < 0.8 else SECRETS)
         if type_ is Wide or type_ is Signed:
             return self._wide(type_, by, state, taken)
-        if type_ is not Number and type_ is not int:
-            raise InvalidInput(
-                f"audit cannot generate a random {getattr(type_, '__name__', type_)}"
-            )
-        return self._number(by, state, taken)
+        raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
 
     def _wide(
         self, type_: type[Number], by: Named, state: State | None, taken: Sequence[Coin]
@@ -299,7 +320,7 @@ class Players:
         Returns 0 if the app uses `name` neither as a height nor as a duration, and at random in a
         fifth of the other cases. After a 0, `_value` chooses the argument instead.
         """
-        if name not in self.ends | self.lasts or self.random.random() < 0.2:
+        if name not in self._times or self.random.random() < 0.2:
             return 0
         now = self.chain.first_block if state is None else state.height
         return self.random.choice(WAITS[:-1]) + (now if name in self.ends else 0)
@@ -317,7 +338,8 @@ class Players:
     def _number(self, by: Named, state: State | None, taken: Sequence[Coin]) -> int:
         """Return an amount: a round number, or a number near one that the app uses."""
         random, chance = self.random, self.random.random()
-        keys = [] if state is None else [n for t, n in self._in_maps(state) if t is Number]
+        in_maps = self._in_maps(state)
+        keys = in_maps.get(Number)
         if keys and random.random() < 0.25:  # only the very key finds its entry
             return random.choice(keys)
         if chance < 0.05:
@@ -327,12 +349,13 @@ class Players:
         if state is None:
             known = [*self.constants, *(self.chain.first_block + blocks for blocks in WAITS)]
         else:
-            mine = [abs(n) for n in state.got.get(by, ())]
-            coins, values = (state.pool, *taken), self.chain.values
-            near = [abs(n) for coin in coins for n in (*values(coin), *coin.holds)]
-            near += [abs(n) for t, n in self._in_maps(state) if issubclass(t, Number)]
-            known = [*self.constants, state.height, *mine, *near, *near]
-        n = random.choice([each for each in known if each])
+            near: list[int] = []
+            for coin in (state.pool, *taken):
+                near += (*self.chain.values(coin), *coin.holds)
+            for type_ in (Number, Wide, Signed) if in_maps else ():
+                near += in_maps.get(type_, ())
+            known = [*self.constants, state.height, *state.got.get(by, ()), *near, *near]
+        n = abs(random.choice([*filter(None, known)]))
         n = random.choice((n, n, n + 1, n - 1, n // 2, n * 3 // 4, n * 2))
         return min(max(n, 0), MAX_AMOUNT)
 

@@ -1,45 +1,36 @@
 """Simulates an app and its users in plain numbers, without a network, proofs or keys.
 
-The audit uses this simulation. The app's methods run on constant values of the same classes that
-the compiler uses, so they compute the same numbers as the circuits. Users have unlimited tokens and
+The audit uses this simulation. The app's methods run on `PlainApp`, so they compute the same numbers
+as the circuits. Users have unlimited tokens and
 sats, but only those shares (units of the app's own token) that they got from the app.
 """
 
 from __future__ import annotations
 
 import re
-import traceback
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from functools import lru_cache
-from typing import Any, Self, cast
-from weakref import WeakKeyDictionary
+from dataclasses import dataclass, field
+from functools import cached_property
+from operator import add
+from typing import Any, Self
 
-from grail.contract.audit.plain_maps import Contents, FirstEntries, PlainEntries, PlainRecorder
+from grail.contract import source
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
-from grail.contract.held import (
-    CARRIER,
-    SATS,
-    FieldClass,
-    Held,
-    Layout,
-    Pooled,
-    Sats,
-    elements_of,
-    fields_of,
-    maps_of,
-    parameters,
-    units_of,
-)
-from grail.contract.maps.declared import Declared
+from grail.contract.held import SATS, FieldClass, Pooled, coins_of, fields_of
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers
-from grail.contract.price import UNIT, Price
+from grail.contract.plain import refusal
+from grail.contract.plain.app import PlainApp
+from grail.contract.plain.brought import PlainPrice
+from grail.contract.plain.call import PlainCall
+from grail.contract.plain.coins import ESCROW, Places
+from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports it
+from grail.contract.plain.maps import Content, reads_of, writes_of
+from grail.contract.price import ANOTHER, UNIT, Price
 from grail.contract.secret import Secret
-from grail.contract.traced.call import RefusedHere, TracedCall
 from grail.contract.values import (
+    BIAS,
     MAX_AMOUNT,
     Condition,
     Id,
@@ -50,25 +41,17 @@ from grail.contract.values import (
     Text,
     Token,
     Wide,
-    as_condition,
-    as_number,
-    loaded,
-    stored,
     text_number,
     text_of,
 )
-from grail.errors import InvalidInput, Unsatisfied
-from grail.protocol.charms.fact_list import Fact, Name
+from grail.errors import InvalidInput
 from grail.zk import location
-from grail.zk.circuit import Field
 
 PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""
 
 STRANGER = 99
 """The key of an oracle that the simulated app does not trust."""
-
-NOTHING = as_number(0)
 
 OVERFLOW = re.compile(r"the (number|result) does not fit")
 """Matches the messages of the compiler's range checks."""
@@ -120,6 +103,21 @@ def person(number: int) -> str:
     return next((each.name for each in OWNERS if each == number), "nobody")
 
 
+class NumberedNote(Note):
+    """A note that simulated users choose. It prints as its number."""
+
+    def __repr__(self) -> str:
+        return f"note {self.secret}"
+
+
+@dataclass(frozen=True, slots=True)
+class FirstEntries:
+    """The entries that the deployer gives to a map. `text` shows them in a report."""
+
+    content: Content
+    text: str
+
+
 @dataclass(frozen=True, slots=True)
 class Quote:
     """A price that a caller provides: its value, its age in blocks, and the key that signed it."""
@@ -156,7 +154,10 @@ class Left:
 Value = int | Quote | Secret | Note | FirstEntries | CoinRef | Left | tuple[CoinRef | Left, ...]
 
 
-@dataclass(frozen=True, slots=True)
+# Nobody changes a `Deed`, a `State` or a `Done`. A frozen class would be four times slower to make.
+
+
+@dataclass(slots=True)
 class Deed:
     """One step: somebody calls an action. If `action` is empty, time passes and prices change.
 
@@ -171,28 +172,29 @@ class Deed:
     late: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Coin:
-    """A coin of the app. `holds` has shares, units of each token, and sats, in this order."""
-
-    kind: int
-    fields: tuple[int, ...]
-    holds: tuple[int, ...]
-
-
-@dataclass(frozen=True, eq=False)
+@dataclass(slots=True, eq=False)
 class State:
     """The app at one point in time. `pool` is its main coin. States are compared by identity.
 
     `got` has what each person has got from the app so far, minus what that person has paid. The
-    numbers are in the order of `Coin.holds`.
+    numbers are in the order of `Coin.holds`. If the pool has owners, `traded` has the part of `got`
+    from trades, which are calls whose sender both pays and gets.
     """
 
     height: int
     pool: Coin
     coins: tuple[Coin, ...] = ()
-    got: Mapping[int, tuple[int, ...]] = field(default_factory=dict)
+    got: Mapping[int, Numbers] = field(default_factory=dict)
     prices: Mapping[str, int] = field(default_factory=dict)
+    maps: Sequence[Content] = ()
+    traded: Mapping[int, Numbers] = field(default_factory=dict)
+    seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
+    """The last result of `Chain.now`."""
+
+    def at(self, height: int, prices: Mapping[str, int] | None = None) -> State:
+        """Return the same state at another height, and perhaps with other prices."""
+        prices = self.prices if prices is None else prices
+        return State(height, self.pool, self.coins, self.got, prices, self.maps, self.traded)
 
 
 def refs(deed: Deed) -> Iterator[CoinRef]:
@@ -211,11 +213,27 @@ def escrows(deed: Deed) -> list[Left]:
 
 
 class Refusal(Exception):
-    """The app refuses a call. If a comparison failed, `off` is its left side minus its right."""
+    """The app refuses a call. `sides` are the two numbers of the comparison that failed, if any."""
 
-    def __init__(self, message: str, file: str = "", line: int = 0, off: int | None = None) -> None:
-        super().__init__(message)
-        self.message, self.file, self.line, self.off = message, file, line, off
+    def __init__(
+        self, message: str, file: str = "", line: int = 0, sides: Sequence[int] = ()
+    ) -> None:
+        self.message, self.file, self.line, self.sides = message, file, line, sides
+
+    def __str__(self) -> str:
+        return str(location.unsatisfied(self.message, self.file, self.line, {}).args[0])
+
+    @property
+    def off(self) -> int | None:
+        """The left side of the failed comparison minus its right side."""
+        return self.sides[0] - self.sides[1] if len(self.sides) == 2 else None
+
+    @property
+    def gap(self) -> float:
+        """How far the failed comparison is from holding: 0 is very near, and 1 is far or unknown."""
+        off = self.off
+        size = 0 if off is None else abs(self.sides[0]) + abs(self.sides[1])
+        return abs(off or 0) / size if size else 1.0
 
     @property
     def is_overflow(self) -> bool:
@@ -223,128 +241,34 @@ class Refusal(Exception):
         return OVERFLOW.search(self.message) is not None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Done:
     """The result of a deed: the new state, and what each person got.
 
     `paid` has the payment to the owner of each escrow, in the order of the escrows. All amounts are
-    in the order of `Coin.holds`. `has_found` says whether the call found a key in a map.
+    in the order of `Coin.holds`. `has_found` says whether the call found a key in a map. `taken`
+    and `left` are the guarded coins that the call took, and those that it left.
     """
 
     state: State
-    gets: Mapping[int, tuple[int, ...]]
-    paid: tuple[tuple[int, ...], ...] = ()
-    events: tuple[tuple[EventShape, Numbers], ...] = ()
+    gets: Mapping[int, Numbers]
+    paid: tuple[Numbers, ...] = ()
+    events: Sequence[tuple[EventShape, Numbers]] = ()
     has_found: bool = False
+    taken: Sequence[Coin] = ()
+    left: Sequence[Coin] = ()
 
 
-class BroughtPrice(Price):
+class _Quoted(PlainPrice):
     """A simulated price: it carries its signer's key instead of a signature."""
 
-    def __init__(self, call: TracedCall, quote: Quote, height: int) -> None:
-        at = as_number(max(0, height - quote.age))
-        super().__init__(call, as_number(quote.value), at, ())
-        self._key = quote.key
-
-    def require_signed(self, key: OracleKey, within: int, of: Token | None = None) -> None:
-        """Refuse an old price, and a price that another key signed."""
-        super().require_signed(key, within, of)
-        if key.field.value != self._key:
-            raise Refusal("a price of another oracle", *location.app_line())
+    def check_signature(self, key: int, _: int) -> None:  # type: ignore[override]
+        if key != self.parts["key"]:
+            raise refusal.Refusal(ANOTHER)
 
 
-class Given:
-    """Provides the inputs for one run of a method: its arguments, and facts of the transaction."""
-
-    def __init__(self, chain: Chain, deed: Deed, state: State | None) -> None:
-        self.chain, self.deed, self.state = chain, deed, state
-        self.height = chain.first_block if state is None else state.height - deed.late
-
-    def fact(self, fact: Fact) -> Field:
-        """Return a number that describes this transaction, such as its height or its signer."""
-        if fact.number is Name.STATE:  # the app's first state: the deployer gives its fields
-            return self.private_field(self.chain.names[0][cast(int, fact.args[3])])
-        known = {Name.HEIGHT: self.height, Name.SIGNER: int(self.deed.by or 0)}
-        return Field.constant(known.get(fact.number, 1))
-
-    def parts(self, fact: Fact, count: int, _: int = 0) -> Sequence[Field]:
-        """Return the fact that lists the deed's escrows, as `AppOnChain._rows` lays it out."""
-        assert fact.number is Name.ROWS
-        left = escrows(self.deed)
-        values = [len(left)]
-        for each in left:
-            _, *units, sats = each.holds
-            values += [1, sats + CARRIER, 0]
-            values += [number for n in units for number in (n, 0)]
-            values += each.numbers
-        assert len(values) == count
-        return list(map(Field.constant, values))
-
-    def private_field(self, name: str) -> Field:
-        """Return an argument by name. The parts of a `Secret` x are `x.number` and `x.salt`."""
-        name, _, part = name.partition(".")
-        for map_name, of in maps_of(self.chain.app).items():
-            if name in of.fields:
-                content = cast(FirstEntries, self.deed.given[map_name]).content
-                is_root = name == of.shape.root_field
-                return Field.constant(
-                    self.chain.contents.number_of(content) if is_root else len(content)
-                )
-        value = self.deed.given[name]
-        if isinstance(value, Secret | Note):
-            return Field.constant(value[part])
-        number = int(cast(int, value))
-        return Field.constant(stored(self.chain.number_type(self.deed, name), number))
-
-
-class PlainCall(TracedCall):
-    """One run of a method on plain numbers."""
-
-    def __init__(self, given: Given) -> None:
-        super().__init__(given.chain.layout, given, trial=True)
-        self._given = given
-        self._refs = list(refs(given.deed))
-        self.spent: list[Coin] = []
-        self.recorder = self.recorded = PlainRecorder()
-
-    def _entries(self, of: Declared, *, proven: bool) -> PlainEntries:  # noqa: ARG002
-        return PlainEntries(of, vars(self.pool), self.recorded, self._given.chain.contents)
-
-    def _take(self, held: type[Held]) -> Held:
-        chain, state = self._given.chain, self._given.state
-        assert state is not None
-        is_pool = issubclass(held, Pooled)
-        coin = state.pool if is_pool else chain.coin(state, self._refs.pop(0))
-        self.spent.append(coin)
-        self.live.append(chain.held(held, coin))
-        return self.live[-1]
-
-    def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
-        given = self._given.chain.parameters(method)
-        return {name: self._argument(name, hint) for name, hint in given.items()}
-
-    def _argument(self, name: str, hint: type) -> object:
-        value = self._given.deed.given.get(name)
-        if several := escrows_of(hint):
-            found = self._answer(several[0], len(escrows(self._given.deed)))
-            return found[0] if isinstance(value, Left) else found
-        return (
-            BroughtPrice(self, value, self._given.height)
-            if isinstance(value, Quote)
-            else super()._argument(name, hint)
-        )
-
-    def require(self, condition: bool, message: str = "does not hold") -> None:
-        """Unless the condition holds, raise `Refusal` with the difference of its two sides."""
-        found = as_condition(condition)
-        if not found.yes.field.value:
-            values = {role: each.value for role, each in found.compared.items()}
-            raise Refusal(message, *location.app_line(), _distance(values))
-
-
-def _distance(values: Mapping[str, int] | None) -> int | None:
-    numbers = [*map(location.centered, (values or {}).values())]
-    return numbers[0] - numbers[1] if len(numbers) == 2 else None
+Reader = Callable[[Any, Any, int], Any]
+"""Makes an argument of `PlainApp.run` from a deed's value, the state and the app's height."""
 
 
 class Chain:
@@ -352,11 +276,9 @@ class Chain:
 
     first_block = 1_000
 
-    def __init__(self, app: type[Pooled], contents: Contents | None = None) -> None:
-        """Two chains that share states must share the `contents` of their maps too."""
-        self.app = app
-        self.contents = Contents() if contents is None else contents
-        self.layout = Layout(app)
+    def __init__(self, app: type[Pooled]) -> None:
+        self.app, self.plain = app, PlainApp(app, prices=_Quoted)
+        self.layout = self.plain.layout
         self.types = [fields_of(each) for each in self.layout.classes]
         self.names = [list(each) for each in self.types]
         own = [name for name, type_ in self.types[0].items() if type_ is Token]
@@ -365,171 +287,226 @@ class Chain:
         """What each number of `Coin.holds` counts."""
         keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
         self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
-        self._tokens: tuple[Any, ...] = (*self.layout.refs, SATS)
+        self.id_types: Mapping[int, type] = {
+            each: type_
+            for type_, ids in ((Owner, OWNERS), (Token, self.tokens), (OracleKey, self.keys))
+            for each in ids
+        }
+        self.places = Places([*map(self.plain.types[Token].read, map(int, self.tokens))])
+        self.nothing = (0,) * len(self.units)
         self.asked = 0
         """How often invariants have run the app's own code: a question, or an action."""
-        self._known: dict[object, dict[str, type]] = {}
-        self._now: WeakKeyDictionary[State, State] = WeakKeyDictionary()
+        self.views: dict[int, Any] = {}
+        """The subclass of `View` for each kind of coin."""
+        self._named = {each: each for each in self.id_types}
+        self._place_of = {token: at for at, token in enumerate([*self.tokens, SATS], 1)}
+        self._serials = [each.index("serial") if "serial" in each else 0 for each in self.names]
+        self._owners, self._signed = self._places_of(Owner), self._places_of(Signed)
+        self._has_before = sum("before" in vars(base) for base in app.__mro__) > 1
+        self._readers = {
+            name: [(each, self._reader(hint)) for each, hint in method.types.items()]
+            for name, method in self.plain.methods.items()
+        }
 
-    def parameters(self, method: Callable[..., object]) -> dict[str, type]:
-        """Return a method's parameters with their types."""
-        name = method.__name__
-        if name not in self._known:
-            self._known[name] = dict(parameters(method, self.app))
-        return self._known[name]
+    def _places_of(self, type_: type) -> list[list[int]]:
+        return [[at for at, t in enumerate(each.values()) if t is type_] for each in self.types]
+
+    @cached_property
+    def used_names(self) -> set[str]:
+        """The names that the app's actions, questions and hooks use, at any depth."""
+        functions = [function for _, function in source.functions(self.app)]
+        found, count = {*self.plain.methods, "start", "before"}, 0
+        while count < (count := len(found)):
+            reached = [each.__code__ for each in functions if each.__name__ in found]
+            found |= {n for each in reached for code in source.codes(each) for n in code.co_names}
+        return found
+
+    def parameters(self, method: Callable[..., object]) -> Mapping[str, type]:
+        """Return the parameters of an action or of `start`, with their types."""
+        return self.plain.methods[DEPLOY if method.__name__ == "start" else method.__name__].types
 
     def number_type(self, deed: Deed, name: str) -> type[Number]:
         """Return the type of a deed's argument if it is `U128` or `I64`, else `Number`."""
-        method = self.app.start if deed.action == DEPLOY else getattr(self.app, deed.action)
-        type_ = self.parameters(method).get(name) or self.types[0].get(name)
+        type_ = self.plain.methods[deed.action].types.get(name) or self.types[0].get(name)
         return type_ if type_ is Wide or type_ is Signed else Number
 
     def values(self, coin: Coin) -> list[int]:
         """Return a coin's fields as the app's methods see them: an `I64` may be negative."""
-        fields = zip(self.types[coin.kind].values(), coin.fields, strict=True)
-        return [loaded(Signed, number) if type_ is Signed else number for type_, number in fields]
+        found = [*coin.fields]
+        for at in self._signed[coin.kind]:
+            found[at] -= BIAS
+        return found
 
     def coin(self, state: State, ref: CoinRef) -> Coin:
         """Return the coin that a reference names. Raises `Refusal` if there is none."""
+        kind, at = ref.kind, self._serials[ref.kind]
         for coin in state.coins:
-            if coin.kind == ref.kind and self.serial(coin) == ref.serial:
+            if coin.kind == kind and coin.fields[at] == ref.serial:
                 return coin
         raise Refusal(f"there is no {self.layout.classes[ref.kind].__name__} {ref.serial}")
 
     def serial(self, coin: Coin) -> int:
         """Return a coin's serial number."""
-        return coin.fields[self.names[coin.kind].index("serial")]
+        return coin.fields[self._serials[coin.kind]]
 
     def owners(self, coin: Coin) -> list[Named]:
         """Return the users who are in a coin's fields of type `Owner`."""
-        types = self.types[coin.kind].values()
-        numbers = [n for n, type_ in zip(coin.fields, types, strict=True) if type_ is Owner]
-        return [each for each in OWNERS if each in numbers]
-
-    def held(self, held: type[Held], coin: Coin) -> Held:
-        """Return a coin as the app's methods see it."""
-        found = held.__new__(held)
-        for (name, type_), number in zip(self.types[coin.kind].items(), coin.fields, strict=True):
-            value = _constant(type_, number)
-            if isinstance(value, Token) and not coin.kind:
-                value.ref = self.layout.kinds[0].token(name)
-            vars(found)[name] = value
-        units_of(found).update(
-            {ref: _constant(Number, n) for ref, n in zip(self._tokens, coin.holds, strict=True)}
-        )
-        units_of(found)[SATS] += CARRIER
-        return found
+        if not (places := self._owners[coin.kind]):
+            return []
+        numbers = [*map(coin.fields.__getitem__, places)]
+        return [*filter(numbers.__contains__, OWNERS)]
 
     def now(self, state: State) -> State:
         """Return the state that users see in this block, after the app's `before()` has run."""
-        if sum("before" in vars(base) for base in self.app.__mro__) == 1:
-            return state  # the app does not override the hook
-        if state not in self._now:
-            call = PlainCall(Given(self, Deed(None), state))
+        if not self._has_before:
+            return state
+        if state.seen is None or state.seen[0] is not self:
             try:
-                call.run(STATE)
-                self._now[state] = replace(state, pool=self._read(call.live[0]))
-            except (RefusedHere, Unsatisfied, InvalidInput):
-                self._now[state] = state  # nobody can use the app now: show the stored state
-        return self._now[state]
+                tx = self.plain.run(STATE, state.pool, (), state.maps, height=state.height)
+            except (refusal.Refusal, InvalidInput):
+                return state  # nobody can use the app now: show the stored state
+            seen = state.at(state.height)
+            seen.pool, seen.maps = tx.after[0], _written(state.maps, tx)
+            state.seen = self, seen
+        return state.seen[1]
 
     def place(self, token: object) -> int:
         """Return a token's index in `Coin.holds`. Raises `InvalidInput` for an unknown token."""
-        if isinstance(token, Sats):
-            return len(self.units) - 1
-        if not isinstance(token, int) or token not in self.tokens:
-            raise InvalidInput(f"{token!r:.60} is not a token of {self.app.__name__}")
-        return 1 + self.tokens.index(token)
+        try:
+            return self._place_of[token]
+        except (KeyError, TypeError):
+            raise InvalidInput(f"{token!r:.60} is not a token of {self.app.__name__}") from None
 
     def shown(self, type_: FieldClass, number: int) -> int:
         """Return a field's value. An owner, a token or a key is returned as `Named`."""
+        if type_ is Number:
+            return number
         if type_ is Condition:
             return bool(number)
         if type_ is Signed:
-            return loaded(Signed, number)
+            return number - BIAS
         if type_ is Text:
             return PlainText(text_of(number))
-        known = (*OWNERS, *self.tokens, *self.keys) if issubclass(type_, Id) else ()
-        return next((each for each in known if each == number), number)
+        return self._named.get(number, number) if issubclass(type_, Id) else number
+
+    # ---- one step
 
     def act(self, deed: Deed, state: State | None) -> Done:
         """Carry out a deed. Raises `Refusal` if the app forbids it, or the sender lacks shares."""
-        if not deed.action:
+        if deed.by is None:
             assert state is not None
-            height = state.height + deed.blocks
-            return Done(replace(state, height=height, prices=deed.prices), {})
-        call = PlainCall(Given(self, deed, state))
+            return Done(state.at(state.height + deed.blocks, deed.prices), {})
+        state = state or self.undeployed(deed)
+        height = state.height - deed.late
+        given = self.arguments(deed, state)
         try:
-            call.run(deed.action)
-            coins = [self._read(coin) for coin in call.live]
-        except RefusedHere as exc:
-            raise Refusal(exc.message, exc.file, exc.line) from None
-        except Unsatisfied as exc:
-            raise Refusal(str(exc), exc.file, exc.line, _distance(exc.values)) from None
-        except AssertionError as exc:
-            frame, line = list(traceback.walk_tb(exc.__traceback__))[-1]
-            raise Refusal(str(exc), frame.f_code.co_filename, line) from None
-        except InvalidInput as exc:  # a number that does not fit, or a misuse
+            tx = self.plain.run(
+                deed.action, state.pool, given, state.maps, height=height, sender=deed.by
+            )
+        except refusal.Refusal as exc:
+            sides = exc.compared[::2] if exc.compared else exc.values.values()
+            raise Refusal(exc.message, *exc.place, [*map(int, sides)]) from None
+        except InvalidInput as exc:  # a misuse
             raise Refusal(str(exc)) from exc
-        return self._settled(deed, state, call, coins)
+        return self._settled(deed, deed.by, state, tx)
 
-    def _read(self, coin: Held) -> Coin:
-        kind = self.layout.number(type(coin))
-        return Coin(kind, tuple(each.value for each in elements_of(coin)), self._holds(coin))
+    def undeployed(self, deed: Deed) -> State:
+        """Return the state in which a deployment runs `start`."""
+        given: Mapping[str, Any] = deed.given
+        fields = {
+            name: int(given[name]) + BIAS * (type_ is Signed)
+            for name, type_ in self.types[0].items()
+            if name in given
+        }
+        maps = [given[each.name].content if each.of.is_given else {} for each in self.plain.maps]
+        return State(self.first_block, self.plain.first_pool(fields, self.first_block), maps=maps)
 
-    def _holds(self, coin: Held) -> tuple[int, ...]:
-        *units, sats = (units_of(coin).get(ref, NOTHING).element.value for ref in self._tokens)
-        return (*units, sats - CARRIER)
+    def arguments(self, deed: Deed, state: State) -> list[Any]:
+        """Return a deed's arguments in the form of `PlainApp.run`. Raises `Refusal`."""
+        given, height = deed.given, state.height - deed.late
+        return [read(given[name], state, height) for name, read in self._readers[deed.action]]
 
-    def _settled(
-        self, deed: Deed, state: State | None, call: PlainCall, coins: Sequence[Coin]
-    ) -> Done:
+    def _reader(self, hint: Any) -> Reader:
+        if left := escrows_of(hint):
+            if hint is left[0]:
+                return lambda one, *_: _escrow(one)
+            return lambda several, *_: [*map(_escrow, several)]
+        if kinds := coins_of(hint):
+            if hint in kinds:
+                return lambda ref, state, _: self.coin(state, ref)
+            return lambda several, state, _: [self.coin(state, ref) for ref in several]
+        if issubclass(hint, Price):
+            return _price
+        if issubclass(hint, Secret | Note):
+            return lambda parts, *_: parts
+        if hint is bool:
+            return _number_in(range(2))
+        if hint is int or issubclass(hint, Number):
+            return _number_in(getattr(hint, "RANGE", Number.RANGE))
+        return lambda value, *_: int(value)
+
+    def _settled(self, deed: Deed, by: Named, state: State, tx: PlainCall) -> Done:
         """Return a run's result. The sender gets or pays whatever balances inputs and outputs."""
-        assert deed.by is not None
-        gets: dict[int, list[int]] = defaultdict(lambda: [0] * len(self._tokens))
-        mine = gets[deed.by]
-        for coin, sign in [*((c, 1) for c in call.spent), *((c, -1) for c in coins)]:
-            for i, number in enumerate(coin.holds):
-                mine[i] += sign * number
-        for to, units in call.paid:
-            if not to.field.value:
+        mine = tuple(tx.gets())
+        gets: dict[int, Numbers] = {by: mine}
+        paid: tuple[Numbers, ...] = ()
+        for to, place, amount in tx.paid:
+            if not to:
                 raise Refusal("the action would pay NOBODY, who has no address")
-            for ref, paid in units.items():
-                i = self._tokens.index(ref)
-                gets[to.field.value][i] += paid.element.value
-                mine[i] -= paid.element.value
-        answered = tuple(map(self._holds, call.answered))
-        for left, back in zip(escrows(deed), answered, strict=True):
-            for i, given in enumerate(left.holds):
-                gets[left.owner][i] += back[i] - given
-                mine[i] += given - back[i]
-        mine[0] += as_number(call.minted).element.value - as_number(call.burned).element.value
-        before = {} if state is None else state.got
-        got = dict(before)
+            self._add(gets, to, [amount * (at == place) for at in range(len(mine))])
+        if tx.escrows:
+            paid = tuple(each.holds for each in tx.payouts)
+            for left, back in zip(escrows(deed), paid, strict=True):
+                self._add(gets, left.owner, [*map(int.__sub__, back, left.holds)])
+        got, traded, coins = {**state.got}, state.traded, state.coins
         for who, numbers in gets.items():
-            had = before.get(who, (0,) * len(numbers))
-            got[who] = tuple(a + b for a, b in zip(had, numbers, strict=True))
-        if got[deed.by][0] < 0:
-            raise Refusal(f"{deed.by} has too few shares")
-        pool, *others = sorted(coins, key=lambda coin: coin.kind)
-        if state is None:
-            after = State(self.first_block, pool, tuple(others), got)
-        else:
-            spent = set(map(id, call.spent))
-            stay = [coin for coin in state.coins if id(coin) not in spent]
-            after = replace(state, pool=pool, coins=(*stay, *others), got=got)
-        for place, token in enumerate(self.tokens, 1):
-            if sum(coin.holds[place] for coin in (after.pool, *after.coins)) > MAX_AMOUNT:
+            got[who] = tuple(map(add, got.get(who, self.nothing), numbers))
+        if got[by][0] < 0:
+            raise Refusal(f"{by} has too few shares")
+        if self._owners[0] and min(gets[by]) < 0 < max(gets[by]):
+            self._add(traded := {**traded}, by, gets[by])
+        (pool, *made), taken = tx.after, tx.before[1:]
+        if made or taken:
+            spent = [*map(id, taken)]
+            made.sort(key=lambda coin: coin.kind)
+            coins = (*(coin for coin in coins if id(coin) not in spent), *made)
+        for place, token in enumerate(self.tokens if coins else (), 1):
+            grows = mine[place] < 0 or paid
+            if grows and sum(coin.holds[place] for coin in (pool, *coins)) > MAX_AMOUNT:
                 raise Refusal(f"no token has so many units: {token} would exceed 2^64 - 1")
-        flows = {who: tuple(numbers) for who, numbers in gets.items()}
-        return Done(after, flows, answered, tuple(call.recorded.events), call.recorded.has_found)
+        maps, has_found = state.maps, False
+        if maps:
+            maps = _written(maps, tx)
+            has_found = any(any(reads_of(each).values()) for each in tx.maps)
+        after = State(state.height, pool, coins, got, state.prices, maps, traded)
+        return Done(after, gets, paid, tx.events, has_found, taken, made)
+
+    def _add(self, sums: dict[int, Numbers], who: int, more: Sequence[int]) -> None:
+        sums[who] = tuple(map(add, sums.get(who, self.nothing), more))
 
 
-def _constant(type_: FieldClass, number: int) -> Any:
-    return _number(number) if type_ is Number else type_.read(Field.constant(number))
+def _written(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:
+    """Return the maps after a call. A map that it has not written stays the same object."""
+    if not any(writes := [*map(writes_of, tx.maps)]):
+        return maps
+    return [{**old, **new} if new else old for old, new in zip(maps, writes, strict=True)]
 
 
-@lru_cache(1 << 14)
-def _number(number: int) -> Number:
-    """Return a constant. It is cached, because the same few numbers are used again and again."""
-    return as_number(number)
+def _escrow(left: Left) -> Coin:
+    return Coin(ESCROW, left.numbers, left.holds)
+
+
+def _price(quote: Quote, _: object, height: int) -> dict[str, int]:
+    value, at = quote.value, max(0, height - quote.age)
+    return {"value": value, "one": value, "other": value, "at": at, "key": quote.key}
+
+
+def _number_in(allowed: range) -> Reader:
+    least, end = allowed.start, allowed.stop
+
+    def read(value: int, _state: object, _height: int) -> int:
+        if not least <= value < end:  # an invariant may ask about any number
+            raise Refusal("an argument is out of the range of its type")
+        return int(value) - least
+
+    return read

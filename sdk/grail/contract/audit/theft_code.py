@@ -7,9 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
 
-from grail.contract.audit.plain_maps import FirstEntries
 from grail.contract.audit.random_steps import TEXTS, Players
-from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, Named, Quote, Value
+from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, FirstEntries, Named, Quote, Value
 from grail.contract.audit.thief import FLAGS, ZOE, Move, Theft
 from grail.contract.held import several_of
 from grail.contract.price import Price

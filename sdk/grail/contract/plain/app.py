@@ -235,6 +235,16 @@ class PlainApp:
         """Return the runs with which a user looks into an earlier call."""
         return Replay(call, self)
 
+    def asking(
+        self, coin: Coin, places: Places, maps: Sequence[Content], height: int
+    ) -> tuple[PlainCall, Any]:
+        """Return a call that has run nothing, and a coin whose methods can run in that call."""
+        tx = PlainCall(self.types, self._has_wide, NO_SENDER, height, (0, 0))
+        tx.places, held = places, self.kinds[coin.kind].opened(coin, places)
+        for type_, content in zip(self.maps, maps, strict=False):
+            vars(held)[type_.name] = PlainEntries(type_, content)
+        return tx, held
+
     def answer_of(self, tx: PlainCall) -> tuple[type, int] | None:
         """Return what a method has returned: the compiler's class, and the stored number."""
         if (type_ := class_of(tx.answer)) is None:

@@ -1,0 +1,273 @@
+"""An app's coins and maps as invariants see them: with ordinary integers, lists, dicts and sets.
+
+A method that an invariant calls runs as it does in the app, so `~self.paused` is a condition there.
+It runs on ordinary integers if only invariants use it, or if the app could not compute its result:
+for example with a float, or with a difference below zero.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import cached_property
+from types import FunctionType
+from typing import Any, Self, cast
+
+from grail.contract.audit.simulation import Chain, Coin, CoinRef, Left, Named, PlainText
+from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, several_of
+from grail.contract.maps.declared import Declared
+from grail.contract.maps.journal import Numbers
+from grail.contract.plain import numbers
+from grail.contract.plain.field_types import class_of
+from grail.contract.plain.ids import PlainId
+from grail.contract.plain.lists import PlainCells
+from grail.contract.plain.maps import Content
+from grail.contract.values import (
+    NOBODY,
+    Condition,
+    Number,
+    Owner,
+    Signed,
+    Token,
+    Wide,
+    in_python,
+    loaded,
+)
+
+
+class View:
+    """The app, or one of its coins, at one point in time.
+
+    Its fields are integers. An invariant can call the app's read-only methods on this view.
+    """
+
+    def __new__(cls, chain: Chain, coin: Coin, *_: object, **__: object) -> Self:
+        """Each class of coins has a subclass, which gets each attribute at its first use."""
+        if (own := chain.views.get(coin.kind)) is None:
+            own = chain.views[coin.kind] = type("View", (View,), {})
+        return object.__new__(own)
+
+    def __init__(
+        self, chain: Chain, coin: Coin, height: int = 0, maps: Sequence[Content] = ()
+    ) -> None:
+        self._chain, self._coin, self._height, self._maps = chain, coin, height, maps
+
+    @property
+    def all_holdings(self) -> tuple[int, ...]:
+        """All holdings: shares, units of each token, and sats."""
+        return self._coin.holds
+
+    @property
+    def ref(self) -> CoinRef:
+        """A reference to this coin, as an argument for actions that take the coin."""
+        return CoinRef(self._coin.kind, self._chain.serial(self._coin))
+
+    @property
+    def all_owners(self) -> list[Owner]:
+        """The values of the coin's fields of type `Owner`."""
+        return cast(list[Owner], self._chain.owners(self._coin))
+
+    def holds(self, token: Token | Sats) -> int:
+        """Return how many units of a token, or how many sats, the coin holds."""
+        return self._coin.holds[self._chain.place(token)]
+
+    def __getattr__(self, name: str) -> Any:
+        attribute = _attribute(self._chain, self._coin.kind, name)
+        if not name.startswith("__"):
+            setattr(type(self), name, attribute)
+        return attribute.__get__(self)
+
+    def __repr__(self) -> str:
+        name = self._chain.layout.classes[self._coin.kind].__name__
+        return f"{name} {self.serial}" if self._coin.kind else name
+
+
+# ruff: noqa: SLF001 -- a view's public names belong to the app
+
+
+def _attribute(chain: Chain, kind: int, name: str) -> Any:
+    """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
+    held, types, shown = chain.layout.classes[kind], chain.types[kind], chain.shown
+    if name in types:
+        at, type_ = chain.names[kind].index(name), types[name]
+        if type_ is Number or type_ is Wide:
+            return property(lambda view: view._coin.fields[at])
+        return property(lambda view: shown(type_, view._coin.fields[at]))
+    if of := maps_of(held).get(name):
+        at = [*maps_of(held)].index(name)
+        return property(lambda view: plain(of, view._maps[at], shown))
+    found = inspect.getattr_static(held, name, None)
+    if isinstance(found, FunctionType | staticmethod):
+        return _method(chain, kind, name, found)
+    if isinstance(found, property | cached_property):
+        getter: Any = found.fget if isinstance(found, property) else found.func
+        return property(_method(chain, kind, name, getter, is_property=True))
+    if found is None and name == "height":
+        return property(lambda view: view._height)
+    if name in several_of(held):
+        items = several_of(held)[name].names
+        at = chain.names[kind].index(items[0]) if items else 0
+        places = slice(at, at + len(items))
+        if not items or types[items[0]] in (Number, Wide):
+            return property(lambda view: [*view._coin.fields[places]])
+        type_ = types[items[0]]
+        return property(lambda view: [shown(type_, n) for n in view._coin.fields[places]])
+    getattr(held, name)
+    return property(lambda _: getattr(held, name))
+
+
+def _method(
+    chain: Chain, kind: int, name: str, found: Any, *, is_property: bool = False
+) -> Callable[..., Any]:
+    """Return a view's method for a function or a `staticmethod` of the app."""
+    is_of_app, app = name in chain.used_names, chain.plain
+    known = app.methods.get(name) if not kind else None
+    hints = known.types if known else {}
+    names = names_of(getattr(found, "__func__", found))[isinstance(found, FunctionType) :]
+    in_order = [hints.get(each) for each in names]
+
+    def in_app(view: View, given: Sequence[Any], named: Mapping[str, Any]) -> Any:
+        tx, coin = app.asking(view._coin, chain.places, view._maps, view._height)
+        outer = in_python.set(tx)
+        try:
+            answer = getattr(coin, name)
+            if not is_property:
+                hinted = zip(given, in_order[: len(given)], strict=True)
+                answer = answer(
+                    *[_for_app(chain, *each) for each in hinted],
+                    **{n: _for_app(chain, each, hints.get(n)) for n, each in named.items()},
+                )
+            return _from_app(chain, answer)
+        finally:
+            in_python.reset(outer)
+
+    def method(view: View, /, *given: Any, **named: Any) -> Any:
+        chain.asked += 1
+        if is_of_app:
+            with suppress(Exception):  # a fault of the method shows again below
+                return in_app(view, given, named)
+        return ordinary(found.__get__(view)(*given, **named))
+
+    return method
+
+
+def _for_app(chain: Chain, value: Any, hint: object) -> Any:
+    """Convert an invariant's argument. Raises `TypeError` if no app has such a value."""
+    value = ordinary(value)
+    kind, declared = type(value), FIELD_CLASSES.get(hint)
+    if kind is int and declared in (None, Number, Wide, Signed):
+        return numbers.Signed(value) if value < 0 or declared is Signed else numbers.Unsigned(value)
+    if kind is bool:
+        return numbers.condition(value)
+    if isinstance(value, View):
+        return chain.plain.kinds[value._coin.kind].opened(value._coin, chain.places)
+    if kind is str or kind is PlainText:
+        return chain.plain.types[FIELD_CLASSES[str]].assigned(getattr(value, "text", value))
+    if kind is Named or kind is int:
+        return chain.plain.types[declared or chain.id_types[value]].read(int(value))
+    if kind is list or kind is tuple:
+        return kind(_for_app(chain, each, None) for each in value)
+    if value is None or value is NOBODY or kind is Sats:
+        return value
+    raise TypeError(kind)
+
+
+def _from_app(chain: Chain, value: Any) -> Any:
+    """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
+    if isinstance(value, numbers.PlainNumber):
+        return int(value)
+    if isinstance(value, numbers.Truth):
+        return bool(value)
+    if isinstance(value, PlainId):
+        return chain.shown(cast(Any, class_of(value)), value.number)
+    if isinstance(value, str):
+        return value if type(value) is str else PlainText(str(value))
+    if type(value) in (list, tuple, PlainCells):
+        items = [_from_app(chain, each) for each in value]
+        return tuple(items) if type(value) is tuple else items
+    if value is None or value is NOBODY or isinstance(value, int):
+        return value
+    raise TypeError(type(value))
+
+
+def ordinary(value: object) -> Any:
+    """Convert a result of the language's functions, such as `where`, to an int or a bool."""
+    if isinstance(value, Number):
+        return loaded(Signed if isinstance(value, Signed) else Number, value.element.value)
+    return bool(value) if isinstance(value, Condition) else value
+
+
+class LeftView:
+    """An escrow that an action took, such as an order, and the payment that its owner got."""
+
+    def __init__(self, chain: Chain, left: Left, paid: tuple[int, ...]) -> None:
+        self._chain, self._left, self._paid = chain, left, paid
+        self.owner = cast(Owner, left.owner)
+
+    def holds(self, token: Token | Sats) -> int:
+        """Return the units of a token, or the sats, that the owner left in the escrow."""
+        return self._left.holds[self._chain.place(token)]
+
+    def gets(self, token: Token | Sats) -> int:
+        """Return the units that the owner got for the escrow, including a refund of unused ones."""
+        return self._paid[self._chain.place(token)]
+
+    def __getattr__(self, name: str) -> int:
+        kind = self._chain.plain.escrow
+        names = () if kind is None else kind.names
+        if name not in names:
+            raise AttributeError(
+                f"an escrow of this app has no {name!r}; it has: {', '.join(names)}"
+            )
+        return self._left.numbers[names.index(name)]
+
+
+class PlainMap(dict[Any, Any]):
+    """A map as an invariant sees it. A missing key reads as 0, and stays absent."""
+
+    zero: Any
+
+    def __missing__(self, _: object) -> Any:
+        return self.zero
+
+    def has(self, key: object) -> bool:
+        """Return `key in self`."""
+        return key in self
+
+    def after(self, key: int, default: int) -> int:
+        """Return the least key above `key`, or `default` if there is none."""
+        return min((other for other in self if other > key), default=default)
+
+    def up_to(self, key: int, default: int) -> int:
+        """Return the greatest key that is at most `key`, or `default` if there is none."""
+        return max((other for other in self if other <= key), default=default)
+
+
+class PlainSet(frozenset[Any]):
+    """A set as an invariant sees it."""
+
+    def has(self, key: object) -> bool:
+        """Return `key in self`."""
+        return key in self
+
+
+def plain(of: Declared, content: Content, shown: Callable[[Any, int], int]) -> PlainMap | PlainSet:
+    """Return a map for invariants. `shown` converts a number of the given type."""
+    first_key, first_value = of.keys[0], of.values[0]
+
+    def key(numbers: Numbers) -> object:
+        if len(numbers) == 1:
+            return shown(first_key, numbers[0])
+        return tuple(map(shown, of.keys, numbers))
+
+    def value(numbers: Numbers) -> object:
+        if of.record:
+            return of.record(*map(shown, of.values, numbers))
+        return shown(first_value, numbers[0])
+
+    if of.shape.is_set:
+        return PlainSet(key(each) for each, (is_in,) in content.items() if is_in)
+    found = PlainMap({key(each): value(numbers) for each, numbers in content.items()})
+    found.zero = value(of.shape.zeros)
+    return found
