@@ -196,11 +196,11 @@ class Players:
     def next(self, state: State) -> Deed:
         """Return a step: a call, or time passing. Prefers actions that have rarely succeeded."""
         if self.random.random() < 0.2:
-            return self._wait(state)
+            return self.wait(state)
         there = {coin.kind for coin in state.coins}
         names = [name for name, kinds in self.takes.items() if kinds <= there]
         if not names:
-            return self._wait(state)
+            return self.wait(state)
         weights = [1 / (3 + self.worked[name]) for name in names]
         return self.use(self.random.choices(names, weights)[0], state)
 
@@ -244,7 +244,7 @@ class Players:
             refs.append(CoinRef(kind, self.chain.serial(taken[-1]) if free else 0))
         return tuple(refs)
 
-    def _wait(self, state: State) -> Deed:
+    def wait(self, state: State) -> Deed:
         """Let prices change and time pass. Some waits end near a deadline that the app stores."""
         numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
         numbers += self._in_maps(state).get(Number, ())

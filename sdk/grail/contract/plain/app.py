@@ -242,7 +242,7 @@ class PlainApp:
         tx = PlainCall(self.types, self._has_wide, NO_SENDER, height, (0, 0))
         tx.places, held = places, self.kinds[coin.kind].opened(coin, places)
         for type_, content in zip(self.maps, maps, strict=False):
-            vars(held)[type_.name] = PlainEntries(type_, content)
+            vars(held)[type_.name] = PlainEntries(type_, content, is_starting=False)
         return tx, held
 
     def answer_of(self, tx: PlainCall) -> tuple[type, int] | None:
