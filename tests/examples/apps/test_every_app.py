@@ -5,12 +5,9 @@ from gallery import NAMES, app_in, told
 
 import grail
 
-UNREACHED = pytest.mark.xfail(reason="the search finds no liquidation", raises=AssertionError)
-AUDITED = [pytest.param(name, marks=[UNREACHED] * (name == "lending_market")) for name in NAMES]
-
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("name", AUDITED)
+@pytest.mark.parametrize("name", NAMES)
 def test_the_audit_is_clean(name):
     audit = app_in(name).audit(progress=False)
     assert audit.passed, str(audit)

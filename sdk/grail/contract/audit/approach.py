@@ -25,7 +25,7 @@ class Approach:
 
     def __init__(self, players: Players) -> None:
         self.players, self.random = players, players.random
-        self._near: dict[str, dict[tuple[str, int], list[tuple[float, Moment, Deed]]]]
+        self._near: dict[str, dict[object, list[tuple[float, Moment, Deed]]]]
         self._near = defaultdict(lambda: defaultdict(list))
 
     def note(self, moment: Moment, deed: Deed, refusal: Refusal | None) -> None:
@@ -44,9 +44,9 @@ class Approach:
 
     def beside(self, deed: Deed, state: State) -> Deed:
         """Return a wait, or a call that takes the deed's coins if its action takes such coins."""
-        if self.random.random() < 0.3:
+        if self.random.random() < 0.3 or not (names := self.players.possible(state)):
             return self.players.wait(state)
-        other = self.players.use(self.random.choice([*self.players.actions]), state)
+        other = self.players.use(self.random.choice(names), state)
         mine = {ref.kind: ref for ref in refs(deed)}
         given = {
             name: mine.pop(value.kind, value) if isinstance(value, CoinRef) else value

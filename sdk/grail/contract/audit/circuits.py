@@ -109,7 +109,9 @@ class Circuits:
             return False
         maps = [dict(each) for each in before.maps]
         for write in outcome.writes:
-            maps[[each.shape for each in chain.plain.maps].index(write.shape)][write.key] = write.new
+            maps[[each.shape for each in chain.plain.maps].index(write.shape)][write.key] = (
+                write.new
+            )
         payouts = tuple(map(holds, way.payouts))[: len(done.paid)]
         if maps != [*done.state.maps] or payouts != done.paid:
             return False

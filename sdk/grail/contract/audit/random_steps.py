@@ -197,12 +197,15 @@ class Players:
         """Return a step: a call, or time passing. Prefers actions that have rarely succeeded."""
         if self.random.random() < 0.2:
             return self.wait(state)
-        there = {coin.kind for coin in state.coins}
-        names = [name for name, kinds in self.takes.items() if kinds <= there]
-        if not names:
+        if not (names := self.possible(state)):
             return self.wait(state)
         weights = [1 / (3 + self.worked[name]) for name in names]
         return self.use(self.random.choices(names, weights)[0], state)
+
+    def possible(self, state: State) -> list[str]:
+        """Return the actions for which the state has coins."""
+        there = {coin.kind for coin in state.coins}
+        return [name for name, kinds in self.takes.items() if kinds <= there]
 
     def use(self, name: str, state: State) -> Deed:
         """Return a call of this action, usually by an owner of the coins that the action takes."""

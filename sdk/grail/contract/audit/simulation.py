@@ -1,8 +1,8 @@
 """Simulates an app and its users in plain numbers, without a network, proofs or keys.
 
-The audit uses this simulation. The app's methods run on `PlainApp`, so they compute the same numbers
-as the circuits. Users have unlimited tokens and
-sats, but only those shares (units of the app's own token) that they got from the app.
+The app's methods run on `PlainApp`, so they compute the same numbers as the circuits. Users have
+unlimited tokens and sats, but only those shares (units of the app's own token) that they got from
+the app.
 """
 
 from __future__ import annotations
@@ -190,6 +190,8 @@ class State:
     traded: Mapping[int, Numbers] = field(default_factory=dict)
     seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
     """The last result of `Chain.now`."""
+    view: Any = field(default=None, init=False, repr=False)
+    """The last result of `views.view_of`."""
 
     def at(self, height: int, prices: Mapping[str, int] | None = None) -> State:
         """Return the same state at another height, and perhaps with other prices."""
@@ -230,7 +232,7 @@ class Refusal(Exception):
 
     @property
     def gap(self) -> float:
-        """How far the failed comparison is from holding: 0 is very near, and 1 is far or unknown."""
+        """How far the failed comparison is from holding: from 0 to 1, which also means unknown."""
         off = self.off
         size = 0 if off is None else abs(self.sides[0]) + abs(self.sides[1])
         return abs(off or 0) / size if size else 1.0
@@ -298,7 +300,7 @@ class Chain:
         """How often invariants have run the app's own code: a question, or an action."""
         self.views: dict[int, Any] = {}
         """The subclass of `View` for each kind of coin."""
-        self._named = {each: each for each in self.id_types}
+        self.named = {each: each for each in self.id_types}
         self._place_of = {token: at for at, token in enumerate([*self.tokens, SATS], 1)}
         self._serials = [each.index("serial") if "serial" in each else 0 for each in self.names]
         self._owners, self._signed = self._places_of(Owner), self._places_of(Signed)
@@ -366,7 +368,7 @@ class Chain:
             except (refusal.Refusal, InvalidInput):
                 return state  # nobody can use the app now: show the stored state
             seen = state.at(state.height)
-            seen.pool, seen.maps = tx.after[0], _written(state.maps, tx)
+            seen.pool, seen.maps = tx.after[0], state.maps and _written(state.maps, tx)
             state.seen = self, seen
         return state.seen[1]
 
@@ -387,7 +389,7 @@ class Chain:
             return number - BIAS
         if type_ is Text:
             return PlainText(text_of(number))
-        return self._named.get(number, number) if issubclass(type_, Id) else number
+        return self.named.get(number, number) if issubclass(type_, Id) else number
 
     # ---- one step
 

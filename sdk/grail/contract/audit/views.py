@@ -9,12 +9,11 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from functools import cached_property
 from types import FunctionType
 from typing import Any, Self, cast
 
-from grail.contract.audit.simulation import Chain, Coin, CoinRef, Left, Named, PlainText
+from grail.contract.audit.simulation import Chain, Coin, CoinRef, Left, Named, PlainText, State
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, several_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
@@ -52,6 +51,7 @@ class View:
         self, chain: Chain, coin: Coin, height: int = 0, maps: Sequence[Content] = ()
     ) -> None:
         self._chain, self._coin, self._height, self._maps = chain, coin, height, maps
+        self._answers: dict[str, int] = {}
 
     @property
     def all_holdings(self) -> tuple[int, ...]:
@@ -93,6 +93,9 @@ def _attribute(chain: Chain, kind: int, name: str) -> Any:
         at, type_ = chain.names[kind].index(name), types[name]
         if type_ is Number or type_ is Wide:
             return property(lambda view: view._coin.fields[at])
+        if type_ in (Owner, Token):
+            named = chain.named.get
+            return property(lambda view: named(n := view._coin.fields[at], n))
         return property(lambda view: shown(type_, view._coin.fields[at]))
     if of := maps_of(held).get(name):
         at = [*maps_of(held)].index(name)
@@ -132,7 +135,9 @@ def _method(
         outer = in_python.set(tx)
         try:
             answer = getattr(coin, name)
-            if not is_property:
+            if not is_property and not given and not named:
+                answer = answer()
+            elif not is_property:
                 hinted = zip(given, in_order[: len(given)], strict=True)
                 answer = answer(
                     *[_for_app(chain, *each) for each in hinted],
@@ -145,8 +150,17 @@ def _method(
     def method(view: View, /, *given: Any, **named: Any) -> Any:
         chain.asked += 1
         if is_of_app:
-            with suppress(Exception):  # a fault of the method shows again below
-                return in_app(view, given, named)
+            has_none = not given and not named
+            if has_none and name in view._answers:
+                return view._answers[name]
+            try:
+                answer = in_app(view, given, named)
+            except Exception:  # noqa: BLE001, S110 -- a fault of the method shows again below
+                pass
+            else:
+                if has_none and isinstance(answer, int):
+                    view._answers[name] = answer
+                return answer
         return ordinary(found.__get__(view)(*given, **named))
 
     return method
@@ -196,6 +210,14 @@ def ordinary(value: object) -> Any:
     if isinstance(value, Number):
         return loaded(Signed if isinstance(value, Signed) else Number, value.element.value)
     return bool(value) if isinstance(value, Condition) else value
+
+
+def view_of(chain: Chain, state: State) -> View:
+    """Return the view of a state's pool. The steps before and after the state share it."""
+    if state.view is None or state.view._chain is not chain:
+        state.view = View(chain, state.pool, state.height, state.maps)
+    found: View = state.view
+    return found
 
 
 class LeftView:

@@ -16,9 +16,10 @@ from grail.contract.plain.refusal import Refusal
 class PlainCells(Cells):
     """A list as seen through a field. An item is converted whenever it is read or written."""
 
+    assigned_at, resized_at = ("", 0), None
+
     def __init__(self, of: Several, items: list[Any], assigned: Callable[[Any], Any]) -> None:
         self._of, self.items, self._assigned = of, items, assigned
-        self.assigned_at, self.resized_at = ("", 0), None
 
     def _read(self, item: object) -> Any:
         return self._assigned(item)
@@ -31,24 +32,31 @@ class PlainCells(Cells):
         return map(self._assigned, self.items)
 
     def __getitem__(self, at: Any) -> Any:
+        if type(at) is int:
+            return self._assigned(self.items[at])
         if type(at) is slice:
             return [*map(self._assigned, self.items[at])]
         if isinstance(at, PlainNumber):
-            return [*self][self._place(at)]  # the circuit reads every item
+            return [*map(self._assigned, self.items)][
+                self._place(at)
+            ]  # the circuit reads every item
         return self._assigned(self.items[at])
 
     def __setitem__(self, at: Any, value: Any) -> None:
-        if not isinstance(at, PlainNumber):
+        if type(at) is not int and not isinstance(at, PlainNumber):
             super().__setitem__(at, value)
             return
         self._of.check_changeable()
-        at, item = self._place(at), self._assigned(value)
-        self.items[:] = [*self]
-        self.items[at] = item
+        if type(at) is int:
+            self._assigned(value)
+        else:
+            at, value = self._place(at), self._assigned(value)
+            self.items[:] = [*map(self._assigned, self.items)]
+        self.items[at] = value
 
     def _place(self, at: Any) -> int:
-        index, count = int(used(at)), len(self.items)
-        if not -count * is_signed(at) <= index < count:
+        index, count = int(at if type(at) is Unsigned else used(at)), len(self.items)
+        if not 0 <= index < count and not (is_signed(at) and -count <= index < 0):
             limit = (index, "less than", count) if index >= 0 else (index, "at least", -count)
             raise Refusal(f"{self._of.name} has {count} numbers, from 0 on", compared=limit)
         return index
@@ -58,9 +66,9 @@ class PlainCells(Cells):
 
     def index(self, value: Any, start: int = 0, stop: int = sys.maxsize) -> int:
         """Return the position of the first equal item, as `list.index` does."""
-        places = range(len(self))[start:stop]
+        places = range(len(self.items))[start:stop]
         for at in places:
-            if (item := self[at]) == value:
+            if (item := self._assigned(self.items[at])) == value:
                 return Unsigned(at) if isinstance(item, PlainId | str) and len(places) > 1 else at
         raise Refusal("the value is not in the list")
 
@@ -79,7 +87,7 @@ class ListField:
         if coin is None:
             return self
         items = [*map(self.type.read, coin._stored[self.places])]  # noqa: SLF001 -- its own coin
-        cells = vars(coin)[self.of.name] = PlainCells(self.of, items, self.type.assigned)
+        cells = coin.__dict__[self.of.name] = PlainCells(self.of, items, self.type.assigned)
         return cells
 
     def bind(self, coin: Any, values: Any) -> PlainCells:
@@ -92,9 +100,9 @@ class ListField:
 
     def store(self, coin: Any) -> None:
         """Write the list's items to the coin's fields, if the method has used the list."""
-        if (cells := vars(coin).get(self.of.name)) is None:
+        if (cells := coin.__dict__.get(self.of.name)) is None:
             return
-        if len(cells) != len(self.of.start):
+        if len(cells.items) != len(self.of.start):
             self.of.by_name(cells)  # raises
         try:
             coin._stored[self.places] = map(self.type.stored, cells)  # noqa: SLF001

@@ -13,7 +13,9 @@ from __future__ import annotations
 
 import math
 import operator
+import sys
 from collections.abc import Callable
+from inspect import CO_OPTIMIZED
 from typing import Any, NoReturn
 
 from grail.contract import values
@@ -316,9 +318,11 @@ def _unsupported(name: str) -> Callable[..., Any]:
 
 def _first_use(name: str) -> Callable[..., Any]:
     plain, checked = getattr(Unsigned, name), getattr(PlainNumber, name)
+    running = values.in_python.get
 
     def apply(quotient: Any, other: Any) -> Any:
-        if is_looking():
+        call, caller = running(), sys._getframe(1).f_code  # noqa: SLF001 -- `is_looking`, but faster
+        if call is None or call.is_looking or not caller.co_flags & CO_OPTIMIZED:
             return checked(quotient, other)
         quotient.__class__ = Unsigned
         return plain(quotient, other)
@@ -392,9 +396,10 @@ def i64(value: object) -> Signed:
 
 def where(holds: object, if_true: Any, if_false: Any) -> Any:
     """See `grail.where`."""
-    is_true = condition(holds)
-    if type(if_true) is Unsigned and type(if_false) is Unsigned:
-        return if_true if is_true else if_false
+    is_true = holds is YES or (type(holds) is not Truth and condition(holds) is YES)
+    if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MOST):  # noqa: SIM102
+        if type(if_false) is Unsigned or (type(if_false) is int and 0 <= if_false <= MOST):
+            return Unsigned(if_true if is_true else if_false)
     if is_signed(if_true) or is_signed(if_false):
         sides = signed(if_true), signed(if_false)
     else:
@@ -416,13 +421,21 @@ def narrow_quotient(dividend: Any, divisor: Any) -> Any:
     return quotient
 
 
+_PLAIN = frozenset({Unsigned, int})
+
+
 def mul_div(a: Any, b: Any, c: Any, *, round_up: bool, has_wide: bool) -> Any:
     """See `grail.mul_div`. `has_wide` says whether the app has a `U128` or an `I64`."""
-    with_sign = is_signed(a) or is_signed(b) or is_signed(c)
+    kinds = {type(a), type(b), type(c)}
+    is_plain = kinds <= _PLAIN
+    with_sign = Signed in kinds or (int in kinds and (is_signed(a) or is_signed(b) or is_signed(c)))
     if not with_sign and not has_wide:
         quotient = narrow_quotient(unsigned(a) * b, c)
         return rounded_up(quotient) if round_up else quotient
-    x, y, z = map(int, map(signed if with_sign else used, (a, b, c)))
+    operands: Any = a, b, c
+    if with_sign or not is_plain:
+        operands = map(signed if with_sign else used, operands)
+    x, y, z = map(int, operands)
     if not z:
         raise Refusal(BY_ZERO, {"dividend": x * y, "divisor": z})
     whole, rest = divmod(x * y, z)

@@ -337,6 +337,7 @@ def test_what_every_app_promises_needs_no_invariant(faulty, broken: str) -> None
     audit = faulty().audit(progress=False)
     assert not audit.passed
     assert audit.broken.startswith(broken)
+    assert bool(audit.doubt) == (faulty is any_price)  # the compiler refuses an unsigned price
     assert f"write an @invariant {audit.promise}" in str(audit)
     assert 2 <= len(audit.story) <= 4
     assert audit.story[0].startswith("alice calls deploy(")

@@ -54,6 +54,7 @@ def test_a_planted_fault_is_found(app, promise, last):
     audit = app.audit(progress=False)
     assert audit.broken == promise.__doc__.rstrip(".")
     assert f"calls {last}(" in audit.story[-1]
+    assert not audit.doubt
 
 
 @pytest.mark.nightly

@@ -55,6 +55,7 @@ def theft_of(app, seed=1):
 @pytest.mark.filterwarnings("ignore:.*large for this app")  # a thief moves prices on purpose
 def test_the_printed_theft_moves_the_money_on_a_network(app, transactions, capsys):
     audit = app.audit(progress=False)
+    assert not audit.doubt
     assert audit.promise == thief.PROMISE
     assert not audit.passed
     assert audit.theft in str(audit)
