@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import operator
 from random import Random
+from textwrap import indent
 from typing import Any
 
 import pytest
@@ -13,12 +14,13 @@ from map_forms import maps
 from method_writer import Writer
 from payment_forms import ORDER_HEAD, OrderWriter, payments
 from random_methods import FAMILIES, Written, agree
-from two_meanings import HEAD, Compiled, Differs, Result, agreed
+from two_meanings import HEAD, Compiled, Differs, Result, agreed, circuit_says, simulation_says
 from wide_forms import WideWriter
 
 from grail.contract.description import FailingPath
 from grail.contract.plain import numbers
 from grail.contract.plain.call import PlainCall
+from grail.errors import InvalidInput
 
 START = {"x": 7, "y": 9, "shares": 50, "opened": 3, "t": True, "name": "none", "votes": [1, 2, 3]}
 START |= {"held": 5_000, "height": 700}
@@ -166,6 +168,24 @@ def test_what_was_checked_or_stored_is_what_is_paid(body: str, stored: int, paid
 def test_a_known_bool_and_a_condition_give_a_condition(sign: str) -> None:
     found = both(f"self.t = ~((LIMIT > 5) {sign} f)")
     assert found.fields["t"] == (sign in ("^", "!="))
+
+
+@pytest.mark.parametrize(("divisor", "allowed"), [("b * b", False), ("b * b * b", True)])
+def test_mul_div_has_no_limit_if_its_divisor_could_be_huge(divisor: str, allowed: bool) -> None:
+    body = f"q = mul_div(a, a, {divisor})\nself.x = q % 1_000"
+    source = f"{HEAD}    @action\n    def go(self, tx, a: U64, b: U64):\n{indent(body, ' ' * 8)}\n"
+    method, given = Compiled(source), {"a": 2**63, "b": 3}
+    found = circuit_says(method, START, given)
+    assert isinstance(found, Result) == allowed
+    assert simulation_says(method, START, given) == found
+
+
+def test_a_line_with_two_kinds_of_division_is_not_guessed() -> None:
+    body = "        self.x = mul_div(a, a, b * b * b) % 1_000\n"
+    method = Compiled(f"{HEAD}    @action\n    def go(self, tx, a: U64, b: U64):\n{body}")
+    assert isinstance(agreed(method, START, {"a": 2**20, "b": 3}), Result)
+    with pytest.raises(InvalidInput, match=r"\.py:19: this mul_div"):
+        simulation_says(method, START, {"a": 2**63, "b": 3})
 
 
 def test_an_index_may_be_a_number_of_the_app() -> None:

@@ -278,8 +278,11 @@ class Chain:
 
     first_block = 1_000
 
-    def __init__(self, app: type[Pooled]) -> None:
+    def __init__(self, app: type[Pooled], whole: Chain | None = None) -> None:
+        """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
         self.app, self.plain = app, PlainApp(app, prices=_Quoted)
+        if whole is not None:  # it would be slow to trace each copy
+            self.plain.divisions = whole.plain.divisions
         self.layout = self.plain.layout
         self.types = [fields_of(each) for each in self.layout.classes]
         self.names = [list(each) for each in self.types]

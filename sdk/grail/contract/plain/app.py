@@ -39,6 +39,7 @@ from grail.contract.plain.coins import (
     PlainPool,
     first_value,
 )
+from grail.contract.plain.divisions import Divisions
 from grail.contract.plain.field_types import class_of, field_types
 from grail.contract.plain.frozen import Constants, Frozen
 from grail.contract.plain.ids import NameOf, PlainId, unnamed
@@ -116,6 +117,7 @@ class PlainApp:
         ]
         self._has_before = pool.plain.before is not PlainPool.before
         self._has_wide = self.layout.has_wide
+        self.divisions = Divisions(self.layout)
         self._places: dict[tuple[int, ...], Places] = {}
 
     def _method(self, name: str, *, is_action: bool) -> Method:
@@ -240,7 +242,8 @@ class PlainApp:
     ) -> tuple[PlainCall, Any]:
         """Return a call that has run nothing, and a coin whose methods can run in that call."""
         tx = PlainCall(self.types, self._has_wide, NO_SENDER, height, (0, 0))
-        tx.places, held = places, self.kinds[coin.kind].opened(coin, places)
+        tx.places, tx.shows, tx.inputs = places, False, (self, STATE, coin, ())
+        held = self.kinds[coin.kind].opened(coin, places)
         for type_, content in zip(self.maps, maps, strict=False):
             vars(held)[type_.name] = PlainEntries(type_, content, is_starting=False)
         return tx, held

@@ -100,7 +100,13 @@ class PlainCall(Call):
 
     def mul_div(self, a: object, b: object, c: object, *, round_up: bool) -> Any:
         """See `grail.mul_div`."""
-        return numbers.mul_div(a, b, c, round_up=round_up, has_wide=self._has_wide)
+        try:
+            return numbers.mul_div(a, b, c, round_up=round_up, has_wide=self._has_wide)
+        except Refusal as exc:
+            app, method, *_ = self.inputs
+            if exc.message != numbers.NOT_NARROW or app.divisions.has_limit(method):
+                raise
+        return numbers.mul_div(a, b, c, round_up=round_up, has_wide=True)
 
     def converted(self, type_: type, value: object) -> Any:
         """Return `U64(value)`, `U128(value)` or `I64(value)`."""

@@ -412,12 +412,15 @@ def isqrt(number: object) -> Any:
     return Unsigned(math.isqrt(used(unsigned(number))))
 
 
+NOT_NARROW = "the quotient does not fit 64 bits"
+
+
 def narrow_quotient(dividend: Any, divisor: Any) -> Any:
     """Return `dividend // divisor`, and refuse a result above 64 bits."""
     quotient = unsigned(dividend) // divisor
     if quotient.bit_length() > 64:
         operands = {"dividend": dividend, "divisor": divisor}
-        raise Refusal("the quotient does not fit 64 bits", operands)
+        raise Refusal(NOT_NARROW, operands)
     return quotient
 
 

@@ -1,0 +1,58 @@
+"""Asks the compiler whether a `mul_div` refuses a result above 64 bits.
+
+In an app without a `U128` or an `I64` it does, unless its divisor *could* have more than 187 bits,
+as a product of three `U64` could. Numbers do not show what they could have been. So a method is
+traced once, when it first computes such a result.
+"""
+
+from __future__ import annotations
+
+from contextvars import Context
+
+from grail.contract import branches
+from grail.contract.held import Layout
+from grail.contract.values import DIVISION, misused
+from grail.errors import InvalidInput
+from grail.zk import location
+
+Line = tuple[str, int]
+
+
+class Divisions:
+    """The lines at which an app's circuits divide."""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+        self._lines: dict[str, tuple[set[Line], set[Line]]] = {}
+
+    def has_limit(self, method: str) -> bool:
+        """Return whether the `mul_div` on the app's running line has a limit of 64 bits.
+
+        Raises `InvalidInput` if the line has divisions of both kinds.
+        """
+        if method not in self._lines:
+            self._lines[method] = Context().run(self._traced, method)  # outside the running call
+        (narrow, wide), line = self._lines[method], location.app_line()
+        if line in narrow and line in wide:
+            misused(
+                "this mul_div exceeds 64 bits, and plain Python cannot tell whether its circuit "
+                "allows that",
+                "give the mul_div a line of its own; or give the app a U128, which lifts the limit",
+            )
+        return line not in wide
+
+    def _traced(self, method: str) -> tuple[set[Line], set[Line]]:
+        """Return the lines with a narrow division, and those with a division of any size."""
+        try:
+            found = branches.ways(self._layout, method, trial=True)
+        except InvalidInput:  # the app has no circuit
+            found = []
+        circuits = (way[1].circuit for way in found if isinstance(way, tuple))
+        said = [each for circuit in circuits for _, each in circuit.stated()]
+        narrow = {(each.file, each.line) for each in said if each.message == DIVISION}
+        wide = {
+            (each.file, each.line)
+            for each in said
+            if each.message != DIVISION and any(role == "divisor" for role, _ in each.operands)
+        }
+        return narrow, wide
