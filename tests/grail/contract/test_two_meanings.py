@@ -99,6 +99,12 @@ def test_the_random_methods_find_a_planted_difference_in_each_of_five_operations
 
 
 @pytest.mark.nightly
+def test_many_random_methods_of_no_family() -> None:
+    random = Random()
+    assert agree(random, Writer(random), methods=2_000)["allowed"] > 20_000
+
+
+@pytest.mark.nightly
 def test_many_random_methods_with_orders() -> None:
     random = Random()
     assert agree(random, OrderWriter(random), methods=200)["payouts"] > 500

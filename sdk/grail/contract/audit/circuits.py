@@ -70,17 +70,18 @@ class Circuits:
                 private[name] = value
             elif isinstance(value, Mapping):
                 private |= {f"{name}.{part}": number for part, number in value.items()}
-        return self._method(deed.action).follow(self._facts(deed, state), private, trees=trees)
+        facts = self._facts(deed, state, trees)
+        return self._method(deed.action).follow(facts, private, trees=trees)
 
-    def _facts(self, deed: Deed, state: State) -> dict[Any, int]:
+    def _facts(self, deed: Deed, state: State, trees: Sequence[Tree]) -> dict[Any, int]:
         facts: dict[Any, int] = {
             Fact(Name.HEIGHT, ()): state.height - deed.late,
             Fact(Name.SIGNER, (0,)): int(deed.by or 0),
             Fact(Name.FRESH, ()): 1,
         }
-        sizes = zip(self._chain.plain.maps, map(len, state.maps), strict=True)
         pool = dict(zip(self._chain.names[0], state.pool.fields, strict=True))
-        pool |= {each.shape.size_field: size for each, size in sizes}
+        for tree in trees:
+            pool |= {tree.shape.root_field: tree.root, tree.shape.size_field: len(tree.entries)}
         taken = [state.pool._replace(fields=tuple(pool.values()))]
         taken += [self._chain.coin(state, ref) for ref in refs(deed)]
         side = OUT if deed.action == DEPLOY else IN  # a deployment reads its fields from its output

@@ -264,7 +264,7 @@ class Done:
 class _Quoted(PlainPrice):
     """A simulated price: it carries its signer's key instead of a signature."""
 
-    def check_signature(self, key: int, _: int) -> None:  # type: ignore[override]
+    def check_signature(self, key: int, _: int) -> None:
         if key != self.parts["key"]:
             raise refusal.Refusal(ANOTHER)
 

@@ -45,7 +45,8 @@ class View:
         """Each class of coins has a subclass, which gets each attribute at its first use."""
         if (own := chain.views.get(coin.kind)) is None:
             own = chain.views[coin.kind] = type("View", (View,), {})
-        return object.__new__(own)
+        made: Self = object.__new__(own)
+        return made
 
     def __init__(
         self, chain: Chain, coin: Coin, height: int = 0, maps: Sequence[Content] = ()
