@@ -189,7 +189,10 @@ class Market(grail.PooledApp):
 
     @grail.invariant
     def users_get_what_they_ask_for(self, step: Step) -> bool:
-        """`join` opens an account. `withdraw` and `borrow` pay their amount."""
+        """`join` opens an account, a liquidator gets collateral, and others get their amount."""
+        if step.action == "liquidate":
+            i = self.reserves.index(step.given.collateral)
+            return bool(self.supplied[i] < step.before.supplied[i])
         if step.action in {"withdraw", "borrow"}:
             return bool(step.gets(step.sender, step.given.token) == step.given.amount)
         return step.action != "join" or len(step.opened(self.Account)) == 1

@@ -14,7 +14,6 @@ from grail.contract.call import DEPLOY, STATE, check_answer, check_asserts
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
-from grail.contract.guarded import PooledApp
 from grail.contract.held import (
     FIELD_CLASSES,
     Guarded,
@@ -52,7 +51,7 @@ from grail.protocol.charms.app import script_fe
 NO_SENDER = script_fe(b"")
 """What `tx.sender` is in a question."""
 
-_BASES = {PooledApp: PlainPool, Pooled: PlainPool, Guarded: PlainHeld, Escrow: PlainEscrow}
+_BASES = {Guarded: PlainHeld, Escrow: PlainEscrow}
 
 _ANSWERS = (int, str, Truth, PlainId, values.Owner, type(None))
 
@@ -95,7 +94,9 @@ class PlainApp:
         """
         check_asserts()
         app, constants, code = app if isinstance(app, Rules) else (app, None, None)
-        frozen, self._prices = Frozen(_BASES, constants), prices
+        own = (each for each in app.__mro__ if each.__module__.startswith("grail.contract."))
+        pools = {each: PlainPool for each in own if issubclass(each, Pooled)}  # and `PooledApp`
+        frozen, self._prices = Frozen({**_BASES, **pools}, constants), prices
         self.layout, self.types = Layout(app), field_types(name_of)
         self.kinds = [
             Kind(number, each, frozen.of(each), self.types)
