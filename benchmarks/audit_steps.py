@@ -50,7 +50,8 @@ def audit_steps_per_second(app: type[grail.PooledApp], seconds: float = 2) -> fl
 def gallery_app(name: str) -> type[grail.PooledApp]:
     """Return the app in a file of the gallery."""
     found = runpy.run_path(str(GALLERY / f"{name}.py")).values()
-    return next(c for c in found if grail.PooledApp in getattr(c, "__mro__", ())[1:])
+    apps = (c for c in found if isinstance(c, type) and issubclass(c, grail.PooledApp))
+    return next(each for each in apps if each is not grail.PooledApp)
 
 
 if __name__ == "__main__":

@@ -8,13 +8,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import CoinRef, Deed, Quote, Refusal, State, refs
-
-if TYPE_CHECKING:
-    from grail.contract.audit.search import Moment
+from grail.contract.audit.simulation import CoinRef, Deed, Moment, Quote, Refusal, State, refs
 
 KEPT = 6
 """Number of calls that are kept for each rule, and of calls that have worked."""

@@ -199,6 +199,27 @@ class State:
         return State(height, self.pool, self.coins, self.got, prices, self.maps, self.traded)
 
 
+@dataclass(slots=True)
+class Moment:
+    """A state, and the deeds that led to it."""
+
+    state: State
+    deed: Deed
+    before: Moment | None
+    mark: tuple[object, ...] = ()
+    """A summary of the moment: which actions were called, which deadlines have passed, and the
+    app's boolean fields. The search stores one moment for each summary."""
+    steps: int = 0
+
+    def story(self) -> list[Deed]:
+        """Return all deeds, beginning with the deployment."""
+        return [*(self.before.story() if self.before else ()), self.deed]
+
+    def states(self) -> list[State]:
+        """Return the state after each deed of the story."""
+        return [*(self.before.states() if self.before else ()), self.state]
+
+
 def refs(deed: Deed) -> Iterator[CoinRef]:
     """Yield the references to the coins that a deed takes, in order."""
     for value in deed.given.values():

@@ -51,7 +51,7 @@ from grail.protocol.charms.app import script_fe
 NO_SENDER = script_fe(b"")
 """What `tx.sender` is in a question."""
 
-_BASES = {Guarded: PlainHeld, Escrow: PlainEscrow}
+_BASES: Mapping[type, type] = {Guarded: PlainHeld, Escrow: PlainEscrow}
 
 _ANSWERS = (int, str, Truth, PlainId, values.Owner, type(None))
 
@@ -95,7 +95,7 @@ class PlainApp:
         check_asserts()
         app, constants, code = app if isinstance(app, Rules) else (app, None, None)
         own = (each for each in app.__mro__ if each.__module__.startswith("grail.contract."))
-        pools = {each: PlainPool for each in own if issubclass(each, Pooled)}  # and `PooledApp`
+        pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
         frozen, self._prices = Frozen({**_BASES, **pools}, constants), prices
         self.layout, self.types = Layout(app), field_types(name_of)
         self.kinds = [
