@@ -237,6 +237,10 @@ class Program:
                 self.call(call.routine, [places[call.start - each] for each in call.distances])
         return places
 
+    def serialize(self, wires: Sequence[int]) -> bytes:
+        """Return the program's GWP1 bytes. The value of wire i is in the register `wires[i]`."""
+        return b"".join(ProgramFile(self, wires))
+
     def runs(self) -> Iterator[tuple[slice, Call | None]]:
         """Yield each call with the part of `codes` before it, and at last the rest with None."""
         at = 0

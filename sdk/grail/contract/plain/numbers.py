@@ -373,6 +373,7 @@ def fitting(bits: int) -> Callable[[Any], Any]:
     type_ = values.Number if bits == 64 else values.Wide
 
     def fit(value: Any) -> Any:
+        """Convert a number to an unsigned field, or refuse it."""
         number = value if type(value) is Unsigned else used(unsigned(value))
         if number.bit_length() > bits:
             if type(value) is int:

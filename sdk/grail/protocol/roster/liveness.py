@@ -59,8 +59,8 @@ class LivenessTracker:
     _seated: dict[XOnlyKey, float] = field(default_factory=dict)
     _proofs: dict[XOnlyKey, Equivocation] = field(default_factory=dict)
     _count: int = 0
-    _instance: int = 0
     leaving: bool = False
+    _instance: int = 0
 
     def beat(self, keys: KeyPair, instance: int, best: BestHeader) -> Heartbeat:
         """Make, sign and store this enclave's next heartbeat. `instance` counts its starts."""
