@@ -201,7 +201,8 @@ def run(
 ) -> None:
     """Run your host and enclave until Ctrl-C. A founder gives the charter, a newcomer the invite.
 
-    To run a charter is to agree to it. Its cards, builds, keys and limits are checked first.
+    To run a charter is to agree to it. Its cards, builds, keys and limits are checked first. At a
+    later start, give the new cards of members who have moved: `grail operator run bob.card`.
     """
     from grail.protocol.founding.card import Card
     from grail.protocol.founding.charter import Charter, Invite
