@@ -25,7 +25,14 @@ from grail.contract.secret import Secret
 from grail.contract.values import NOBODY
 from grail.display import Cell, Renderable, amount, notebook
 from grail.display.progress import showing
-from grail.errors import ChainFull, GrailError, InvalidInput, SimulationDiffers
+from grail.errors import (
+    ChainFull,
+    GrailError,
+    InvalidInput,
+    QuorumNotReached,
+    SimulationDiffers,
+    Unavailable,
+)
 from grail.protocol.charms.app import fe
 from grail.simulation.compiling import is_edited
 from grail.simulation.history import Logged, logged
@@ -103,6 +110,13 @@ def _first(world: World, calls: int | None) -> Iterator[Row]:
                 return
             calls -= 1
         yield step
+
+
+def _is_outage(error: GrailError) -> bool:
+    """Return whether the node or too many operators are silent, so that nobody judged the call."""
+    if isinstance(error, QuorumNotReached):
+        return error.rule == "QuorumNotReached"  # else it names the rule by which they refuse
+    return isinstance(error, Unavailable) and not isinstance(error, ChainFull)
 
 
 class _Sender:
@@ -307,6 +321,9 @@ class _Sender:
         try:
             receipt = self._retried(send)
         except GrailError as exc:
+            if _is_outage(exc):
+                exc.add_note(f"the replay has stopped at {what}")
+                raise
             said = f"{what}: the simulation accepts it, and the network does not: {exc}"
             raise SimulationDiffers(said, hint=exc.hint or self._hint()) from exc
         self.receipts.append(receipt)

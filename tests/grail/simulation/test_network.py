@@ -17,7 +17,9 @@ from grail.errors import (
     InvalidInput,
     LimitMissed,
     NotOnThisNetwork,
+    QuorumNotReached,
     SimulationDiffers,
+    Unavailable,
     Unsatisfied,
 )
 from grail.simulation import changes, log
@@ -292,6 +294,34 @@ def test_a_replay_finds_a_difference(sim, alice, till, real, monkeypatch):
         )
         alice.use(till.take(3))
     with real.undo(), pytest.raises(SimulationDiffers):
+        sim.replay(real)
+
+
+@pytest.mark.parametrize(
+    ("rule", "expected"),
+    [
+        (None, Unavailable),
+        ("QuorumNotReached", QuorumNotReached),
+        ("ProofInvalid", SimulationDiffers),
+    ],
+)
+def test_a_replay_takes_no_outage_for_a_difference(sim, real, monkeypatch, rule, expected):
+    sim.wallet("alice").use(sim.app("TILL").add(1))
+    use = grail.Wallet.use
+
+    async def unsigned(*_):
+        raise QuorumNotReached(rule, "too few have signed", replies={})
+
+    def failing(wallet, call, **limits):
+        with monkeypatch.context() as now:
+            if rule is None:
+                now.setattr(real.network.line, "up", False)
+            else:
+                now.setattr(type(real.session), "sign", unsigned)
+            return use(wallet, call, **limits)
+
+    monkeypatch.setattr(grail.Wallet, "use", failing)
+    with real.undo(), pytest.raises(expected):
         sim.replay(real)
 
 
