@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import warnings
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -11,7 +12,7 @@ from grail.connection.connection import Connection, check_history
 from grail.connection.network_kinds import SavedState
 from grail.display import notebook
 from grail.display.user_input import whole
-from grail.errors import InvalidInput, Unavailable
+from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.storage.network_file import check_name
@@ -144,7 +145,15 @@ class LocalConnection(Connection):
         if is_unsent(which):
             return RequestTrace(UNSENT, (), calls=super().trace(which).calls)
         txid = self.network.traces.of(None).txid if which is None else txid_of(which)
-        calls = self.portal.call(traces_in, self.session, txid)
+        try:
+            calls = self.portal.call(traces_in, self.session, txid)
+        except (Unavailable, DecodeError) as exc:  # the checks need no node and no description
+            try:
+                checks = self.network.traces.of(txid)
+            except InvalidInput:
+                raise exc from None
+            warnings.warn(f"the trace has only the operators' checks: {exc}", stacklevel=2)
+            return checks
         return self.network.traces.of(txid, calls)
 
     # ---- blocks

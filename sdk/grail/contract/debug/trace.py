@@ -27,8 +27,10 @@ MAX_LINES = 200
 NameOf = Callable[[str, int], str]
 Value = int | bool | str | None
 
-_UNSHOWN = ("Root", "Size", "Journal", "Token", "OracleKey")
-"""The types of the SDK's own fields, and of those that never change."""
+_UNSHOWN = ("Root", "Size", "Journal")
+"""The types of the SDK's own fields."""
+_FIXED = ("Token", "OracleKey")
+"""The types of fields that are set when a coin is made. They are shown only where they differ."""
 _OF_THE_SDK = ("shares", "opened", "last_block", "serial")
 _CODE = "white-space:pre-wrap;font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
 
@@ -289,9 +291,11 @@ class Tracer:
         found = {}
         for label in {**sides[0], **sides[1]}:
             before, after = (self._named(side.get(label), tokens) for side in sides)
+            held = self._class_of(sides[0].get(label) or sides[1][label])
+            fixed = {n for (n, _), m in zip(held.fields, held.means, strict=False) if m in _FIXED}
             for name in {**before, **after}:
                 change = Change(before.get(name), after.get(name))
-                is_minor = name in _OF_THE_SDK or name.endswith("]")
+                is_minor = name in _OF_THE_SDK or name in fixed or name.endswith("]")
                 is_empty = name.startswith("holds ") and not any(change)
                 if not is_empty and not (is_minor and _is_unchanged(change, name)):
                     found[f"{label}: {name}" if label else name] = change

@@ -6,7 +6,8 @@ import httpx
 import pytest
 from debugged_apps import on_a_chain, refusal
 
-from grail.errors import InvalidInput
+import grail
+from grail.errors import InvalidInput, Unavailable
 from grail.web.server import Page
 
 
@@ -98,6 +99,39 @@ def test_the_page_of_a_transaction_links_to_its_trace(town, monkeypatch):
     with closing(town.net.page()) as page, httpx.Client(base_url=page.url, trust_env=False) as web:
         assert f'href="traces/{txid}"' in web.get(f"transactions/{txid}").text
         assert "cost &lt;= limit" in web.get(f"traces/{txid}").text
+
+
+def test_the_operators_checks_need_no_node(town, monkeypatch):
+    on_a_chain(town)
+    receipt, payment = town.alice.use(town.rules.shrink(2)), town.alice.pay(5_000, town.bob)
+    town.net.session.recorded.clear()  # as for somebody else's transaction
+    monkeypatch.setattr(town.net.network.line, "up", False)
+    with pytest.warns(UserWarning, match="node"):
+        trace = town.net.trace(receipt)
+    assert (bool(trace.steps), [*trace.calls]) == (True, [])
+    with pytest.raises(Unavailable):
+        town.net.trace(payment)
+
+
+class Listing(grail.PooledApp):
+    coin: grail.Token
+
+    class Offer(grail.Guarded):
+        wants: grail.Token
+
+    @grail.action
+    def offer(self, tx, wants: grail.Token):
+        tx.pay_in(self.coin, 1)
+        tx.open(self.Offer(wants=wants))
+
+
+def test_a_trace_has_the_token_that_a_new_coin_names():
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    gold, tin = (alice.issue(9, name).token for name in ("GOLD", "TIN"))
+    [call] = sim.trace(alice.use(alice.deploy(Listing(coin=gold)).offer(tin))).calls
+    assert call.fields["Offer 1: wants"] == (None, "TIN")
+    assert "coin" not in call.fields
 
 
 def test_a_payment_has_no_trace(town):
