@@ -12,6 +12,7 @@ import sys
 import sysconfig
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from enum import Enum, IntEnum
 from functools import cached_property, partial
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
@@ -20,6 +21,7 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
 from grail.contract.held import Pooled
+from grail.contract.plain.numbers import Member
 
 _SCALARS = (bool, int, float, str, bytes, type(None))
 _COLLECTIONS = (list, tuple, set, frozenset)
@@ -51,6 +53,7 @@ class Frozen:
     def __init__(self, bases: Mapping[type, type], constants: Constants | None = None) -> None:
         self._made: dict[int, Any] = {id(old): new for old, new in bases.items()}
         self._roots = tuple(bases)
+        self._modules: set[str | None] = set()  # those of the app's classes, even if installed
         self._originals: list[object] = []  # keeps each `id` in `_made` unique
         self._earlier, self._has_looks = constants or {}, False
         self.constants: dict[tuple[str, str], object] = {}
@@ -69,9 +72,15 @@ class Frozen:
             return self._made[id(value)]
         kind = type(value)
         if kind is FunctionType:
-            return self._function(value) if _is_authors(value.__module__) else value
+            return self._function(value) if self._is_own(value.__module__) else value
         if isinstance(value, type):
-            return self._class(value)
+            return (
+                self._enum(value)
+                if issubclass(value, IntEnum) and value.__members__
+                else self._class(value)
+            )
+        if isinstance(value, IntEnum):
+            return self.of(kind)[value.name]
         if kind in (staticmethod, classmethod):
             return kind(self.of(value.__func__))
         if kind is property:
@@ -90,6 +99,17 @@ class Frozen:
             return kind(map(self.of, value))
         return self._instance(value)
 
+    def _is_own(self, module: str | None) -> bool:
+        return module in self._modules or _is_authors(module)
+
+    def _enum(self, old: type[IntEnum]) -> Any:
+        """Copy an `IntEnum`, so that `Fee.LOW * amount` is a number of the app, and no bare int."""
+        methods = {n: m for n, m in vars(old).items() if isinstance(m, FunctionType | property)}
+        base = type("Member", (Member,), {n: m for n, m in methods.items() if n[-1] != "_"})
+        members = {name: int(member) for name, member in old.__members__.items()}
+        make: Any = Enum
+        return self._keep(old, make(old.__name__, members, type=base, module=old.__module__))
+
     def _keep(self, old: object, new: Any) -> Any:
         self._originals.append(old)
         self._made[id(old)] = new
@@ -105,7 +125,7 @@ class Frozen:
     def _instance(self, value: Any) -> Any:
         """Copy an object with settings, such as an instance of the author's dataclass."""
         kind = type(value)
-        is_own = kind is SimpleNamespace or (type(kind) is type and _is_authors(kind.__module__))
+        is_own = kind is SimpleNamespace or (type(kind) is type and self._is_own(kind.__module__))
         if not is_own or not hasattr(value, "__dict__") or isinstance(value, cached_property):
             return value
         made = self._keep(value, copy.copy(value))
@@ -115,11 +135,12 @@ class Frozen:
 
     def _class(self, old: type) -> type:
         is_plain = all(type(base) is type and "__slots__" not in vars(base) for base in old.__mro__)
-        is_own = is_plain and _is_authors(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
+        is_own = is_plain and self._is_own(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
         if not is_own and not issubclass(old, self._roots):
             return old
         if not self.functions and not self._originals and issubclass(old, Pooled):
             printing.guard([*source.functions(old)])
+        self._modules.add(old.__module__)
         bases = tuple(map(self.of, old.__bases__))
         if id(old) not in self._made:  # a function of a base class may have named it
             about = {"__module__": old.__module__, "__qualname__": old.__qualname__}
@@ -167,7 +188,7 @@ class Frozen:
 
     def _used(self, holder: str, name: str, value: object, names: list[str]) -> Any:
         """Copy a variable of a function, which may use these `names` as attributes of a module."""
-        if not isinstance(value, ModuleType) or not _is_authors(value.__name__):
+        if not isinstance(value, ModuleType) or not self._is_own(value.__name__):
             return self._named(holder, name, value)
         if id(value) not in self._made:
             vars(self._keep(value, ModuleType(value.__name__))).update(vars(value))

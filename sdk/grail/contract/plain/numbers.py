@@ -186,6 +186,12 @@ class RoundedUp(PlainNumber):
         return hash(int(self))
 
 
+class Member(int):
+    """Base class of an app's `IntEnum`. Beside a number of the app, it lets that number compute."""
+
+    __hash__ = int.__hash__
+
+
 ZERO, _SIGNED_ZERO = Unsigned(0), Signed(0)
 
 
@@ -330,7 +336,15 @@ def _first_use(name: str) -> Callable[..., Any]:
     return apply
 
 
+def _deferring(own: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
+    return lambda member, other: (
+        NotImplemented if isinstance(other, PlainNumber) else own(member, other)
+    )
+
+
 def _add_operators() -> None:
+    for word in "add sub mul floordiv mod divmod lt le gt ge eq ne".split():  # noqa: SIM905
+        setattr(Member, f"__{word}__", _deferring(getattr(int, f"__{word}__")))
     for word in ("add", "sub", "mul", "floordiv", "mod"):
         forward, reflected = _arithmetic(getattr(operator, word))
         for each in (PlainNumber, Truth):  # with a condition, they work only in a debugger

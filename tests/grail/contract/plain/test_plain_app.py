@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+from enum import IntEnum
 from typing import NamedTuple
 
 import pytest
@@ -243,6 +244,42 @@ def test_an_escrow_belongs_to_the_owner_with_its_mark():
     tx = app("cancel", bid, by=ALICE + (7 << 64))
     assert (tx.payouts[0].holds, tx.gets()) == ((0, 20, 0), [0, 30, 0])
     assert app.refusal("cancel", bid, by=BOB).message == "not yours"
+
+
+class Fee(IntEnum):
+    LOW = 5
+    HIGH = 30
+
+    def doubled(self):
+        return 2 * self
+
+
+class Toll(PooledApp):
+    fee: U64 = Fee.LOW
+    MOST = Fee.HIGH
+
+    @action
+    def enter(self, tx, amount: U64):
+        tx.pay_in(SATS, Fee.LOW * amount // 1_000)
+        self.fee = self.MOST - amount % 100 + Fee(5).doubled()
+        return ~(Fee.HIGH == amount)  # noqa: SIM300
+
+
+def test_a_member_of_an_int_enum_computes_as_a_constant_does():
+    app = Running(Toll)
+    tx = app("enter", 30)
+    assert (tx.gets(), bool(tx.answer), int(tx.pool.fee)) == ([0, -1], False, 10)
+    assert app.refusal("enter", 31).values == {"left": 30, "right": 31}
+
+
+def test_an_installed_app_can_call_its_base_class():
+    class Dearer(Toll):
+        @action
+        def enter(self, tx, amount: U64):
+            super().enter(tx, 10 * amount)
+
+    Dearer.__module__ = Dearer.enter.__module__ = "pytest"  # any module in site-packages
+    assert Running(Dearer)("enter", 30).gets() == [0, -2]
 
 
 MISUSES = [
