@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import dis
 import inspect
 import linecache
 import sys
@@ -18,6 +19,7 @@ OWN = ("start", "before")
 """Methods of the SDK that an app may override."""
 
 _LIBRARY = sysconfig.get_path("stdlib")
+_IMPORT = dis.opmap["IMPORT_NAME"]
 
 
 def functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
@@ -90,6 +92,18 @@ def _is_own(function: FunctionType) -> bool:
     if root.startswith("grail."):
         return root.startswith("grail.apps.")
     return not library_of(function)
+
+
+def is_foreign(module: str, file: str) -> bool:
+    """Return whether code of this module and file belongs to the SDK or the standard library."""
+    if module == "grail" or module.startswith("grail."):
+        return not module.startswith("grail.apps.")
+    return file.startswith(("<frozen", _LIBRARY)) and "site-packages" not in file
+
+
+def imports(function: FunctionType) -> bool:
+    """Return whether a function has an `import` statement."""
+    return any(_IMPORT in code.co_code[::2] for code in codes(function.__code__))
 
 
 def library_of(called: object) -> str:

@@ -89,7 +89,8 @@ _INSTEAD: Mapping[str, tuple[str, str]] = {
 
 _ASKS_THE_NAME = "compare numbers, not their digits: 1_000 <= code <= 9_999"
 
-_FROZEN = "the call runs only once, when the app is compiled"
+FROZEN = "the call runs only once, when the app is compiled"
+"""Why an app cannot ask anything outside itself."""
 
 _CALLS: Mapping[str, str] = {
     **dict.fromkeys(
@@ -100,7 +101,7 @@ _CALLS: Mapping[str, str] = {
     **dict.fromkeys(("id", "hash"), "compare the values themselves"),
     **dict.fromkeys(
         ("eval", "exec", "compile", "open", "input", "globals", "locals", "vars", "dir"),
-        f"{_FROZEN}: take what you need as a parameter",
+        f"{FROZEN}: take what you need as a parameter",
     ),
 }
 """Built-in functions that cannot see the value of an app's number, each with a suggestion."""
@@ -111,7 +112,7 @@ _LIBRARY = frozenset(
 )
 """Standard modules whose functions only compute."""
 
-_CHANGING = frozenset({"random", "secrets", "time", "datetime", "uuid", "os"})
+CHANGING = frozenset({"random", "secrets", "time", "datetime", "uuid", "os"})
 """Standard modules whose results change from one run to the next."""
 
 _CHANGES = frozenset(
@@ -185,7 +186,7 @@ class _Checked:
             if isinstance(n, ast.alias | ast.FunctionDef)
         }
         self._read = {n.id for n in ast.walk(tree) if isinstance(n, ast.Name) and not _is_set(n)}
-        self._said = {part for node in ast.walk(tree) for part in _message(node)}
+        self._said = {part for node in ast.walk(tree) for part in message_in(node)}
         self._said |= printing.skipped_in(function, tree)
 
     def all(self) -> None:
@@ -280,7 +281,7 @@ class _Checked:
             text = ast.unparse(node.func)
             self._refuse(
                 node,
-                f"{text}() would return the same for ever: {_FROZEN}",
+                f"{text}() would return the same for ever: {FROZEN}",
                 "take the value as a parameter",
             )
         match node.func:
@@ -332,10 +333,10 @@ class _Checked:
         """Refuse a module whose functions `check_call` would refuse, if it could see them."""
         modules = [node.module or ""] if isinstance(node, ast.ImportFrom) else []
         for module in modules or [each.name for each in node.names]:
-            if module.partition(".")[0] in _CHANGING and Correction.OUTSIDE_STATE.applies:
+            if module.partition(".")[0] in CHANGING and Correction.OUTSIDE_STATE.applies:
                 self._refuse(
                     node,
-                    f"`{module}` would give the same for ever: {_FROZEN}",
+                    f"`{module}` would give the same for ever: {FROZEN}",
                     "take the value as a parameter",
                 )
 
@@ -397,7 +398,7 @@ def _is_condition(node: ast.expr) -> bool:
     return False
 
 
-def _message(node: ast.AST) -> Iterator[ast.AST]:
+def message_in(node: ast.AST) -> Iterator[ast.AST]:
     """Yield the nodes of a message, such as that of `tx.require`. Messages may use any syntax."""
     said: list[ast.expr] = []
     match node:

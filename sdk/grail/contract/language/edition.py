@@ -38,6 +38,7 @@ class Correction(Enum):
     OUTSIDE_STATE = Edition.THIRD, "reading or changing state outside the app is refused"
     GUARDED_PRINTS = Edition.CURRENT, "what `print` computes is no part of the app"
     FORMATTED_TEXTS = Edition.CURRENT, "only a message may format a value of the app"
+    WATCHED_HELPERS = Edition.CURRENT, "no code may ask what a placeholder is, or read a clock"
     ORACLE_TYPES = Edition.CURRENT, "a price is signed by an `OracleKey`, for a `Token`"
 
     def __init__(self, since: Edition, _: str) -> None:

@@ -1,0 +1,131 @@
+"""Code that an app runs without naming it: methods of other classes, and functions in tables."""
+
+# ruff: noqa: ARG002, ARG005 -- all questions take the same values
+
+import operator
+import random
+import sys
+import time
+from datetime import UTC, datetime
+from typing import NamedTuple
+
+import pytest
+
+from grail import U64, Map, Owner, PooledApp, action
+from grail.apps.lending.bank import Bank
+from grail.apps.pool.rules import Pool
+from grail.contract.held import Layout
+from grail.contract.language import helpers
+from grail.contract.language.edition import Edition
+from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.errors import InvalidInput
+
+NOTHING = object()
+
+
+def matching(flag):
+    match flag:
+        case True:
+            return True
+    return False
+
+
+def matching_a_class(number):
+    match number:
+        case int():
+            return True
+    return False
+
+
+WRONG = {
+    "is": lambda n, flag: flag is True,
+    "is not": lambda n, flag: flag is not False,
+    "is, computed": lambda n, flag: (n > 3) is True,
+    "is, of two values": lambda n, flag: flag is (n > 3),
+    "operator": lambda n, flag: operator.is_(flag, True),
+    "isinstance": lambda n, flag: isinstance(n, int),
+    "isinstance, computed": lambda n, flag: isinstance(n + 1, int | float),
+    "each": lambda n, flag: all(isinstance(each, int) for each in (1, n, 2)),
+    "type": lambda n, flag: type(n) is int,
+    "types": lambda n, flag: type(flag) in (bool, str),
+    "type as a key": lambda n, flag: {int: True}.get(type(n), False),
+    "class": lambda n, flag: n.__class__ is int,
+    "hasattr": lambda n, flag: hasattr(n, "bit_length"),
+    "case True": lambda n, flag: matching(flag),
+    "case int": lambda n, flag: matching_a_class(n),
+    "clock": lambda n, flag: time.time_ns() > 0,
+    "date": lambda n, flag: datetime.now(UTC).year > 2000,
+    "chance": lambda n, flag: random.randrange(2) < 2,
+}
+RIGHT = {
+    "a constant's type": lambda n, flag: isinstance(NOTHING, int) or type(NOTHING) is object,
+    "a container": lambda n, flag: isinstance(n, tuple | list) or type(n) is tuple,
+    "None": lambda n, flag: n is not None and n is not NOTHING,
+    "an attribute that no int has": lambda n, flag: hasattr(n, "fee"),
+    "a constant in a case": lambda n, flag: matching(True) and matching_a_class(3),
+    "a fixed date": lambda n, flag: datetime(2030, 1, 1, tzinfo=UTC).year > 2000,
+    "seeded chance": lambda n, flag: (chance := random.Random(7)) and chance.randrange(2) < 2,
+}
+
+
+def app_asking(question):
+    table = {"ask": question}
+
+    class Asks(PooledApp):
+        number: U64 = 5
+        flag: bool = True
+
+        @action
+        def bump(self, tx):
+            self.number += 1 if table["ask"](self.number, self.flag) else 2
+
+    return Asks
+
+
+@pytest.mark.parametrize("name", WRONG)
+def test_a_question_about_a_placeholder_is_refused_at_its_line(name):
+    lines = {WRONG[name].__code__.co_firstlineno}
+    if name.startswith("case"):
+        lines = {each.__code__.co_firstlineno + 1 for each in (matching, matching_a_class)}
+    with pytest.raises(InvalidInput, match=rf"test_helpers\.py:({'|'.join(map(str, lines))}): "):
+        describe(app_asking(WRONG[name]))
+
+
+@pytest.mark.parametrize("name", RIGHT)
+def test_a_helper_that_was_compiled_correctly_keeps_its_id(name):
+    app, before = app_asking(RIGHT[name]), sys.gettrace()
+    assert describe(app).compiled.vk == describe_as_released(app, Edition.THIRD).compiled.vk
+    assert sys.gettrace() is before
+
+
+class Account(NamedTuple):
+    sats: U64
+    frozen: bool
+
+    def may_spend(self):
+        return self.frozen is not True
+
+
+def test_a_frozen_account_cannot_withdraw_through_a_method_of_its_record():
+    class Vault(PooledApp):
+        accounts: Map[Owner, Account] = Map(capacity=3)
+
+        def may_withdraw(self, who: Owner):
+            return self.accounts[who].may_spend()
+
+        @action
+        def withdraw(self, tx):
+            tx.require(self.may_withdraw(tx.sender))
+
+    line = Account.may_spend.__code__.co_firstlineno + 1
+    with pytest.raises(InvalidInput, match=rf"test_helpers\.py:{line}: "):
+        describe(Vault)
+
+
+def test_an_app_that_was_deployed_with_such_a_question_still_opens():
+    assert describe_as_released(app_asking(WRONG["is"]), Edition.THIRD) is not None
+
+
+@pytest.mark.parametrize("app", [Pool, Bank])
+def test_an_app_without_such_code_is_not_traced_once_more(app):
+    helpers.check(Layout(app), lambda: pytest.fail("traced again"))
