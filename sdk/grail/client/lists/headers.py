@@ -25,7 +25,11 @@ _OWNERS |= {"member", "winner", "signer", "voter", "payee", "user", "who", "name
 _KEYS = {"key", "id", "no", "nr", "number", "index", "serial", "seat", "tick", "code", "label"}
 _VALUES = {"value", "amount", "price", "balance", "unit", "sat", "weight", "share", "quantity"}
 _VALUES |= {"qty", "count", "vote", "token", "reward", "cost", "fee", "score", "point"}
+_VALUES |= {"prize", "payout"}
 """Words that headers use for owners, for other keys, and for values; without a plural's s."""
+
+_NO_AMOUNTS = _KEYS | {"row", "line", "rank", "place", "position", "date", "year", "phone"}
+"""Words that headers use for numbers that are seldom amounts."""
 
 _NO_VALUE = re.compile(r"#.*|n/?a|nan|none|null|nil|tb[adc]|todo|unknown|missing", re.IGNORECASE)
 """What people and programs write in place of a value."""
@@ -272,7 +276,24 @@ def _chosen(shape: MapShape, head: Row, rows: Sequence[Row], reads: Reads) -> li
                 f"{as_given(value, 40)}, which looks like the wrong order",
                 hint="put the keys first, or call the columns key and value",
             )
+    for part in lacking:
+        # as the only column after the keys, it is where the author has put the values
+        is_guess = len(names) > len(columns) or chosen[part] < chosen[0]
+        if is_guess and part >= len(shape.keys) and columns[part].means in NUMBERS:
+            _check_amounts(shape, head, names[chosen[part]], parts[part])
     return [chosen[part] for part in range(len(columns))]
+
+
+def _check_amounts(shape: MapShape, head: Row, name: str, part: str) -> None:
+    """Refuse to guess that a column has the amounts, if its name suggests row numbers or dates."""
+    words = _words(name)
+    is_other = name in {"", "Unnamed: 0", "#"} or (words & _NO_AMOUNTS and not words & _VALUES)
+    if is_other and not _names_field(name, shape):
+        raise InvalidInput(
+            f"{head.place}: {part} would come from the column {as_given(name, 40)}, which does not "
+            "look like amounts",
+            hint=f"add a column of amounts, or fill it in; if this is the one, call it {part}",
+        )
 
 
 def _leaning(name: str) -> int:
