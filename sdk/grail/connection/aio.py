@@ -21,6 +21,7 @@ from grail.calls import open_payments
 from grail.calls.open_payments import CallContext
 from grail.calls.sync_calls import STOPPING_SECONDS, StaysHere, SyncWrapper
 from grail.calls.user_warnings import callers_context
+from grail.client.together.block import Together
 from grail.connection.connection import Connection
 from grail.errors import WrongArguments
 
@@ -99,6 +100,44 @@ class Aio(StaysHere):
         await _started(partial(self.blocking.__exit__, *error), "__exit__")
 
 
+class _AioTogether(Aio):
+    """A transaction of several steps. It is not sent while a step has not been awaited."""
+
+    def __init__(self, blocking: Together) -> None:
+        super().__init__(blocking)
+        self._adding: list[Coroutine[Any, Any, Any]] = []
+
+    def use(self, /, *given: object, **named: object) -> Coroutine[Any, Any, Any]:
+        """Add an action, given as for `wallet.use`, and return its preview. Nothing is sent yet."""
+        self._adding.append(super().__getattr__("use")(*given, **named))
+        return self._adding[-1]
+
+    def send(self) -> Any:
+        """Send the transaction now, and return its receipt."""
+        self._check_awaited()
+        return super().__getattr__("send")()
+
+    async def __aexit__(self, *error: object) -> None:
+        try:
+            if error[0] is None:
+                self._check_awaited()
+        except WrongArguments as exc:
+            await super().__aexit__(type(exc))
+            raise
+        await super().__aexit__(*error)
+
+    def _check_awaited(self) -> None:
+        if any(inspect.getcoroutinestate(each) != inspect.CORO_CLOSED for each in self._adding):
+            raise WrongArguments(
+                "together: a step was not awaited, and the others must not be sent without it",
+                hint="write await in front of each t.use(..), and begin another transaction",
+            )
+
+
+def _aio(blocking: object) -> Aio:
+    return _AioTogether(blocking) if isinstance(blocking, Together) else Aio(blocking)
+
+
 def aio(blocking: Connection | SyncWrapper[Any] | Aio) -> Aio:
     """Return a network, a wallet or an app for `asyncio`: it has the same calls, with `await`.
 
@@ -114,7 +153,7 @@ def aio(blocking: Connection | SyncWrapper[Any] | Aio) -> Aio:
             f"aio: got a {type(blocking).__name__}, expected a network, a wallet or an app",
             hint="write net = grail.aio(grail.connect()), and then await net.wallet(name)",
         )
-    return blocking if isinstance(blocking, Aio) else Aio(blocking)
+    return blocking if isinstance(blocking, Aio) else _aio(blocking)
 
 
 def _wrapped(value: Any) -> Any:
@@ -124,7 +163,7 @@ def _wrapped(value: Any) -> Any:
             if isinstance(each, SyncWrapper):
                 value[at] = Aio(each)
     makes_calls = isinstance(value, SyncWrapper | AbstractContextManager)
-    return Aio(value) if makes_calls else value
+    return _aio(value) if makes_calls else value
 
 
 def _unwrapped(value: Any) -> Any:

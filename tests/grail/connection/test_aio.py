@@ -126,6 +126,26 @@ def test_apps_are_awaited_too(run):
     run(main)
 
 
+def test_a_transaction_is_not_sent_without_a_step_whose_await_was_forgotten(run):
+    async def main(_net, alice, bob):
+        jar, forgotten = await alice.deploy(Jar, owner=alice), []
+
+        async def block(*, sends):
+            async with bob.together() as t:
+                await t.use(jar.give, 3_000, to=alice)
+                forgotten.append(t.use(jar.give, 4_000, to=alice))
+                if sends:
+                    await t.send()
+
+        for sends in (False, True):
+            with pytest.raises(WrongArguments):
+                await block(sends=sends)
+            forgotten.pop().close()
+        assert await jar.total() == 0
+
+    run(main)
+
+
 def test_a_warning_names_the_line_of_the_call(run):
     async def main(_net, alice, _bob):
         pool = await alice.deploy(PrivatePool)
