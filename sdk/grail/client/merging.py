@@ -157,12 +157,14 @@ class Merging:
             return draft.assemble()
 
         details = [batch[0].outpoint.serialize(), len(batch)]
+        # The first transaction may have spent the wallet's only confirmed sats.
+        for_token = Coins.UNCONFIRMED if number else Coins.USABLE
         operation = Operation(
             WHAT,
             [str(self.token)] if self.once else details,
             build,
             FeeLimit(self.fee_limit, 0 if self.token else total),
-            coins=Coins.PRESELECTED if self.token is None else Coins.USABLE,
+            coins=Coins.PRESELECTED if self.token is None else for_token,
         )
         wallet = with_shortlist(self.wallet, for_fees)
         receipt = await send(wallet, operation, once=self._key(number), fee_rate=self.fee_rate)

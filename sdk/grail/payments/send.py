@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Protocol, TypeVar
 
@@ -170,7 +170,11 @@ async def send(
             if needs_block and not (patience or session.automine):
                 raise
             other = partial(send, wallet, fee_rate=fee_rate)
-            splits = await splitting.set_apart(session, exc, operation.fee_limit, other)
+            purse = session.purse(account.script, unconfirmed=True, fee_rate=fee_rate)
+            splits, left = await splitting.set_apart(
+                session, exc, operation.fee_limit, other, purse
+            )
+        call.operation = replace(operation, fee_limit=left)
         await _confirmed(call, splits if needs_block else (), deadline)
         return await _carry_out(call, max(0, deadline - anyio.current_time()))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 
 from grail.calls.open_payments import CallContext, call_context, using
@@ -10,7 +11,7 @@ from grail.display import amount, notebook
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
 from grail.draft.fee_limit import FeeLimit
-from grail.errors import TooManyTokens
+from grail.errors import InvalidInput, TooManyTokens
 from grail.payments.operation import Coins, Operation
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
@@ -24,10 +25,14 @@ async def set_apart(
     error: TooManyTokens,
     fee_limit: FeeLimit,
     send: Callable[[Operation], Awaitable[Receipt]],
-) -> list[Receipt]:
+    usable: Purse,
+) -> tuple[list[Receipt], FeeLimit]:
     """Send a transaction for each coin that `error` names, which gives its tokens their own coins.
 
     These are calls of their own, so a later error of the user's call does not say that it has paid.
+    Strangers' gifts decide how many there are, so the user's `fee_limit` holds for their sum.
+    Returns their receipts, and the rest of the limit. Raises `InvalidInput` before it sends any, if
+    their fees with the `usable` coins exceed the limit.
     """
 
     def build(at: OutPoint, purse: Purse) -> Assembled:
@@ -40,13 +45,24 @@ async def set_apart(
         draft.fund(purse)
         return draft.assemble()
 
-    receipts, ended, most = list[Receipt](), CallContext(), FeeLimit(fee_limit.most)
+    names = " and ".join(map(session.labels.show, error.tokens))
+    most = fee_limit.most
+    if most is not None and (need := sum(build(at, usable).fee for at in error.coins)) > most:
+        raise InvalidInput(
+            f"the coins with this wallet's {names} hold many other tokens, and taking {names} out "
+            f"of them costs {amount(need)}, expected at most {most:,}",
+            hint="nothing was paid. Use fewer units, or allow this fee and the call's own with "
+            "fee_limit=, or --fee-limit",
+        ) from error
+    receipts, ended = list[Receipt](), CallContext()
     ended.acknowledged = True
     for at in error.coins:
-        split = Operation(WHAT, [at.serialize()], partial(build, at), most, coins=Coins.UNCONFIRMED)
+        split = Operation(
+            WHAT, [at.serialize()], partial(build, at), FeeLimit(most), coins=Coins.UNCONFIRMED
+        )
         with using(ended), call_context():
             receipts.append(await send(split))
-    names = " and ".join(map(session.labels.show, error.tokens))
+        most = None if most is None else max(most - receipts[-1].fee, 0)
     fees = amount(sum(receipt.fee for receipt in receipts))
     notebook.note(f"first took {names} out of a coin with many other tokens, for a fee of {fees}")
-    return receipts
+    return receipts, replace(fee_limit, most=most)

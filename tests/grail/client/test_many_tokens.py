@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import pytest
 from mixed_coins import issue_many, put_in_one_coin
 
 import grail
-from grail.errors import ChainFull, TooManyTokens
+from grail.errors import ChainFull, InvalidInput, TooManyTokens
 
 
 @pytest.fixture(scope="module")
@@ -145,6 +147,37 @@ def test_units_in_two_full_coins_can_be_merged_and_sent(net, stuck, bob):
         assert sizes(stuck) == [1, 1, 1, 31]
     stuck.transfer("A", 1_100, bob)
     assert bob.balance().units("A") == 1_100
+
+
+@pytest.fixture
+def gifted(net, bob, hoarder):
+    """Bob has one coin of sats, and a gift of 600 A and 31 other tokens beside a mixed coin."""
+    issue_many(net, bob, 1)
+    put_in_one_coin(net, bob)
+    put_in_one_coin(net, hoarder, to=bob)
+    bob.merge()
+    net.mine()
+    return bob
+
+
+def test_a_fee_limit_counts_the_transactions_that_a_gift_makes_necessary(net, gifted):
+    def fees(most):
+        earlier = len(net.session.receipts)
+        with net.undo():
+            with suppress(InvalidInput):
+                gifted.transfer("A", 1_100, "alice", fee_limit=most)
+            return [receipt.fee for receipt in net.session.receipts[earlier:]]
+
+    *splits, transfer = needed = fees(None)
+    assert len(splits) == 2
+    assert fees(sum(needed)) == needed
+    assert fees(sum(splits) + transfer - 1) == splits
+    assert fees(sum(splits) - 1) == []
+
+
+def test_a_merge_of_several_transactions_needs_only_one_coin_of_sats(gifted):
+    assert len(gifted.merge("A")) == 2
+    assert sizes(gifted) == [1, 1, 1, 31]
 
 
 @pytest.mark.nightly
