@@ -128,15 +128,19 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
 
 
 async def _fetch_rival(session: SendContext, scope: Scope, report: Report, rival: str) -> None:
-    """Give this wallet's node a rival that it has missed, from the hosts that have named it."""
+    """Give this wallet's node a rival that it has missed, from the hosts that have named it.
+
+    One of the asked hosts is honest. All are asked, since another may show the rival alone, and
+    hide the transactions that build on it.
+    """
+    with contextlib.suppress(GrailError):
+        await session.node.getmempoolentry(Txid.from_hex(rival))
+        return
     naming = [at for at, a in report.latest.items() if a.verdict == REFUSED and rival in a.text]
-    for operator in naming[: scope.spare + 1]:  # one of these is honest
+    for operator in naming[: scope.spare + 1]:
         with contextlib.suppress(GrailError), anyio.move_on_after(session.limits.opener):
-            txid = Txid.from_hex(rival)
-            with contextlib.suppress(NodeError):
-                await session.node.getmempoolentry(txid)
-                return
-            asking = session.ranked(scope.keys).post(operator, clusters.PATH, clusters.ask(txid))
+            body = clusters.ask(Txid.from_hex(rival))
+            asking = session.ranked(scope.keys).post(operator, clusters.PATH, body)
             await clusters.take(session.node, await asking)
 
 

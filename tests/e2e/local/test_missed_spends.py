@@ -1,6 +1,7 @@
 """A node that has missed a pool's unconfirmed swaps shuts the pool for no host and no user."""
 
 from contextlib import contextmanager
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -12,6 +13,8 @@ import grail
 from grail import codec
 from grail.errors import DecodeError
 from grail.node import clusters
+from grail.payments import signing
+from grail.quorum.report import REFUSED, Report
 
 
 @pytest.fixture(scope="module")
@@ -60,6 +63,23 @@ def test_a_wallet_gets_the_swaps_that_its_node_has_missed_from_a_host(waiting):
     assert not line.missed
     entry = net.network.portal.call(net.network.node.getmempoolentry, receipt.txid)
     assert entry.depends == (swaps[-1],)
+
+
+def test_a_host_that_shows_only_the_rival_hides_no_later_swap(waiting):
+    """The wallet would build again for each later swap, and give up after a few."""
+    net, _, swaps = waiting
+    call, node, report = net.network.portal.call, net.network.node, Report()
+    raws = [call(node.getrawtransaction, txid) for txid in swaps]
+    for operator in (0, 1):
+        report.add("voted", operator, REFUSED, f"OutpointTaken: {swaps[0]} spends it", 0)
+
+    async def post(operator, *_):
+        return codec.encode(raws if operator else raws[:1])
+
+    hosts, scope = SimpleNamespace(post=post), SimpleNamespace(spare=1, keys=())
+    with wallets_miss(net, swaps) as line, patch.object(net.session, "ranked", lambda _: hosts):
+        call(signing._fetch_rival, net.session, scope, report, str(swaps[0]))
+    assert not line.missed
 
 
 def test_a_cluster_lists_parents_first_whichever_member_is_named(waiting, monkeypatch):
