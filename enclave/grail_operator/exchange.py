@@ -89,7 +89,8 @@ class Exchange:
         given = notices.unpacked(body)
         if len(given) > 1:
             raise DecodeError(f"notices: got {len(given)}, expected at most the caller's own")
-        self._called = time.monotonic()
+        if given:  # others may have come by an earlier URL: wallets, and `_try_given`
+            self._called = time.monotonic()
         self._hear(given)
         return notices.packed(self.board.notices)
 
@@ -259,15 +260,16 @@ class Exchange:
                 await _until(changed, QUIET_PAUSE if is_quiet else BUSY_PAUSE)
 
     async def _try_given(self, known: Card) -> None:
-        """Exchange notices at the URL of a card that the operator gave, if that is another card.
+        """Ask for notices at the URL of a card that the operator gave, if that is another card.
 
         The card itself changes nothing. Only a newer notice moves a peer: an old card is harmless.
+        The request has no notice, or the peer would conclude that his present URL works.
         """
         if (card := self._given.get(known.key, known)) == known:
             return
         with contextlib.suppress(GrailError):
             async with HttpTransport([self._host(card)], timeout=ANSWER_SECONDS) as transport:
-                self._hear(await notices.ask(transport, 0, self.board.known.own))
+                self._hear(await notices.ask(transport, 0))
 
     def _check_own_notice(self, card: Card, heard: list[Notice]) -> None:
         """Raise `FoundingInvalid` if the host's own notice does not fit the card and charter."""

@@ -71,6 +71,8 @@ async def probe(host: Host) -> Probe:
             status = Status.from_fields((await transport.ask(0, Frame(STATUS))).unwrap())
     except GrailError as exc:
         return Probe(trouble=reason_of(exc))
+    if not (status.seats and status.seats[-1].begun):
+        return Probe(status.best.height, "his enclave waits for its share of the group key")
     return Probe(status.best.height)
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+from types import SimpleNamespace
 
 import anyio
 import pytest
@@ -60,3 +61,32 @@ def test_a_peer_who_has_moved_is_found_by_his_new_card(tmp_path, monkeypatch):
     assert anyio.run(contacts_with) == [old]
     assert anyio.run(contacts_with, card_of("bob", key="thief", url=new.url)) == [old]
     assert anyio.run(contacts_with, new) == [new]
+
+
+def test_a_call_at_an_old_url_does_not_show_that_the_new_one_works(tmp_path, monkeypatch):
+    """Bob's new card has a typo. Ann still has his old card, and wallets have the old invite."""
+    old, new = card_of("bob"), card_of("bob", url="https://typo.invalid")
+    charter = charter_of(card_of("ann"), old)
+    own = notice_of(charter, card_of("ann"), key_of("ann's enclave"))
+    folder = folder_of(tmp_path / "ann", "ann", charter)
+    Known(0, (own.enclave,), own=own).keep(folder)
+    ann = exchange.Exchange(folder, [old])
+    bob = exchange.Exchange(folder_of(tmp_path / "bob", "bob", charter))
+
+    async def post(_transport, _place, _path, body):
+        return await bob.answer(body)
+
+    async def status():
+        raise Unavailable("the enclave does not matter here")
+
+    def is_called():
+        anyio.run(bob.look, SimpleNamespace(status=status), None)
+        return bob._folder.report().is_called
+
+    monkeypatch.setattr(exchange.HttpTransport, "post", post)
+    monkeypatch.setattr(exchange.Exchange, "_host", lambda _, card: Host(card.url))
+    anyio.run(ann._try_given, new)
+    anyio.run(bob.answer, notices.packed([]))
+    assert not is_called()
+    anyio.run(bob.answer, notices.packed([own]))
+    assert is_called()

@@ -10,7 +10,9 @@ from enclave_world import World
 from public_world import public_host
 
 from grail.errors import Unavailable
+from grail.protocol.requests.frames import STATUS, Frame, Reply, Status
 from grail.protocol.roster.shown import RosterShown, Sight
+from grail.quorum.transport import Host, HttpTransport
 from grail_host.runtime.certificate import new_identity
 from grail_operator import status
 from grail_operator.board import Board, Known
@@ -101,3 +103,18 @@ def test_a_probe_needs_the_hosts_certificate_and_its_node(tmp_path):
 
     world = World.begun()
     asyncio.run(main())
+
+
+def test_a_member_whose_enclave_has_no_share_is_not_ready(monkeypatch):
+    well = Status.from_fields(World.begun().enclave().reply(Frame(STATUS).raw).unwrap())
+
+    def trouble(**changes):
+        async def ask(*_):
+            return Reply(replace(well, **changes).fields())
+
+        monkeypatch.setattr(HttpTransport, "ask", ask)
+        return asyncio.run(probe(Host("http://bob.invalid"))).trouble
+
+    assert not trouble()
+    assert "share" in trouble(seats=(replace(well.seats[-1], begun=False),))
+    assert "share" in trouble(seats=())
