@@ -454,9 +454,8 @@ class Id:
         name = self.field.name
         return formatted(name if name.isidentifier() else f"this {type(self).__name__}")
 
-    __str__ = __repr__ = __format__
-
     if not TYPE_CHECKING:  # type checkers should see the ordinary `==`, which returns a bool
+        __str__ = __repr__ = __format__
 
         def __eq__(self, other: object) -> Condition:
             if not isinstance(other, type(self)):
