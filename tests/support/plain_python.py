@@ -92,6 +92,15 @@ class Natural:
         self.number += self.left
         return self.look()
 
+    def __pow__(self, exponent: int) -> Natural:
+        return Natural(self.look() ** exponent, signed=self.signed)
+
+    def __lshift__(self, bits: int) -> Natural:
+        return Natural(self.look() << bits, signed=self.signed)
+
+    def __rshift__(self, bits: int) -> Natural:
+        return Natural(self.look() >> bits, signed=self.signed)
+
     def __bool__(self) -> bool:
         return self.look() != 0
 

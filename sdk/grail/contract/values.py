@@ -14,6 +14,7 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
+from grail.contract.language import powers
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
@@ -253,6 +254,9 @@ class Number:
     def __rdivmod__(self, other: object) -> tuple[Number, Number]:
         return divide(other, self)
 
+    __pow__, __lshift__, __rshift__ = powers.power, powers.shift_left, powers.shift_right
+    __rpow__ = __rlshift__ = __rrshift__ = powers.on_the_right
+
     # ---- comparison
 
     def __lt__(self, other: object) -> Condition:
@@ -290,22 +294,13 @@ class Number:
 
     __rtruediv__ = __truediv__
 
-    def __pow__(self, *_: object) -> NoReturn:
-        misused(
-            "`**` does not work on an app's numbers",
-            "write the product out, such as x * x; for a square root, write grail.isqrt(n)",
-        )
-
-    __rpow__ = __pow__
-
     def __and__(self, *_: object) -> NoReturn:
         misused(
             "an app cannot operate on the bits of a number",
             "compare, or use `//` and `%` with a power of two",
         )
 
-    __rand__ = __or__ = __ror__ = __xor__ = __rxor__ = __lshift__ = __rshift__ = __and__
-    __invert__ = __and__
+    __rand__ = __or__ = __ror__ = __xor__ = __rxor__ = __invert__ = __and__
 
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
         misused(

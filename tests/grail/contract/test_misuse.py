@@ -59,7 +59,7 @@ def true_division(self: Any, tx: Any, x: U64) -> None:
 
 
 def power(self: Any, tx: Any, x: U64) -> None:
-    self.a = x**2  # here
+    self.a = 2**x  # here
 
 
 def float_factor(self: Any, tx: Any, x: U64) -> None:
@@ -230,7 +230,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (while_over_data, "expected at most 24", "fixed number of steps"),
         (range_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
         (true_division, "`/` gives a fraction", "ceil_div(a, b)"),
-        (power, "`\\*\\*`", "x * x"),
+        (power, "an exponent", "where("),
         (float_factor, "0.97 is a float", "amount * 3 // 100"),
         (method_without_brackets, "holds is a method, expected a number", "self.holds(...)"),
         (int_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),

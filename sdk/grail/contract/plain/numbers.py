@@ -308,12 +308,12 @@ def _comparison(name: str, expected: str) -> Callable[[Any, Any], Any]:
     return compare
 
 
-def _unsupported(name: str) -> Callable[..., Any]:
-    """Return an operator that circuits lack. It raises the compiler's own error."""
+def _as_compiled(name: str) -> Callable[..., Any]:
+    """Return the compiler's own operator. It is written with other operators, or it raises."""
 
     def apply(number: Any, *others: Any) -> Any:
         if not is_looking():
-            vars(values.Number).get(name, vars(values.Number)["__and__"])(None, *others)
+            return vars(values.Number)[name](number, *others)
         operands = int(number), *map(_bare, others)
         if name.startswith("__r") and not hasattr(operator, name):
             return getattr(operator, f"__{name[3:]}")(*operands[::-1])
@@ -371,8 +371,8 @@ def _add_operators() -> None:
         setattr(PlainNumber, f"__{word}__", _comparison(f"__{word}__", expected))
     for word in ("truediv", "pow", "and", "or", "xor", "lshift", "rshift"):
         for name in (f"__{word}__", f"__r{word}__"):
-            setattr(PlainNumber, name, _unsupported(name))
-    setattr(PlainNumber, "__invert__", _unsupported("__invert__"))  # noqa: B010
+            setattr(PlainNumber, name, _as_compiled(name))
+    setattr(PlainNumber, "__invert__", _as_compiled("__invert__"))  # noqa: B010
     setattr(Quotient, "__bool__", lambda quotient: bool(quotient != 0))  # noqa: B010
 
 

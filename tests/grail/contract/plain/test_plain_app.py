@@ -284,8 +284,11 @@ def test_an_installed_app_can_call_its_base_class():
 
 MISUSES = [
     "self.x = a / 2",
-    "self.x = a ** 2",
-    "self.x = a >> 1",
+    "self.x = 2 ** a",
+    "self.x = a ** a",
+    "self.x = a ** -1",
+    "self.x = a >> a",
+    "self.x = 1 << a",
     "self.x = a * 0.5",
     "self.x = a + (a > 1)",
     "self.x = sum([a > 1, a > 2])",
