@@ -81,7 +81,7 @@ class Renamed(Gets):
     ) -> None:
         units = dict(amounts).items()
         super().__init__(((name if key == id_ else key, n) for key, n in units), labels)
-        self._renamed = {id_: name}
+        self._names[id_] = name
 
 
 def with_name(flow: Flow, token: App, name: str) -> Flow:

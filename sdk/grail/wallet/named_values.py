@@ -124,7 +124,10 @@ class _ByName(dict[str, V]):
 
 
 class Gets(_ByName[int]):
-    """Units by the names of tokens. A token itself, or `grail.SATS`, works as a key too."""
+    """Units by the names of tokens. A token itself, or `grail.SATS`, works as a key too.
+
+    It keeps which token each name meant: an undo may end a name, or a newer token may take it.
+    """
 
     def __init__(
         self,
@@ -134,13 +137,14 @@ class Gets(_ByName[int]):
         """Without `labels`, as in a copy by `dataclasses.asdict`, tokens are known only by id."""
         super().__init__(units)
         self._labels = labels
-        self._renamed: Mapping[str, str] = units._renamed if isinstance(units, Gets) else {}  # noqa: SLF001 -- the same class
+        self._names: dict[str, str] = dict(units._names) if isinstance(units, Gets) else {}  # noqa: SLF001 -- the same class
+        for name in self.keys() - self._names.values():
+            if labels is not None and "/" not in name and (token := labels.known(name)):
+                self._names[str(token)] = name
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the ids of these tokens in place of all names of this machine."""
-        labels = self._labels
-        ids = {str(app): name for name in self if labels and (app := labels.known(name))}
-        return Gets, (dict(self),), {"_renamed": {**ids, **self._renamed}}
+        return Gets, (dict(self),), {"_names": self._names}
 
     def _key(self, given: object) -> object:
         if isinstance(given, Sats):
@@ -149,12 +153,13 @@ class Gets(_ByName[int]):
         if token is None and labels is not None and isinstance(given, str):
             token = labels.known(given)
         id_ = str(given if token is None else token)
-        if id_ in self._renamed:
-            return self._renamed[id_]
+        if id_ in self._names:
+            return self._names[id_]
         if token is None:
             return given
         # the token may have got its name after these amounts were made
-        return id_ if labels is None or self._has(id_) else labels.show(token)
+        name = id_ if labels is None or self._has(id_) else labels.show(token)
+        return id_ if name in self._names.values() else name
 
 
 class ByOwner(_ByName[V]):

@@ -60,6 +60,14 @@ def test_a_token_is_a_key_in_every_form(labels):
     assert gets != {TIN: 70, SATS: -5, LEAD: 1}
 
 
+def test_amounts_stay_with_their_token_when_its_name_goes_to_another(labels):
+    gets = Gets({"GOLD": 70}, labels)
+    labels.pass_on("GOLD")
+    labels.give("GOLD", LEAD)
+    for each in (gets, Gets(gets, labels), pickle.loads(pickle.dumps(gets))):
+        assert (each.get(GOLD, 0), each.get(LEAD, 0), each["GOLD"]) == (70, 0, 70)
+
+
 def test_a_pickle_knows_its_own_tokens_and_no_others(labels):
     holder = dataclasses.make_dataclass("Holder", ["gets"])(Gets({"GOLD": 70}, labels))
     assert pickle.loads(pickle.dumps(holder.gets))[GOLD] == 70
