@@ -10,7 +10,7 @@ from grail.calls.open_payments import CallContext, call_context, using
 from grail.display import amount, notebook
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
-from grail.draft.fee_limit import FeeLimit
+from grail.draft.fee_limit import SMALL_FEE, FeeLimit
 from grail.errors import InvalidInput, TooManyTokens
 from grail.payments.operation import Coins, Operation
 from grail.payments.receipt import Receipt
@@ -18,6 +18,9 @@ from grail.payments.session import Session
 from grail.types import OutPoint
 
 WHAT = "tokens set apart"
+
+UNASKED = 2
+"""Number of coins that a call without a fee limit sets apart even for more than `SMALL_FEE`."""
 
 
 async def set_apart(
@@ -32,7 +35,7 @@ async def set_apart(
     These are calls of their own, so a later error of the user's call does not say that it has paid.
     Strangers' gifts decide how many there are, so the user's `fee_limit` holds for their sum.
     Returns their receipts, and the rest of the limit. Raises `InvalidInput` before it sends any, if
-    their fees with the `usable` coins exceed the limit.
+    their fees with the `usable` coins exceed the limit; without one, see `UNASKED`.
     """
 
     def build(at: OutPoint, purse: Purse) -> Assembled:
@@ -47,10 +50,11 @@ async def set_apart(
 
     names = " and ".join(map(session.labels.show, error.tokens))
     most = fee_limit.most
-    if most is not None and (need := sum(build(at, usable).fee for at in error.coins)) > most:
+    cap = SMALL_FEE if most is None and len(error.coins) > UNASKED else most
+    if cap is not None and (need := sum(build(at, usable).fee for at in error.coins)) > cap:
         raise InvalidInput(
             f"the coins with this wallet's {names} hold many other tokens, and taking {names} out "
-            f"of them costs {amount(need)}, expected at most {most:,}",
+            f"of them costs {amount(need)}, expected at most {cap:,}",
             hint="nothing was paid. Use fewer units, or allow this fee and the call's own with "
             "fee_limit=, or --fee-limit",
         ) from error

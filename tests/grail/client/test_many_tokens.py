@@ -9,6 +9,7 @@ from mixed_coins import issue_many, put_in_one_coin
 
 import grail
 from grail.errors import ChainFull, InvalidInput, TooManyTokens
+from grail.payments import splitting
 
 
 @pytest.fixture(scope="module")
@@ -173,6 +174,16 @@ def test_a_fee_limit_counts_the_transactions_that_a_gift_makes_necessary(net, gi
     assert fees(sum(needed)) == needed
     assert fees(sum(splits) + transfer - 1) == splits
     assert fees(sum(splits) - 1) == []
+
+
+def test_many_gifts_cost_only_a_small_fee_unless_the_user_allows_more(gifted, monkeypatch):
+    monkeypatch.setattr(splitting, "UNASKED", 1)
+    before = gifted.balance()
+    with pytest.raises(InvalidInput):
+        gifted.transfer("A", 1_100, "alice", fee_rate=50)
+    assert gifted.balance() == before
+    gifted.transfer("A", 1_100, "alice")
+    assert gifted.balance().units("A") == 0
 
 
 def test_a_merge_of_several_transactions_needs_only_one_coin_of_sats(gifted):
