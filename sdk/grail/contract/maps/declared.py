@@ -9,6 +9,7 @@ from functools import cache
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
+from grail.contract.language.type_hints import type_hints
 from grail.contract.maps.journal import LEVEL_BITS, MAX_DEPTH, MAX_PARTS, Column, MapShape
 from grail.contract.maps.tree import Tree
 from grail.contract.values import Condition, Id, Number, OracleKey, Token
@@ -144,7 +145,7 @@ def declared(
     key, value = (*typing.get_args(hint), bool)[:2]
     keys = typing.get_args(key) if typing.get_origin(key) is tuple else (key,)
     record = value if isinstance(value, type) and hasattr(value, "_fields") else None
-    values = typing.get_type_hints(record) if record else {"value": value}
+    values = type_hints(record) if record else {"value": value}
     if record and [*values] != [*record._fields]:
         raise InvalidInput(f"{what}: a part of {record.__name__} has no type")
     if typing.get_origin(key) is tuple and len(keys) < 2:
