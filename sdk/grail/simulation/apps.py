@@ -19,9 +19,11 @@ from grail.display import Cell, Renderable
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
+from grail.simulation import old_handles
 from grail.simulation.arguments import Owned, Parameters
 from grail.simulation.history import LoggedRows
 from grail.simulation.lacking import lacks
+from grail.simulation.options import split
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPreview
 from grail.simulation.views import Views
@@ -39,6 +41,7 @@ class SimulatedAction:
 
     def __init__(self, app: SimulatedApp, deployed: Deployed, name: str) -> None:
         self.app, self.deployed, self.name = app, deployed, name
+        self.simulation = app._simulation  # noqa: SLF001 -- a class of this module
         self.method, self.parameters = deployed.outline.method(name), Parameters(deployed, name)
         example = f"alice.use(app.{name}({', '.join(self.method.parameters)}))"
         vars(self).update(action_help.attributes(self.method, example))
@@ -84,13 +87,15 @@ class SimulatedCall:
 
 
 def call_of(
-    action: Any, given: Sequence[object], named: Mapping[str, object]
+    wallet: Owned, action: Any, given: Sequence[object], named: Mapping[str, object]
 ) -> tuple[SimulatedAction, Sequence[object], Mapping[str, object]]:
     """Read both `app.lock(5)` and `app.lock, 5`. Raises `InvalidInput` for anything else."""
     if isinstance(action, SimulatedAction):
+        deployed_of(wallet, action.app)
         return action, given, named
     if isinstance(action, SimulatedCall):
         action.unused_at = None
+        deployed_of(wallet, action.action.app)
         if given or named:
             raise InvalidInput(
                 f"{action.action.name} has its arguments already, and "
@@ -107,6 +112,8 @@ def call_of(
 class SimulatedApp(Renderable):
     """An app in a simulation. It has the attributes of an app on any other network."""
 
+    _is_checked = False
+
     def __init__(self, simulation: Running, deployed: Deployed) -> None:
         self._simulation, self._deployed = simulation, deployed
 
@@ -116,7 +123,7 @@ class SimulatedApp(Renderable):
     @property
     def name(self) -> str:
         """The name that the deploy gave the app, or else the name of its class."""
-        return self._simulation.world.shown(self.contract.token.fe)
+        return self._simulation.world.app_name(self._deployed)
 
     @property
     def contract(self) -> Contract:
@@ -141,6 +148,7 @@ class SimulatedApp(Renderable):
     @property
     def state(self) -> CoinView:
         """The fields and tokens of the app's pool, after the app's `before` has run."""
+        self._tell_if_old()
         world = self._simulation.world
         state = world.state_of(self._deployed)
         try:
@@ -153,6 +161,7 @@ class SimulatedApp(Renderable):
     @property
     def positions(self) -> Positions:
         """The users' guarded coins, such as loans, followed by open escrows, such as orders."""
+        self._tell_if_old()
         world = self._simulation.world
         state = world.state_of(self._deployed)
         views, coins = Views(world, state), [state.coins[key] for key in sorted(state.coins)]
@@ -170,6 +179,7 @@ class SimulatedApp(Renderable):
 
     def action(self, name: str) -> SimulatedAction:
         """The action with this name. Raises `InvalidInput`."""
+        self._tell_if_old()
         if not self._deployed.outline.method(name).is_action:
             raise InvalidInput(f"{name} is a query, not an action", hint=f"call it: app.{name}(..)")
         return SimulatedAction(self, self._deployed, name)
@@ -183,7 +193,10 @@ class SimulatedApp(Renderable):
                 f"got {as_given(wallet, 60)}, expected a wallet of the simulation",
                 hint="give the wallet first: market.preview(alice, market.buy(5))",
             )
-        wanted, arguments, keywords = call_of(action, given, named)
+        own = action.method.parameters if isinstance(action, SimulatedAction) else ()
+        _, named = split(named, {"fee_rate"}, own)
+        wanted, arguments, keywords = call_of(wallet, action, given, named)
+        deployed_of(wallet, self)
         if wanted.deployed.key != self._deployed.key:
             raise InvalidInput(
                 f"{wanted.name} is an action of another app: {wanted.app.name}",
@@ -201,6 +214,7 @@ class SimulatedApp(Renderable):
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
+        self._tell_if_old()
         outline = self._deployed.outline
         if name in outline.methods:
             is_action = outline.methods[name].is_action
@@ -214,6 +228,16 @@ class SimulatedApp(Renderable):
             lacks(f"app.{name}")
         known = ", ".join(self._action_names())
         raise AttributeError(f"{outline.name} has no {name!r}: it has {known}")
+
+    def _tell_if_old(self) -> None:
+        if not self._is_checked:
+            self._is_checked = True
+            old_handles.tell(self, self._simulation.world, self._deployed)
+
+    def _forget(self) -> None:
+        """Drop the cached actions, so that the next use checks whether the handle is old."""
+        for name in (*self._deployed.outline.methods, "_is_checked"):
+            vars(self).pop(name, None)
 
     def _history(self) -> History:
         """All actions since the app was deployed, with the app's state after each action."""
@@ -239,7 +263,8 @@ class SimulatedApp(Renderable):
         return sorted({*super().__dir__(), "history", *self._deployed.outline.methods} - {DEPLOY})
 
     def _title(self) -> str:
-        return f"app {self.name}, simulated"
+        why = old_handles.why_old(self._simulation.world, self._deployed)
+        return f"app {self.name}, simulated" + f"\nit is old: {why}" * bool(why)
 
     _head = DeployedApp._head  # noqa: SLF001 -- the same table
 
@@ -250,11 +275,16 @@ class SimulatedApp(Renderable):
         ]
 
 
-def deployed_of(app: object) -> Deployed:
-    """Return the rules of a simulated app. Raises `InvalidInput` for anything else."""
+def deployed_of(wallet: Owned, app: object) -> Deployed:
+    """Return the rules of an app in a wallet's simulation. Raises `InvalidInput` for all else."""
     if not isinstance(app, SimulatedApp):
         raise InvalidInput(
             f"got {as_given(app)}, expected an app of this simulation",
             hint="give the result of deploy() or net.app()",
+        )
+    if app._simulation is not wallet.simulation:  # noqa: SLF001 -- a class of this module
+        raise InvalidInput(
+            f"{app.name} and the wallet belong to different simulations, or copies of one",
+            hint="take both from the same simulation, by name: sim.app(..) and sim.wallet(..)",
         )
     return app._deployed  # noqa: SLF001 -- public names belong to the app's methods

@@ -28,7 +28,7 @@ def check(world: World) -> Checked:
     with showing("check", len(world.apps), shown=True) as step:
         for state in world.apps.values():
             app: Any = state.app.plain.rules.app
-            step(name := world.shown(state.tokens[0]))
+            step(name := world.app_name(state.app))
             circuits = describe(app).compiled.circuits
             said = f"compiles to {len(circuits)} circuits"
             if is_edited(state.app):

@@ -67,7 +67,7 @@ class Simulation(Renderable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         world = self.world
-        apps = [world.shown(each.tokens[0]) for each in world.apps.values()]
+        apps = [world.app_name(each.app) for each in world.apps.values()]
         return [
             ("newest block", f"{world.height:,}"),
             ("wallets", _listed([*world.wallets])),
@@ -162,9 +162,9 @@ class Simulation(Renderable):
         """Let blocks pass; returns the new height."""
         world = self.world
         blocks = blocks if type(blocks) is int else whole(blocks, "blocks")
-        if not 0 <= blocks <= LAST_HEIGHT - world.height:
+        if not 0 < blocks <= LAST_HEIGHT - world.height:
             raise InvalidInput(
-                f"blocks: got {blocks:,}, expected 0 to {LAST_HEIGHT - world.height:,}",
+                f"blocks: got {blocks:,}, expected 1 to {LAST_HEIGHT - world.height:,}",
                 hint="to go back in time: net.revert(snapshot), or `with net.undo():`",
             )
         world.height += blocks

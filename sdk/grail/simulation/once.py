@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from typing import TypeVar
 
 from grail.errors import InvalidInput
 from grail.payments.operation import intent_of
 from grail.simulation.arguments import Owned
+from grail.simulation.world import Deployed
 
 T = TypeVar("T")
+
+
+def call_identity(app: Deployed, action: str, arguments: Sequence[object]) -> object:
+    """Return the identity of an app's call. Prices, notes and secrets are no part of it."""
+    return app.key, action, [each for each in arguments if not isinstance(each, Mapping)]
 
 
 def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:

@@ -98,7 +98,7 @@ class Plan:
     @property
     def app_name(self) -> str:
         """The name of the app in this simulation."""
-        return self.world.shown(self.state.tokens[0])
+        return self.world.app_name(self.state.app)
 
     def what(self) -> str:
         """Return the app's name and the action's."""

@@ -58,6 +58,8 @@ class _Result(NoTransaction, Renderable):
 
     def __init__(self, plan: Plan) -> None:
         self.plan = plan
+        if plan.coins and plan.tx.maps:  # their questions read the maps, which later calls change
+            _ = self.opened
 
     @cached_property
     def _views(self) -> Views:
@@ -171,7 +173,7 @@ class SimulatedPreview(_Result):
     def __init__(self, plan: Plan) -> None:
         super().__init__(plan)
         if plan.tx.maps:  # later calls change the maps
-            _ = self.state, self.coins, self.opened
+            _ = self.state, self.coins
 
     @property
     def what(self) -> str:

@@ -99,6 +99,8 @@ def replay(world: World, net: Connection, first: int | None) -> Replay:
             with notebook.quiet():
                 sender.send(step)
     sender.compare_states()
+    if len(steps) == len(world.steps):
+        sender.compare_holdings()
     return Replay(sender.receipts)
 
 
@@ -302,8 +304,7 @@ class _Sender:
         self._reach(rows[0].height)
         who = self._owner(rows[0].sender)
         what = f"call {len(self.receipts) + 1:,}, " + " and ".join(
-            f"{self._world.shown(s.tokens[0])} {r.action}"
-            for s, r in zip(states, rows, strict=True)
+            f"{self._world.app_name(s.app)} {r.action}" for s, r in zip(states, rows, strict=True)
         )
 
         def send() -> Any:
@@ -363,6 +364,30 @@ class _Sender:
                     self._compare(what, name, value, real.state.fields[name])
                 self._compare(what, "the events", views.events(row.events), real.events)
                 self._compare_writes(what, views.wrote(row.writes), real.wrote)
+
+    def compare_holdings(self) -> None:
+        """Compare the wallets' tokens and the apps' guarded coins, after the whole history."""
+        world, what = self._world, "after the last call"
+        for name, owner in world.wallets.items():
+            ours, real = world.balances.get(owner, {}), self._net.wallet(name).balance()
+            for number, token in self._tokens.items():
+                if number != SATS_NUMBER:
+                    units = {world.shown(number): ours.get(number, 0)}
+                    theirs = {world.shown(number): real.units(token)}
+                    self._compare(what, f"what {name} holds", units, theirs)
+        for key, app in self._apps.items():
+            state = world.apps[key]
+            views = Views(world, state)
+            there = {(coin.what, coin.fields.get("serial")): coin for coin in app.positions}
+            for each in state.coins.values():
+                coin = views.coin(each.coin)
+                part = f"{coin.what} {coin.serial} of {views.name}"
+                self._compare(what, f"that {part} exists", True, (coin.what, coin.serial) in there)
+                other = there[coin.what, coin.serial]
+                held = self._units(state, each.coin.holds), self._real_units(state, other.holds)
+                self._compare(what, f"what {part} holds", *held)
+                for name, value in coin.fields.items():
+                    self._compare(what, f"{name} of {part}", value, other.fields[name])
 
     def _compare_writes(self, what: str, ours: Mapping[str, Any], real: Mapping[str, Any]) -> None:
         """Compare the writes to each map in their order. Hashes in keys may differ."""

@@ -17,9 +17,10 @@ from grail.simulation.apps import SimulatedAction, call_of
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import Balances, balances_after, commit
 from grail.simulation.lacking import NoTransaction
-from grail.simulation.once import paid_once
+from grail.simulation.once import call_identity, paid_once
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPreview, SimulatedReceipt, quoted
+from grail.simulation.views import Views
 from grail.simulation.world import World
 from grail.wallet.named_values import Gets
 
@@ -56,9 +57,22 @@ class _Step:
     values: Mapping[str, object] = field(default_factory=dict)
     links: Mapping[str, Formula] = field(default_factory=dict)
 
+    def identity(self) -> object:
+        """Return what `once=` compares. A linked amount may differ when the block runs again."""
+        plan = self.plan
+        given = zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True)
+        return call_identity(
+            plan.state.app, plan.name, [n for p, n in given if p not in self.links]
+        )
+
 
 def _gains(plans: Sequence[Plan]) -> list[Gain]:
-    return [(SimulatedReceipt(plan).gets, plan.carrier) for plan in plans]
+    """Return what each step gives. Apps without names may share a class, so ids stand for them."""
+    gains: list[Gain] = []
+    for plan in plans:
+        own, gets = plan.world.shown(plan.state.tokens[0]), SimulatedReceipt(plan).gets
+        gains.append(({own if t == plan.app_name else t: n for t, n in gets.items()}, plan.carrier))
+    return gains
 
 
 class SimulatedTogether(Renderable):
@@ -110,7 +124,7 @@ class SimulatedTogether(Renderable):
             step = _Step(action.again(world, sender, given, named, shows=False))
             self._limits.compare(quoted(action.plan), quoted(step.plan), NAME, self._slippage)
         else:
-            wanted, arguments, keywords = call_of(action, given, named)
+            wanted, arguments, keywords = call_of(self._wallet, action, given, named)
             for name in set(OF_THE_WHOLE) & keywords.keys() - wanted.method.parameters.keys():
                 raise InvalidInput(
                     f"{name}= was given to one step, but it belongs to the whole transaction",
@@ -126,7 +140,7 @@ class SimulatedTogether(Renderable):
         self._check_room(step.plan)
         seen, at = SimulatedPreview(step.plan), len(self._steps)
         linked = {name: Linked(n, Source(at, name), self) for name, n in seen.gets.items()}
-        seen.gets = Gets(linked, world.labels)
+        seen.gets = Views(world, step.plan.state).named(linked)
         if type(seen.returned) is int:
             seen.returned = Linked(seen.returned, Source(at, RESULT), self)
         self._steps.append(step)
@@ -184,7 +198,7 @@ class SimulatedTogether(Renderable):
     ) -> SimulatedSum:
         plans = [step.plan for step in steps]
         for step, gets in zip(steps, with_carriers(_gains(plans)), strict=True):
-            step.gets = Gets(gets, self._world.labels)
+            step.gets = Views(self._world, step.plan.state).named(gets)
         return SimulatedSum(what, self._sum(plans), tuple(steps))
 
     def _quoted(self, plans: Sequence[Plan]) -> Quoted:
@@ -218,7 +232,7 @@ class SimulatedTogether(Renderable):
             self._world.last = plans
             return self._result(NAME, [*map(SimulatedReceipt, plans)])
 
-        identity = [(step.plan.state.app.key, step.plan.name) for step in self._steps]
+        identity = [step.identity() for step in self._steps]
         self._receipt = paid_once(self._wallet, self._once, identity, pay)
         return self._receipt
 

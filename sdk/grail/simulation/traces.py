@@ -26,4 +26,4 @@ def trace_of(world: World, which: Any) -> Trace:
 
 
 def _tracer(world: World, state: AppState) -> Tracer:
-    return Tracer(state.app.outline, world.shown(state.tokens[0]), world.directory.name_of)
+    return Tracer(state.app.outline, world.app_name(state.app), world.directory.name_of)

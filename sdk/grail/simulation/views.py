@@ -35,15 +35,21 @@ class Views:
         self._world, self._state, self._outline = world, state, state.app.outline
         self._plain = state.app.plain
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Views, (self._world, self._state)
+
     @property
     def name(self) -> str:
         """The app's name."""
-        return self._world.shown(self._state.tokens[0])
+        return self._world.app_name(self._state.app)
 
     @property
     def token_names(self) -> list[str]:
         """The names of the tokens that `Coin.holds` counts."""
-        return [*map(self._world.shown, self._state.tokens)]
+        return [*map(self._shown, self._state.tokens)]
+
+    def _shown(self, token: int) -> str:
+        return self.name if token == self._state.tokens[0] else self._world.shown(token)
 
     def remembering(self) -> Views:
         """Return views that look up each owner and token only once, for many rows."""
@@ -58,7 +64,7 @@ class Views:
         if type_ == "Owner":
             return owner_name(self._world, number)
         if type_ == "Token" and number in self._world.directory.tokens:
-            return TokenName(self._world.shown(number), self._world.directory.tokens[number])
+            return TokenName(self._shown(number), self._world.directory.tokens[number])
         match type_:
             case "I64":
                 return number - BIAS
@@ -78,17 +84,16 @@ class Views:
 
     def units(self, holds: Sequence[int], *, by_name: bool = False) -> Gets:
         """Return amounts by the names of their tokens, without zeros. Sats come last."""
-        shown, tokens = self._world.shown, self._state.tokens
+        shown, tokens = self._shown, self._state.tokens
         found = [(shown(token), n) for token, n in zip(tokens, holds, strict=True) if n]
         if by_name:
             found.sort(key=lambda each: (each[0] == "sats", each[0]))
-        gets = Gets(found, self._world.labels)
-        has_name = self._world.labels.known(self.name) is not None
-        return (
-            gets
-            if has_name
-            else Renamed(gets, str(self._state.app.contract.token), self.name, self._world.labels)
-        )
+        return self.named(dict(found))
+
+    def named(self, units: Mapping[str, int]) -> Gets:
+        """Return amounts in which the app's own token is found by its id too, if it has no name."""
+        labels, own = self._world.labels, self._world.shown(self._state.tokens[0])
+        return Renamed(units, own, self.name, labels) if "/" in own else Gets(units, labels)
 
     def paid(self, payments: Iterable[tuple[int, Sequence[int]]]) -> Mapping[str, Gets]:
         """Return what other owners get. Sats count in full where they carry no token."""

@@ -8,12 +8,14 @@ from dataclasses import replace
 from hashlib import sha256
 from typing import Any
 
+from grail.bitcoin.script import dust_limit
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
 from grail.client.holdings import Holdings
 from grail.client.maps.first_entries import read_lists, read_maps, report
 from grail.client.name_clashes import warn_of_hidden_names
 from grail.client.together.block import AtLeast, limits_of
+from grail.client.trade_limits import FASTER
 from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
 from grail.contract.guarded import PooledApp, given_to
@@ -26,6 +28,7 @@ from grail.display.user_input import as_given, whole
 from grail.draft.escrow import DELAY, check_delay
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, script_fe
+from grail.simulation import old_handles
 from grail.simulation.apps import (
     Running,
     SimulatedAction,
@@ -38,7 +41,7 @@ from grail.simulation.arguments import Owned, Parameters, SimulatedReader
 from grail.simulation.changes import Effect, Flow, balances_after, commit
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
-from grail.simulation.once import paid_once
+from grail.simulation.once import call_identity, paid_once
 from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import (
@@ -62,6 +65,11 @@ from grail.simulation.world import (
 )
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Balance
+
+ANOTHERS_PREVIEW = "the preview was made for another wallet"
+
+WALLET_DUST = dust_limit(b"\x51\x20" + bytes(32))
+"""The smallest payment to a real wallet, which has a Taproot address."""
 
 
 class SimulatedHoldings(Holdings):
@@ -121,7 +129,7 @@ class SimulatedWallet(Renderable, Owned):
 
     def note(self, app: SimulatedApp, number: int) -> ToyNote:
         """This wallet's note number 0, 1, .. in an app. Anybody can compute it: it is a toy."""
-        contract = bytes(deployed_of(app).contract)
+        contract = bytes(deployed_of(self, app).contract)
         secret = sha256(f"{self.address} {whole(number, '')} ".encode() + contract).digest()
         return ToyNote(int.from_bytes(secret) % (1 << ID_BITS))
 
@@ -150,6 +158,9 @@ class SimulatedWallet(Renderable, Owned):
     def pay(self, sats: int, to: Any, *, once: str | None = None, **options: object) -> Any:
         """Pay sats to somebody. Raises `InsufficientFunds`."""
         ignore(options, "pay")
+        least = dust_limit(self._world.script(to)) if _is_address(self._world, to) else WALLET_DUST
+        if (sats := whole(sats)) < least:
+            raise InvalidInput(f"output of {amount(sats)}, expected at least {least:,}")
         return self._send("payment", SATS_NUMBER, sats, to, once)
 
     def transfer(
@@ -169,7 +180,7 @@ class SimulatedWallet(Renderable, Owned):
             raise InvalidInput(f"supply of {supply} units, expected 1 to 2^64 - 1")
 
         def pay() -> SimulatedIssue:
-            token = self._new_token(new_contract().token, name, name or "")
+            token = self._new_token(new_contract().token, name, "")
             number, shown = token.fe, name or "of a token without a name"
             effects = [(self._enter, (token, name))]
             self._pay(("issue", number, supply, name), [(self.number, number, supply)], effects)
@@ -177,13 +188,17 @@ class SimulatedWallet(Renderable, Owned):
 
         return paid_once(self, once, ("issue", supply, name), pay)
 
-    def _new_token(self, token: App, name: str | None, shown: str) -> App:
+    def _new_token(self, token: App, name: str | None, of_class: str) -> App:
+        """Only an app takes an older app's name, and only a token takes an older token's."""
         world = self._world
-        if name is not None and (taken := world.labels.taken(name)) and taken[0] == "zkBTC":
-            raise InvalidInput(
-                f"{name} is the name of the vault's token", hint="choose another name"
-            )
-        token = replace(token, name=shown)
+        if name is not None and (taken := world.labels.taken(name)):
+            is_app = taken[1].identity in world.apps
+            if taken[0] == "zkBTC" or is_app != bool(of_class):
+                raise InvalidInput(
+                    f"{taken[0]} is {'an app' if is_app else 'a token'} here already",
+                    hint="choose another name",
+                )
+        token = replace(token, name=name or of_class)
         world.directory.add_token(token)
         return token
 
@@ -229,7 +244,7 @@ class SimulatedWallet(Renderable, Owned):
         def pay() -> Deployed:
             entries = read_maps(outline, given, read)
             first = {each.shape.name: dict(each.pairs()) for each in entries}
-            token = self._new_token(deployed.contract.token, name, name or outline.name)
+            token = self._new_token(deployed.contract.token, name, outline.name)
             pool = plain.first_pool(fields, world.height)
             tokens = (token.fe, *(pool.fields[at] for at in plain.token_fields), SATS_NUMBER)
             maps = [Stored(first.get(each.name, ())) for each in plain.maps]
@@ -240,6 +255,7 @@ class SimulatedWallet(Renderable, Owned):
             effects = [plan.effect(), (world.apps.__setitem__, (deployed.key, state))]
             step = (DEPLOY, deployed.key, name, pool.fields, first)
             commit(world, step, plan.balances(), [*effects, (self._enter, (token, name))])
+            old_handles.check_again()
             return deployed
 
         identity = outline.name, name, sorted(fields.items())
@@ -247,7 +263,8 @@ class SimulatedWallet(Renderable, Owned):
 
     def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:
         """Carry out an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""
-        if type(action) is not SimulatedCall or given or named:
+        is_plain = type(action) is SimulatedCall and action.action.simulation is self.simulation
+        if not is_plain or given or named:
             return self._use_with_options(action, given, named)
         action.unused_at, wanted, world = None, action.action, self.simulation.world
         arguments = wanted.parameters.read(world, action.given, action.named)
@@ -264,7 +281,7 @@ class SimulatedWallet(Renderable, Owned):
         if isinstance(action, SimulatedPreview):
             app, name, arguments = action.plan.state.app, action.plan.name, action.plan.arguments
         else:
-            wanted, given, keywords = call_of(action, given, named)
+            wanted, given, keywords = call_of(self, action, given, named)
             app, name = wanted.deployed, wanted.name
             arguments = wanted.parameters.read(world, given, keywords)
 
@@ -272,11 +289,11 @@ class SimulatedWallet(Renderable, Owned):
             if not isinstance(action, SimulatedPreview):
                 return _carry_out(Plan(world, world.state_of(app), name, arguments, self.number))
             plan = action.again(world, self.number, given, named)
-            quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage)
+            cause = FASTER if plan.sender == action.plan.sender else ANOTHERS_PREVIEW
+            quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage, cause)
             return _carry_out(plan)
 
-        identity = app.key, name, [each for each in arguments if not isinstance(each, Mapping)]
-        return paid_once(self, options.get("once"), identity, pay)
+        return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
 
     def together(
         self,
@@ -303,7 +320,7 @@ class SimulatedWallet(Renderable, Owned):
     ) -> SimulatedPayment:
         """Place an escrow for an app, such as an order, as `Wallet.place` does."""
         world, delay = self._world, whole(delay, "blocks")
-        state = world.state_of(deployed_of(app))
+        state = world.state_of(deployed_of(self, app))
         if (left := state.app.outline.escrow) is None:
             hint = "call the app's actions with wallet.use()"
             raise InvalidInput(f"{app.name} has no orders", hint=hint)
@@ -329,7 +346,7 @@ class SimulatedWallet(Renderable, Owned):
         """Take back an escrow that no action has settled, after its delay."""
         ignore(options, "take_back")
         world, at = self._world, getattr(placed, "handle", None)
-        state = world.state_of(deployed_of(app))
+        state = world.state_of(deployed_of(self, app))
 
         def pay() -> SimulatedPayment:
             if (order := state.orders.get(at) if isinstance(at, OutPoint) else None) is None:
@@ -349,6 +366,10 @@ class SimulatedWallet(Renderable, Owned):
             return SimulatedPayment("recovery", f"{self.name} takes the order back")
 
         return paid_once(self, once, ("take back", at), pay)
+
+
+def _is_address(world: World, payee: Any) -> bool:
+    return world.directory.owners[world.owner(payee)] not in world.wallets
 
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:

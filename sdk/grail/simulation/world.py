@@ -13,6 +13,7 @@ from hashlib import sha256
 from typing import Any, NamedTuple
 
 from grail.bitcoin import addresses
+from grail.client.apps.old_handles import DeployedClass
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.app import PlainApp, Rules
 from grail.contract.plain.coins import Coin
@@ -78,6 +79,7 @@ class Deployed(Immutable):
         self.plain = PlainApp(app, directory.name_of)
         self.outline = outline(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)
+        self.as_deployed = DeployedClass(self.plain.rules.app)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Deployed, (self.plain.rules, self.contract, self.directory)
@@ -204,12 +206,15 @@ class World:
         return token.fe
 
     def shown(self, token: int) -> str:
-        """Return the name of a token. One without a name is shown by its app's class, or its id."""
-        if token == SATS_NUMBER:
-            return "sats"
-        app = self.directory.tokens[token]
-        name = self.labels.show(app)
-        return (app.name or name) if "/" in name else name
+        """Return the name of a token, or else its id. No two tokens have the same text."""
+        return "sats" if token == SATS_NUMBER else self.labels.show(self.directory.tokens[token])
+
+    def app_name(self, app: Deployed) -> str:
+        """Return the name of an app, or else that of its class, as `AppReader.name` does."""
+        shown, chosen = self.labels.show(app.contract.token), app.outline.name
+        if "/" not in shown:
+            return shown
+        return f"another {chosen}" if self.labels.resembling(chosen) else chosen
 
     def script(self, payee: Any) -> bytes:
         """Return the script of a wallet, of a wallet's name, or of an address."""

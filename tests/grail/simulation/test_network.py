@@ -193,7 +193,7 @@ def test_a_key_pays_once(sim, alice, till):
     assert [each.earlier for each in receipts] == [False, True]
     assert till.state.holds == {"GOLD": 5}
     with pytest.raises(InvalidInput):
-        alice.pay(5, sim.wallet("bob"), once="key")
+        alice.pay(500, sim.wallet("bob"), once="key")
 
 
 @pytest.mark.parametrize("copied", [copy.deepcopy, lambda it: pickle.loads(pickle.dumps(it))])
@@ -243,7 +243,7 @@ def test_no_other_network_takes_its_wallets_tokens_and_notes(sim, alice, till, r
         "receipt.constraints",
         "till.preview(alice, till.add(1)).fee",
         "till.history()[0].txid",
-        "alice.pay(5, alice).fee",
+        "alice.pay(500, alice).fee",
         "alice.deposit",
         "sim.reorg",
         "sim.zkbtc",

@@ -15,6 +15,9 @@ from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
 
+Told = tuple[int, str]
+"""The last note about an app: the execution count of its cell, and why the app is old."""
+
 
 class DeployedClass:
     """A class as it was when it was deployed."""
@@ -60,7 +63,7 @@ class _Known:
 
     classes: dict[Contract, DeployedClass] = field(default_factory=dict)
     lost_names: dict[Contract, str] = field(default_factory=dict)
-    told: dict[Contract, tuple[int, str]] = field(default_factory=dict)
+    told: dict[Contract, Told] = field(default_factory=dict)
 
 
 _known: WeakKeyDictionary[Labels, _Known] = WeakKeyDictionary()
@@ -79,12 +82,17 @@ def pass_name_on(labels: Labels, name: str, token: App) -> None:
     _known.setdefault(labels, _Known()).lost_names[token.contract] = name
 
 
+def lost_name(name: str) -> str:
+    """The sentence for an app whose name a newer app has taken."""
+    return f"its name {name} has gone to a newer app: net.app({name!r}) gives that one"
+
+
 def why_old(app: AppReader) -> str:
     """Why a handle is old, as a sentence; or an empty text."""
     known = _known.get(app.labels, _Known())
     name = known.lost_names.get(app.contract)
     if name is not None and app.name != name:
-        return f"its name {name} has gone to a newer app: net.app({name!r}) gives that one"
+        return lost_name(name)
     of = known.classes.get(app.contract)
     return "" if of is None else of.change()
 
@@ -92,7 +100,13 @@ def why_old(app: AppReader) -> str:
 def tell(app: AppReader) -> None:
     """Say that a handle is old, once in each run of a cell; in a terminal, once."""
     if why := why_old(app):
-        told, now = _known[app.labels].told, (getattr(notebook.shell(), "execution_count", 0), why)
-        if told.get(app.contract) != now:
-            told[app.contract] = now
-            notebook.note(f"{app.name} is old: {why}")
+        told = _known[app.labels].told
+        told[app.contract] = tell_once(app.name, why, told.get(app.contract))
+
+
+def tell_once(name: str, why: str, last: Told | None) -> Told:
+    """Give the note unless it repeats the `last` one, and return it."""
+    now = getattr(notebook.shell(), "execution_count", 0), why
+    if now != last:
+        notebook.note(f"{name} is old: {why}")
+    return now
