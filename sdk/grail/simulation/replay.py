@@ -28,6 +28,7 @@ from grail.display.progress import showing
 from grail.errors import (
     ChainFull,
     GrailError,
+    InsufficientFunds,
     InvalidInput,
     QuorumNotReached,
     SimulationDiffers,
@@ -43,6 +44,11 @@ from grail.wallet.named_values import OwnerName, TokenName
 
 LIMITS: Mapping[str, Any] = {"slippage": 10_000}
 """The simulation has decided what each call gives, so the wallet's own limit must not."""
+
+POORER = (
+    "the network's wallets have their own funds, and pay fees: for more sats, replay on "
+    "grail.local(funds=..)"
+)
 
 _HASH = re.compile("[0-9a-f]{64}")
 
@@ -326,7 +332,8 @@ class _Sender:
                 exc.add_note(f"the replay has stopped at {what}")
                 raise
             said = f"{what}: the simulation accepts it, and the network does not: {exc}"
-            raise SimulationDiffers(said, hint=exc.hint or self._hint()) from exc
+            hint = POORER if isinstance(exc, InsufficientFunds) else exc.hint or self._hint()
+            raise SimulationDiffers(said, hint=hint) from exc
         self.receipts.append(receipt)
         for state, row, real in zip(
             states, rows, getattr(receipt, "steps", [receipt]), strict=True
