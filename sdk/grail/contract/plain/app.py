@@ -270,7 +270,7 @@ def _digest(frozen: Frozen) -> bytes:
     """Identify the code of an app's functions, without the lines at which it stands."""
     codes = (code for each in frozen.functions for code in source.codes(each.__code__))
     parts = sorted(
-        repr((c.co_code, c.co_names, [n for n in c.co_consts if isinstance(n, int | str)]))
+        repr((c.co_code, c.co_names, [n for n in c.co_consts if isinstance(n, int | str | tuple)]))
         for c in codes
     )
     return hashlib.sha256("".join(parts).encode()).digest()

@@ -8,13 +8,23 @@ debuggers show his lines. Only its prints and breakpoints are guarded: see `debu
 from __future__ import annotations
 
 import copy
+import dis
+import numbers
 import sys
 import sysconfig
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, IntEnum
-from functools import cached_property, partial
-from types import CellType, FunctionType, ModuleType, SimpleNamespace
+from functools import cached_property, lru_cache, partial
+from types import (
+    CellType,
+    CodeType,
+    FunctionType,
+    MemberDescriptorType,
+    MethodType,
+    ModuleType,
+    SimpleNamespace,
+)
 from typing import Any, NamedTuple
 
 from grail.contract import source
@@ -83,6 +93,8 @@ class Frozen:
             return self.of(kind)[value.name]
         if kind in (staticmethod, classmethod):
             return kind(self.of(value.__func__))
+        if kind is MethodType:
+            return MethodType(self.of(value.__func__), self.of(value.__self__))
         if kind is property:
             return property(*map(self.of, (value.fget, value.fset, value.fdel)))
         if kind is partial:
@@ -93,7 +105,7 @@ class Frozen:
             return items
         if kind is dict:
             entries: dict[Any, Any] = self._keep(value, {})
-            entries |= {key: self.of(each) for key, each in value.items()}
+            entries |= {self.of(key): self.of(each) for key, each in value.items()}
             return entries
         if kind in _COLLECTIONS:
             return kind(map(self.of, value))
@@ -126,11 +138,16 @@ class Frozen:
         """Copy an object with settings, such as an instance of the author's dataclass."""
         kind = type(value)
         is_own = kind is SimpleNamespace or (type(kind) is type and self._is_own(kind.__module__))
-        if not is_own or not hasattr(value, "__dict__") or isinstance(value, cached_property):
+        if not is_own:
+            return self._keep(value, copy.copy(value)) if _is_table(value) else value
+        if isinstance(value, cached_property) or not (parts := _attributes(value)):
             return value
         made = self._keep(value, copy.copy(value))
         holder = f"{kind.__qualname__} {len(self.constants)}"
-        vars(made).update({n: self._named(holder, n, each) for n, each in vars(value).items()})
+        for name, each in parts.items():
+            object.__setattr__(made, name, self._named(holder, name, each))
+        if self.of(kind) is not kind:  # its methods read globals too
+            object.__setattr__(made, "__class__", self.of(kind))
         return made
 
     def _class(self, old: type) -> type:
@@ -168,16 +185,18 @@ class Frozen:
         closure = tuple(self._made[id(cell)] for cell in cells)
         new: FunctionType = self._keep(old, FunctionType(old.__code__, inner, None, None, closure))
         self.functions.append(new)
-        new.__defaults__, new.__kwdefaults__ = self.of((old.__defaults__, old.__kwdefaults__))
+        holder = f"{old.__qualname__} {len(self.functions)}"  # closures share their name
+        defaults = old.__defaults__, old.__kwdefaults__
+        new.__defaults__, new.__kwdefaults__ = self._named(holder, "__defaults__", defaults)
         new.__qualname__, new.__doc__ = old.__qualname__, old.__doc__
         vars(new).update(vars(old))
         names = [name for code in source.codes(old.__code__) for name in code.co_names]
         for name, cell in zip(old.__code__.co_freevars, cells, strict=True):
             if any(cell is each for each in empty):
                 with suppress(ValueError):  # the variable has no value yet
-                    value = self._used(old.__qualname__, name, cell.cell_contents, names)
+                    value = self._used(holder, name, cell.cell_contents, names)
                     self._made[id(cell)].cell_contents = value
-        for name in names:
+        for name in _globals_of(old.__code__):
             if name in outer:
                 inner[name] = self._used(old.__module__, name, outer[name], names)
         if not printing.LOOKS.isdisjoint(names):
@@ -202,6 +221,31 @@ class Frozen:
 _OBJECT_SIZE = type("Empty", (), {}).__basicsize__
 
 
+@lru_cache(maxsize=1024)
+def _globals_of(code: CodeType) -> Sequence[str]:
+    """Return the globals that a function reads. `self.fee` does not read a global `fee`."""
+    steps = (step for each in source.codes(code) for step in dis.get_instructions(each))
+    return [step.argval for step in steps if step.opname in ("LOAD_GLOBAL", "LOAD_NAME")]
+
+
+def _attributes(value: object) -> dict[str, object]:
+    """Return the attributes of an object, also those in its slots."""
+    slots = (
+        name
+        for base in type(value).__mro__
+        if "__slots__" in vars(base)
+        for name, each in vars(base).items()
+        if isinstance(each, MemberDescriptorType) and hasattr(value, name)
+    )
+    return {**getattr(value, "__dict__", {}), **{name: getattr(value, name) for name in slots}}
+
+
+def _is_table(value: object) -> bool:
+    """Whether a value is a container of `collections`, an array of NumPy, or a table of pandas."""
+    package = type(value).__module__.partition(".")[0]
+    return package in ("collections", "numpy", "pandas") and hasattr(value, "__setitem__")
+
+
 def _is_authors(module: str | None) -> bool:
     """Whether a module may belong to an app, and not to Python, to the SDK or to a library."""
     name = module or ""
@@ -216,6 +260,8 @@ def _is_authors(module: str | None) -> bool:
 def _is_data(value: object, levels: int = 8) -> bool:
     if isinstance(value, dict) and type(value) is dict:
         value = [*value.items()]
-    if isinstance(value, _COLLECTIONS) and type(value) in _COLLECTIONS:
+    is_record = isinstance(value, tuple) and hasattr(value, "_fields")
+    if isinstance(value, _COLLECTIONS) and (type(value) in _COLLECTIONS or is_record):
         return levels > 0 and all(_is_data(each, levels - 1) for each in value)
-    return type(value) in _SCALARS
+    is_numpys = isinstance(value, numbers.Number) and type(value).__module__ == "numpy"
+    return type(value) in _SCALARS or is_numpys
