@@ -234,6 +234,8 @@ def _below(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
             f"{head.place}: the keys would be the row numbers, since their column has no name",
             hint="add a column of keys; if these are the keys, call their column key",
         )
+    for at in sorted({*range(len(names))} - {*chosen}):
+        _check_left_out(shape, names[at], at, chosen, rows)
     picked = [Row(place, [_cell(cells, at) for at in chosen]) for place, cells in rows]
     parts = zip(names_of(shape), chosen, strict=True)
     told = ", ".join(f"{part} from {as_given(names[at], 40)}" for part, at in parts)
@@ -241,6 +243,31 @@ def _below(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
     kinds = {_kind(column) for column in columns_of(shape)}
     is_evident = len(names) == len(chosen) == len(kinds)
     return Table(picked, [] if is_plain or is_evident else [told])
+
+
+def _check_left_out(
+    shape: MapShape, name: str, at: int, chosen: Sequence[int], rows: Sequence[Row]
+) -> None:
+    """Refuse to leave out a column that says who is no member, or has the end of an amount."""
+    texts = [str(_cell(cells, at)).lower() for _, cells in rows]
+    if shape.is_set and {*texts} <= {"yes", "no", "true", "false", "", "none", "nan"}:
+        for row, text in zip(rows, texts, strict=True):
+            if text in {"no", "false"}:
+                raise InvalidInput(
+                    f"{row.place}: {as_given(name, 40)} is {text}, but a set takes every row",
+                    hint="keep only the rows of members, and delete that column",
+                )
+    before = dict(zip(chosen, columns_of(shape), strict=True)).get(at - 1)
+    if before is None or before.means not in NUMBERS:
+        return
+    is_numbers = all(text.isdigit() for text in texts)
+    for row, text in zip(rows, texts, strict=True):
+        joined = f"{_cell(row.cells, at - 1)},{text}"
+        if re.fullmatch(r"-?\d{1,3},\d{3}", joined) and (text[0] == "0" or not is_numbers):
+            raise InvalidInput(
+                f"{row.place}: {joined} can be one number, or two values",
+                hint=f"write a number without commas, or delete the column {as_given(name, 40)}",
+            )
 
 
 def _cell(cells: Sequence[Any], at: int) -> Any:
