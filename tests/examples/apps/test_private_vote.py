@@ -55,7 +55,8 @@ def test_each_registered_member_votes_once(world):
     with net.undo():
         net.mine(BLOCKS)
         refused(booth, vote.vote(bob.note(vote, 0), yes=False), "not open")
-    booth.use(vote.vote(bob.note(vote, 0), yes=False))
+    with pytest.warns(grail.PrivacyWarning):  # the app pays the same address for both ballots
+        booth.use(vote.vote(bob.note(vote, 0), yes=False))
     assert (vote.state.yes, vote.state.no, vote.state.holds) == (1, 1, {})
 
 

@@ -265,7 +265,9 @@ def test_a_broken_rule_shows_the_callers_line_and_the_apps(played, how) -> None:
     with pytest.raises(Unsatisfied) as refusal:
         calls[how]()
     frames = traceback.extract_tb(refusal.value.__traceback__)
-    assert [frame.filename for frame in frames] == [__file__] * 3
+    assert {frame.filename for frame in frames} == {__file__}
+    called = ["beyond"] if how == "ask" else ["make", "check"]
+    assert [frame.name for frame in frames[1:]] == ["<lambda>", *called]
     assert "piece.what" in frames[-1].line
 
 

@@ -230,7 +230,7 @@ def test_restoring_over_a_damaged_file_is_refused_though_its_wallet_is_open(
 
 def test_a_password_in_place_of_a_passkey_is_refused_and_not_shown(net: LocalConnection) -> None:
     for call in (
-        net.wallet("alice").backup,
+        net.wallet("paula").backup,
         lambda given: net.restore("bob", passkey=given),
         lambda given: net.keystore.put("key", b"value", given),
         lambda given: net.keystore.get("key", given),

@@ -97,6 +97,7 @@ def test_every_link_leads_somewhere(net: Connection, page: Page) -> None:
                     (
                         "blocks",
                         "transactions",
+                        "traces",
                         "apps",
                         "operators",
                         "requests",
