@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 
 from grail.contract.language.edition import Correction
@@ -16,6 +17,8 @@ MAX_TEXT = 31
 MARK = "\ufdd0"
 """Marks the name of a traced value in a text that a method has formatted. It is no character."""
 
+_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
+
 
 def formatted(name: str) -> str:
     """Return what a traced value formats as: its name, with a `MARK` if a method formats it."""
@@ -25,8 +28,11 @@ def formatted(name: str) -> str:
 
 
 def unmarked(message: str) -> str:
-    """Return a rule's message. There, a value of the app may stand by its name."""
-    return message.replace(MARK, "") if isinstance(message, str) else message
+    """Return a rule's message. There, a value of the app may stand by its name.
+
+    A message is part of the app's id, so it loses memory addresses, such as pytest's `assert` adds.
+    """
+    return _ADDRESS.sub("", message.replace(MARK, "")) if isinstance(message, str) else message
 
 
 def check_fixed(text: str) -> None:

@@ -46,6 +46,14 @@ def test_a_message_may_name_a_number_and_keeps_its_id(rule):
     assert now.compiled.vk == then.compiled.vk
 
 
+@pytest.mark.parametrize("rule", ["tx.require(n < 9, {})", "assert n < 9, {}"])
+def test_a_message_that_shows_an_object_gives_one_id(rule):
+    lines = rule.format('f"{tx} of {self}"'), "self.last = n"
+    assert not any(
+        "0x" in each for each in messages(describe(app_with("last: U64 = 0", "n: U64", *lines)))
+    )
+
+
 def test_a_message_has_no_memory_address():
     rule = 'tx.require(tx.sender == self.keeper, f"{tx.sender} is not {self.keeper}: {on}")'
     app = app_with("keeper: Owner", "on: bool", rule, "tx.require(on)")
