@@ -15,6 +15,7 @@ language gets an action here, and a row in `EFFECTS`.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Annotated
 
 import grail
 from grail import I64, SATS, U64, Guarded, Hash, Map, Note, Owner, PooledApp, Set, Token, action
@@ -57,6 +58,11 @@ class Money(PooledApp):
     @action
     def token_to(self, tx, to: Owner):
         tx.pay_out(self.token, 70, to=to)
+
+    @action
+    def token_to_each(self, tx, payments: Annotated[list[tuple[Owner, U64]], grail.Length(2)]):
+        for to, amount in payments:
+            tx.pay_out(self.token, amount, to=to)
 
     @action
     def sell(self, tx):
@@ -204,6 +210,14 @@ EFFECTS = [
     Effect("pay_out token", "M", "token_out", {}, {"GOLD": 70}),
     Effect("token to=bob", "M", "token_to", {"to": "bob"}, closes=-1),
     Effect("token to=sender", "M", "token_to", {"to": "alice"}, {"GOLD": 70}),
+    Effect(
+        "a list of payments",
+        "M",
+        "token_to_each",
+        {"payments": [("bob", 30), ("alice", 70)]},
+        {"GOLD": 70},
+        closes=-1,
+    ),
     Effect("all units and sats", "M", "sell", {}, {"GOLD": -940, "M": 40, "sats": -1_000}),
     Effect("mint", "M", "mint", {}, {"M": 40}),
     Effect("mint to=bob", "M", "mint_to", {"to": "bob"}, closes=-1),
@@ -277,6 +291,8 @@ class Stage:
             if isinstance(given, OrderOf):
                 order = self.order(given, app)
                 return [order] if given.listed else order
+            if name == "payments":
+                return [(self.net.wallet(to), amount) for to, amount in given]
             return self.net.wallet(given) if name == "to" else given
 
         return app.action(effect.action)(**{n: value(n, v) for n, v in effect.arguments.items()})

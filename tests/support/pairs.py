@@ -100,6 +100,8 @@ def _typed(table, effect, note="alice:{}"):
     def text(value):
         if isinstance(value, NoteOf):
             return note.format(value.number)
+        if isinstance(value, list):
+            return ",".join(":".join(map(str, item)) for item in value)
         return str(table.stage.order(value).handle if isinstance(value, OrderOf) else value)
 
     return {name: text(value) for name, value in effect.arguments.items()}

@@ -6,6 +6,7 @@ from contextlib import suppress
 from inspect import Parameter, Signature
 
 from grail.contract.description import FailingPath, Method
+from grail.contract.language.list_parameters import described_list
 from grail.contract.traced.call import ANOTHER_WAY
 from grail.contract.values import Signed, loaded, text_of
 from grail.errors import escaped
@@ -48,7 +49,8 @@ def attributes(method: Method, example: str) -> dict[str, object]:
 def _parameters(method: Method) -> list[Parameter]:
     listed = []
     for name, described in method.parameters.items():
-        type_, default = _WRITTEN.get(described, described), method.defaults.get(name)
+        type_ = str(described_list(described) or _WRITTEN.get(described, described))
+        default = method.defaults.get(name)
         shown: object = Parameter.empty if default is None else default
         if default is not None and type_ == "I64":
             shown = loaded(Signed, default)

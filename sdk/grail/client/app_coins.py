@@ -17,6 +17,7 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
 from grail.contract.app_bytes import UNSTATED
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
+from grail.contract.language.list_parameters import input_type
 from grail.contract.maps.hashes import Digest
 from grail.contract.maps.journal import Column
 from grail.contract.values import NUMBERS, Signed, loaded
@@ -184,7 +185,7 @@ class CoinViews:
         for source, given in (*outcome.facts.items(), *outcome.private.items()):
             if given != value or value < HASHES:
                 continue
-            type_ = method.parameters.get(source, "") if isinstance(source, str) else ""
+            type_ = input_type(method.parameters, source) if isinstance(source, str) else ""
             if isinstance(source, Fact) and source.number == Name.SIGNER:
                 type_ = "Owner"
             elif isinstance(source, Fact) and source.number == Name.STATE:

@@ -52,14 +52,18 @@ def read(method: Method, words: Sequence[str]) -> tuple[list[object], dict[str, 
 
 def value(type_: str, text: str) -> object:
     """Convert a word to a value of this type. Raises `InvalidInput`."""
+    from grail.contract.language.list_parameters import described_list  # loads the compiler
+
     if type_ in TEXTS:
         return text
+    if listed := described_list(type_):
+        return file_of(text) if is_file(text) else listed.split(text)
     if type_ in {"bool", "Condition"}:
         if text.lower() not in ANSWERS:
             raise InvalidInput(f"got {text[:60]!r}, expected yes or no")
         return ANSWERS[text.lower()]
     if text.startswith("@"):
-        return _object(Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:]))
+        return _object(file_of(text))
     if type_ == "Note":  # an error about a number would repeat a secret that was typed here
         return text
     if ":" in text:  # escrows, such as orders, by their outpoints
@@ -68,6 +72,16 @@ def value(type_: str, text: str) -> object:
     if ", " in type_:  # several coins, by their serial numbers
         return [_number(each.strip()) for each in text.split(",")]
     return _number(text) if re.match(r"[-+.]?\d", text) else text
+
+
+def file_of(text: str) -> Path:
+    """Return the path that `@FILE` names."""
+    return Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:])
+
+
+def is_file(text: str) -> bool:
+    """Return whether a list is given as `@FILE`. Texts such as `@ann,@ben` are its items."""
+    return text.startswith("@") and ("," not in text or file_of(text).exists())
 
 
 def _number(text: str) -> int:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from grail.commands.app_arguments import read
+from grail.commands.app_arguments import file_of, is_file, read
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def _file(shape: MapShape, text: str) -> Path:
     """The file that `@FILE` names for a map or a set. Raises `InvalidInput` for another text."""
     if not text.startswith("@"):
         raise InvalidInput(f"{shape.name}: expected @FILE, with entries as JSON or CSV")
-    return _path(text)
+    return file_of(text)
 
 
 def with_files(description: Description, named: Mapping[str, object]) -> dict[str, object]:
@@ -60,11 +60,6 @@ def with_files(description: Description, named: Mapping[str, object]) -> dict[st
         if shape.name in named:
             found[shape.name] = _file(shape, str(named[shape.name]))
     for name in given_lists(description).keys() & named.keys():
-        text = str(named[name])
-        if text.startswith("@") and ("," not in text or _path(text).exists()):  # not @ann,@ben
-            found[name] = _path(text)
+        if is_file(text := str(named[name])):
+            found[name] = file_of(text)
     return found
-
-
-def _path(text: str) -> Path:
-    return Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:])

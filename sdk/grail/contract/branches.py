@@ -10,6 +10,7 @@ places (slots) for orders, and a transaction may leave some places empty.
 
 from __future__ import annotations
 
+import math
 import traceback
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -20,19 +21,24 @@ from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
 from grail.contract.held import Layout, elements_of, fields_of, parameters, place, units_of
 from grail.contract.language.edition import Correction
+from grail.contract.language.list_parameters import ListType
 from grail.contract.language.outside import ChangedOutside, Outside
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
 from grail.errors import GrailError, InvalidInput, Unsatisfied
+from grail.protocol.charms.bundle import MAX_ACTIONS
 from grail.protocol.charms.fact_list import Fact
 from grail.protocol.charms.public_inputs import MAX_ROWS
 from grail.zk import location
 from grail.zk.circuit import Circuit, Field
 
 MAX_WAYS = 8
-"""Maximum number of execution paths of one method. Each path becomes a circuit."""
+"""Maximum number of execution paths of one method. Each path becomes a circuit.
+
+A method with list parameters may have so many for each length.
+"""
 
 LENGTHS = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
 """Each pair has a number of orders, and a number of places for them. The compiler runs a method
@@ -91,7 +97,15 @@ def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
     Raises `InvalidInput` with the line that cannot work.
     """
     method = getattr(layout.app, name, None) if name != DEPLOY else layout.app.start
-    if method is None or not any(map(_is_list, dict(parameters(method, layout.app)).values())):
+    hints = [] if method is None else [hint for _, hint in parameters(method, layout.app)]
+    lengths = math.prod(len(each.lengths) for each in hints if isinstance(each, ListType))
+    if lengths > MAX_ACTIONS:
+        raise InvalidInput(
+            f"{place(_method(layout, name))}: the lists of {name} have {lengths} combinations of "
+            f"lengths, expected at most {MAX_ACTIONS}",
+            hint="take one list of tuples, or allow fewer lengths with grail.Length",
+        )
+    if not any(map(_is_list, hints)):
         return _ways(layout, name, Places(), trial=trial)
     with_all = _if_possible(layout, name)
     if with_all is not None:
@@ -176,6 +190,13 @@ def _ways(
         except Exception as exc:
             file, line = location.raised_at(exc)
             at = location.place(file, line) if file else place(_method(layout, name))
+            if call.lengths and isinstance(exc, IndexError | ValueError):
+                case = " and ".join(f"len({of}) is {n}" for of, n in call.lengths.items())
+                raise InvalidInput(
+                    f"{at}: {type(exc).__name__}: {exc}, if {case}",
+                    hint="a method must work for each length: refuse this one before with "
+                    "tx.require(..), or state the lengths with grail.Length",
+                ) from exc
             raise InvalidInput(
                 f"{at}: {type(exc).__name__}: {exc}",
                 hint="methods run when the app is compiled, with values that are not known yet: "
@@ -183,6 +204,13 @@ def _ways(
             ) from exc
         waiting += [(*call.went[:at], False) for at in range(len(way), len(call.went))]
         calls = [each[0] for each in found if not isinstance(each, FailingPath)]
+        if len(calls) > MAX_ACTIONS:
+            raise TooManyWays(
+                f"{place(_method(layout, name))}: {name} has more than {MAX_ACTIONS} execution "
+                "paths for all lengths of its lists",
+                hint=f"allow fewer lengths with grail.Length; or else: {advise(calls)}",
+            )
+        calls = [each for each in calls if each.lengths == call.lengths]
         if len(calls) > MAX_WAYS:
             raise TooManyWays(
                 f"{place(_method(layout, name))}: {name} has more than {MAX_WAYS} execution paths",

@@ -11,7 +11,7 @@ from __future__ import annotations
 import linecache
 from collections.abc import Callable, Mapping
 from inspect import ismethod
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
 from grail.contract.language import powers
@@ -716,14 +716,21 @@ def mark_used(value: Field) -> None:
         circuit.comparisons[:] = [c for c in circuit.comparisons if c.wire not in value.terms]
 
 
-def where(condition: bool, if_true: U64, if_false: U64) -> U64:
+@overload
+def where(condition: bool, if_true: U64, if_false: U64) -> U64: ...
+@overload
+def where(condition: bool, if_true: Id, if_false: Id) -> Any: ...
+def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     """Return `if_true if condition else if_false` in one circuit, where an `if` would make two.
 
-    Python computes both arguments first, so a side that refuses does so even if it is not chosen.
+    The sides are numbers, or hashes. Python computes both first, so a side that refuses does so
+    even if it is not chosen.
     """
     if plain := in_python.get():
         return cast(U64, plain.where(condition, if_true, if_false))
     mark_used(as_condition(condition).element)  # even if both sides are the same constant
+    if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
+        return either(as_condition(condition), if_true, if_false)
     if _any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)
         return cast(U64, Signed(signed.choose(as_condition(condition).yes, *sides)))

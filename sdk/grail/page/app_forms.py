@@ -111,7 +111,8 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
         several = {"multiple": ""} if parameter.list else {}
         return choice(name, label, _offered(coins, parameter.type), required="", **several)
     if parameter.list:
-        return labelled(label, tag("input", name=name), "a list, with commas")
+        each = f"; each item as {parameter.type}" * (":" in parameter.type)
+        return labelled(label, tag("input", name=name), f"a list, with commas{each}")
     if kind == "number":
         return amount_field(name, label, parameter.unit and unit(short(parameter.unit)), **default)
     if kind == "boolean":

@@ -10,6 +10,7 @@ from grail.contract import values
 from grail.contract.description import Method
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, coins_of
+from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import NOTE_PART, Note
 from grail.display.user_input import whole
 from grail.errors import InvalidInput
@@ -89,7 +90,7 @@ class Parameters:
         self.are_numbers = all(hint in FIELD_CLASSES for hint in self._types.values())
 
     def read(self, world: World, given: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
-        """Return an argument for each parameter: a number, `Coins`, or numbers by name."""
+        """Return an argument for each parameter: a number, `Items`, `Coins`, or numbers by name."""
         if self._quick is not None and len(given) + len(named) == len(self._names):
             ordered = [*given, *map(named.get, self._names[len(given) :])] if named else given
             found = [quick(value, world) for quick, value in zip(self._quick, ordered)]  # noqa: B905 -- faster
@@ -105,7 +106,9 @@ class Parameters:
         values = {**dict(zip(self._names, given, strict=False)), **named}
         coins, found = iter(read.coins), list[Any]()
         for name, hint in self._types.items():
-            if left := escrows_of(hint):
+            if isinstance(hint, ListType):
+                found.append(hint.items(name, read.private))
+            elif left := escrows_of(hint):
                 found.append(Coins(read.escrows, are_escrows=True, is_one=hint is left[0]))
             elif several := coins_of(hint):
                 handles = [next(coins) for _ in several]

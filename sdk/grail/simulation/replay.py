@@ -19,6 +19,7 @@ from grail.connection.connection import Connection
 from grail.contract.call import DEPLOY
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, SATS, coins_of
+from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import Digest, Note
 from grail.contract.price import AgreedPrice, Oracle, OracleGroup, Price, SignedPrice
 from grail.contract.secret import Secret
@@ -224,6 +225,8 @@ class _Sender:
         for (name, hint), given in zip(types.items(), row.arguments, strict=True):
             if hint in FIELD_CLASSES:
                 found[name] = self._value(state, FIELD_CLASSES[hint].__name__, given)
+            elif isinstance(hint, ListType):
+                found[name] = hint.made(given.rows, lambda t, n: self._value(state, t.__name__, n))
             elif escrows_of(hint):
                 orders = (
                     [self._order(state.app.key, at) for at in given]

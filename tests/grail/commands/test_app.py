@@ -292,3 +292,36 @@ def test_each_verb_that_pays_takes_a_fee_rate() -> None:
     options = {v.name: {p.name for p in v.params} for v in verbs(typer.main.get_command(build()))}
     lacking = {name for name, has in options.items() if "once" in has and "fee_rate" not in has}
     assert lacking == {"raise-fee"}  # its rate is an argument
+
+
+WAGES = """
+from typing import Annotated
+from grail import Length, Owner, PooledApp, Token, U64, action
+
+class Wages(PooledApp):
+    coin: Token
+
+    def start(self, tx, gifts: Annotated[list[U64], Length(2)]):
+        tx.pay_in(self.coin, sum(gifts))
+
+    @action
+    def send(self, tx, payments: Annotated[list[tuple[Owner, U64]], Length(1, 2)]):
+        for to, amount in payments:
+            tx.pay_out(self.coin, amount, to=to)
+"""
+
+
+@pytest.mark.nightly
+def test_a_list_is_typed_or_read_from_a_file(net: LocalConnection, tmp_path: Path) -> None:
+    (tmp_path / "wages.py").write_text(WAGES)
+    (tmp_path / "may.csv").write_text("name,amount\nbob,100\n")
+    given = ("coin=GOLD", "gifts=200,300", "--name", "W", "-w", "alice")
+    told("app", "deploy", "wages.py:Wages", *given)
+    for payments in ("bob:5,bob:20", "payments=@may.csv"):
+        net.mine()
+        done = shell("app", "use", "W", "send", payments, "-w", "alice")
+        assert done.returncode == 0, done.stderr
+    assert "100 in all" in done.stderr  # a header was left out, so the user is told what was read
+    net.mine()
+    assert net.wallet("bob").balance().units("GOLD") == 125
+    assert told("app", "show", "W")["state"]["holds"] == {"GOLD": 375}

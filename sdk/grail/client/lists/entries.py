@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from grail.calls.user_warnings import warn
 from grail.client.lists import headers
 from grail.client.lists.headers import Table, columns_of, names_of
 from grail.client.lists.sources import (
@@ -27,8 +28,11 @@ from grail.client.lists.sources import (
     source_of,
 )
 from grail.client.maps.views import Read
+from grail.client.name_clashes import AppWarning
+from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.maps.journal import Column, MapShape, Numbers
 from grail.contract.values import NUMBERS, loaded
+from grail.display.progress import say
 from grail.display.user_input import advice, as_given, pasted
 from grail.errors import InvalidInput, TooLarge, escaped
 
@@ -118,6 +122,28 @@ def read_items(name: str, means: str, given: object, read: Read) -> Entries:
     shape = MapShape(name, (Column("key", means, ""),), (), is_set=True)
     with _about(name, file_name(given)):
         return _read(shape, given, read)
+
+
+def read_argument(name: str, of: ListType, given: object, read: Read) -> Items:
+    """Read a list parameter. Tuples are read as the entries of a map, but a key may occur twice."""
+    key, *others = of.names
+    names = ["value"] if len(others) == 1 else [f"value {at}" for at in range(len(others))]
+    values = tuple(Column(each, means, "") for each, means in zip(names, others, strict=True))
+    shape = MapShape(name, (Column("key", key, ""),), values, is_set=not values)
+    with _about(name, file_name(given)):
+        if isinstance(given, set | frozenset):
+            raise InvalidInput("got a set, which has no order", hint="give a list")
+        found = _read(shape, given, read)
+        if len(found.entries) not in of.lengths:
+            raise InvalidInput(
+                f"got a list of {len(found.entries):,}, expected {of.expected}",
+                hint="the app's class has fixed this limit",
+            )
+    if found.notes:
+        say(found.summary())
+    for doubt in found.doubts:
+        warn(AppWarning(f"{name}: {doubt}"))
+    return Items(tuple((*each.key, *each.values)[: len(of.parts)] for each in found.entries))
 
 
 @contextmanager

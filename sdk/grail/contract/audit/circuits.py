@@ -13,6 +13,7 @@ from grail.contract.audit.simulation import Chain, Coin, Deed, Done, State, escr
 from grail.contract.call import DEPLOY
 from grail.contract.description import Method, Outcome
 from grail.contract.held import CARRIER
+from grail.contract.language.list_parameters import Items
 from grail.contract.maps.tree import Tree
 from grail.contract.pooled_compiler import _asked
 from grail.errors import InvalidInput, Unsatisfied
@@ -64,10 +65,12 @@ class Circuits:
             for key, values in content.items():
                 trees[-1].put(key, values)
         private: dict[str, int] = {}
-        names = chain.plain.methods[deed.action].types
-        for name, value in zip(names, chain.arguments(deed, state), strict=True):
+        types = chain.plain.methods[deed.action].types
+        for name, value in zip(types, chain.arguments(deed, state), strict=True):
             if isinstance(value, int):
                 private[name] = value
+            elif isinstance(value, Items):
+                private |= types[name].inputs(name, value)
             elif isinstance(value, Mapping):
                 private |= {f"{name}.{part}": number for part, number in value.items()}
         facts = self._facts(deed, state, trees)

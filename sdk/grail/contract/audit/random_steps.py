@@ -43,6 +43,7 @@ from grail.contract.held import (
     maps_of,
     several_of,
 )
+from grail.contract.language.list_parameters import ListType
 from grail.contract.maps import hashes
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Hash, Note
@@ -284,6 +285,10 @@ class Players:
             return self._number(by, state, taken)
         if type_ in self._choices:
             return self.random.choice(self._choices[type_])
+        if isinstance(type_, ListType):  # short lists are accepted more often
+            length = self.random.choice(self.random.choice((type_.lengths[:3], type_.lengths)))
+            rows = [type_.parts] * length
+            return type_.made(rows, lambda part, _: self._value(part, by, state, taken))
         if left := escrows_of(type_):
             numbers = len(fields_of(left[0])) - 1
             if type_ is left[0]:

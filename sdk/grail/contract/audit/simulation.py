@@ -18,6 +18,7 @@ from grail.contract import source
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
 from grail.contract.held import SATS, FieldClass, Pooled, coins_of, fields_of
+from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.plain import refusal
@@ -151,7 +152,8 @@ class Left:
     numbers: tuple[int, ...]
 
 
-Value = int | Quote | Secret | Note | FirstEntries | CoinRef | Left | tuple[CoinRef | Left, ...]
+Value = int | Quote | Secret | Note | FirstEntries | CoinRef | Left | tuple[Any, ...] | list[Any]
+"""An argument. A list parameter has a list; several coins or escrows are a tuple."""
 
 
 # Nobody changes a `Deed`, a `State` or a `Done`. A frozen class would be four times slower to make.
@@ -452,7 +454,20 @@ class Chain:
         given, height = deed.given, state.height - deed.late
         return [read(given[name], state, height) for name, read in self._readers[deed.action]]
 
+    def _items(self, of: ListType) -> Reader:
+        parts = [self._reader(bool if each is Condition else each) for each in of.parts]
+
+        def read(items: Sequence[Any], state: State, height: int) -> Items:
+            if len(items) not in of.lengths:  # an invariant may ask about any list
+                raise Refusal(f"a list must have {of.expected}")
+            rows = (zip(parts, of.cells(item), strict=True) for item in items)
+            return Items(tuple(tuple(part(n, state, height) for part, n in row) for row in rows))
+
+        return read
+
     def _reader(self, hint: Any) -> Reader:
+        if isinstance(hint, ListType):
+            return self._items(hint)
         if left := escrows_of(hint):
             if hint is left[0]:
                 return lambda one, *_: _escrow(one)

@@ -90,7 +90,8 @@ class Program:
         given = [move.deed.by for move in plan.theft.story]
         given += [v for m in plan.theft.story for v in m.deed.given.values() if type(v) is Named]
         has_map = any(isinstance(v, FirstEntries) for v in plan.theft.story[0].deed.given.values())
-        people = [*(each for each in OWNERS if has_map or each in given), ZOE]
+        has_list = any(type(v) is list for m in plan.theft.story for v in m.deed.given.values())
+        people = [*(each for each in OWNERS if has_map or has_list or each in given), ZOE]
         yield "net = grail.local(proofs=False)"
         yield f"{', '.join(map(str, people))} = map(net.wallet, {[each.name for each in people]})"
         for at in range(1, len(names) - 1):
@@ -171,6 +172,8 @@ class Program:
                 return f"{self._code(key)}.sign(app, {price:_})"
             case CoinRef(serial=serial):
                 return str(serial)
+            case list():
+                return f"[{', '.join(map(self._code, value))}]"
             case tuple():
                 return f"({', '.join(map(self._code, value))})"
             case FirstEntries(text=text):

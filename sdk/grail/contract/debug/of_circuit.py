@@ -10,6 +10,7 @@ from grail.contract.call import DEPLOY
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
 from grail.contract.description import Description, FactKey, Method, Outcome, Terms
 from grail.contract.held import CARRIER
+from grail.contract.language.list_parameters import described_list
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.tree import Tree, end_rank
 from grail.errors import AmountTooLarge, Unsatisfied, escaped
@@ -126,6 +127,8 @@ class CircuitCall:
     def _argument(self, name: str, type_: str) -> Any:
         if name in self._private:
             return self._private[name]
+        if listed := described_list(type_):
+            return listed.items(name, self._private)
         escrow, classes = self._description.escrow, [each.name for each in self._description.coins]
         if escrow is not None and type_ in {escrow.name, f"list[{escrow.name}]"}:
             self._escrows = self._rows(len(escrow.fields))

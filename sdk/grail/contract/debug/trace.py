@@ -12,6 +12,7 @@ from grail.contract.debug.explanation import value_text
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, is_secret
 from grail.contract.debug.recorder import Operand, Statement
 from grail.contract.description import CoinClass, Description
+from grail.contract.language.list_parameters import Items, described_list
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.plain.numbers import RoundedUp
@@ -265,6 +266,10 @@ class Tracer:
     def _argument(self, type_: str, given: Any) -> Value:
         if isinstance(given, int):
             return self._value(type_, given)
+        if isinstance(given, Items) and (listed := described_list(type_)):
+            rows = (map(self._value, listed.names, row) for row in given.rows)
+            items = [", ".join(map(cell_text, map(_cell, row))) for row in rows]
+            return f"[{', '.join(f'({i})' if len(listed.parts) > 1 else i for i in items)}]"
         if is_secret(given):
             return "a note" if NOTE_PART in given else "a sealed number"
         if isinstance(given, Mapping):

@@ -13,13 +13,17 @@ from typing import Any
 
 
 def type_hints(
-    annotated: object, outer: dict[str, Any] | None = None, inner: Mapping[str, Any] | None = None
+    annotated: object,
+    outer: dict[str, Any] | None = None,
+    inner: Mapping[str, Any] | None = None,
+    *,
+    include_extras: bool = False,
 ) -> dict[str, Any]:
     """As `typing.get_type_hints`, but an unknown name may also be one of the package `grail`."""
     package, more = sys.modules["grail"], dict[str, Any]()
     while True:
         try:
-            return typing.get_type_hints(annotated, outer, inner)
+            return typing.get_type_hints(annotated, outer, inner, include_extras=include_extras)
         except NameError as exc:
             name = exc.name or ""
             if name in more or name not in ("grail", *package.__all__):

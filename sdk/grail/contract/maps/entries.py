@@ -145,7 +145,7 @@ class Entries:
         self._expect("get()", is_set=False)
         value = self[key]
         if isinstance(value, Number) and (type(default) is int or isinstance(default, Number)):
-            return where(self.has(key), value, default)  # type: ignore[arg-type]
+            return where(self.has(key), value, default)  # type: ignore[call-overload]
         return value if self.has(key) else default
 
     def after(self, key: object, default: Any) -> Any:
@@ -162,7 +162,7 @@ class Entries:
     def _key_at(self, rank: Field, end: int, default: Any) -> Any:
         is_end = equal(rank, end)
         found = self._of.keys[0].read(select(is_end, 0, rank - 1))
-        return where(Condition(is_end), default, found)  # type: ignore[arg-type]
+        return where(Condition(is_end), default, found)  # type: ignore[call-overload]
 
     def _expect_order(self, what: str) -> None:
         self._expect(what, is_set=False)

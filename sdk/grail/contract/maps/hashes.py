@@ -24,7 +24,7 @@ from grail.crypto.poseidon import MAX_INPUTS
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import script_fe
 from grail.zk.circuit import Circuit, Field, as_field, circuit_of, existing_circuit
-from grail.zk.gadgets.bits import decompose_whole
+from grail.zk.gadgets.bits import decompose_whole, select
 from grail.zk.gadgets.poseidon import poseidon
 
 HASHED = int.from_bytes(b"hash of an app")
@@ -43,6 +43,11 @@ class Hash(Id):
         if isinstance(value, Digest) or (type(value) is int and value == 0):
             return cls(Field.constant(int(value)))
         return super().assigned(value)
+
+    @classmethod
+    def either(cls, condition: Condition, if_true: object, if_false: object) -> Self:
+        """Return `where` of two hashes."""
+        return cls(select(condition.yes, cls.assigned(if_true).field, cls.assigned(if_false).field))
 
     if not TYPE_CHECKING:
 

@@ -26,6 +26,7 @@ from grail.contract.held import (
     parameters,
     questions_of,
 )
+from grail.contract.language.list_parameters import ListType
 from grail.contract.plain import brought
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import (
@@ -78,8 +79,8 @@ class PlainApp:
     """An app with the rules that its class has now. Later edits of the class do not change it.
 
     It has no state. `run` takes the app's coins and maps as numbers, and says what they become. An
-    argument is its stored number; or a `Coin`, or a sequence of them; or, for a price, a secret
-    and a note, its numbers by name.
+    argument is its stored number; or `Items`; or a `Coin`, or a sequence of them; or, for a price,
+    a secret and a note, its numbers by name.
     """
 
     def __init__(
@@ -129,6 +130,8 @@ class PlainApp:
         return Method(getattr(self.kinds[0].plain, name), own, is_action, types, read)
 
     def _reader(self, hint: Any) -> Callable[[Any], Any]:
+        if isinstance(hint, ListType):
+            return lambda items: hint.made(items.rows, lambda type_, n: self.types[type_].read(n))
         if left := escrows_of(hint):
             return self._take_escrow if hint is left[0] else partial(_each, list, self._take_escrow)
         if several := coins_of(hint):

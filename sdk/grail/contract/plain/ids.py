@@ -105,6 +105,11 @@ class PlainHash(PlainId):
     TYPE = "Hash"
 
     @classmethod
+    def either(cls, is_true: bool, if_true: object, if_false: object) -> Self:
+        """Return `where` of two hashes."""
+        return (cls.assigned(if_false), cls.assigned(if_true))[is_true]
+
+    @classmethod
     def assigned(cls, value: object) -> Self:
         """As for other ids; also a hash that was computed outside, and 0."""
         if isinstance(value, Digest) or (type(value) is int and not value):

@@ -415,6 +415,8 @@ def where(holds: object, if_true: Any, if_false: Any) -> Any:
     if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MOST):  # noqa: SIM102
         if type(if_false) is Unsigned or (type(if_false) is int and 0 <= if_false <= MOST):
             return Unsigned(if_true if is_true else if_false)
+    if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
+        return either(is_true, if_true, if_false)
     if is_signed(if_true) or is_signed(if_false):
         sides = signed(if_true), signed(if_false)
     else:

@@ -41,6 +41,7 @@ from grail.contract.held import (
 )
 from grail.contract.language.chosen_tokens import Chosen, Units
 from grail.contract.language.edition import Correction
+from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
 from grail.contract.language.texts import unmarked
@@ -152,6 +153,8 @@ class TracedCall(Call):
         self._way = way
         self._known: dict[Fact, object] = {}
         self.went: list[bool] = []
+        self._encoded = 0
+        """How many results in `went` only encode the lengths of lists."""
         self.questions: list[int] = []
         """For each branch, the index of the constraint that enforces its result."""
         self.asked: list[tuple[str, int]] = []
@@ -163,6 +166,8 @@ class TracedCall(Call):
         self.counts: dict[str, TokenRef] = {}
         """Maps the name of an amount to its token, so that errors can show the unit."""
         self.minted, self.burned = as_number(0), as_number(0)
+        self.lengths: dict[str, int] = {}
+        """The length of each list parameter on this execution path."""
         self.answer: object = None
         maps = [each.shape for each in maps_of(layout.app).values()]
         self.recorder = Recorder(maps, facts.private_field)
@@ -372,7 +377,9 @@ class TracedCall(Call):
         width = 3 + 2 * len(refs) + len(terms)
         exact = self.places.exact and count > 1
         if count > 1:
-            count = self._how_many(held) if exact else min(count, self.places.most)
+            most = self.places.most
+            too_many = f"{most} of {held.__name__} at once, at most"
+            count = self._how_many(most, too_many) if exact else min(count, most)
         there, *elements = self._facts.parts(Fact(Name.ROWS, refs), 1 + width * count, width)
         if exact:
             self._answered(there - count, count)
@@ -392,18 +399,17 @@ class TracedCall(Call):
         # a copy: if the method reordered the list itself, owners would get each other's payments
         return [*self.answered] if Correction.ORDERS_COPY.applies else self.answered
 
-    def _how_many(self, held: type[Held]) -> int:
-        """Return the number of orders n. The path encodes it as n - 1 False branches, then True."""
+    def _how_many(self, most: int, too_many: str) -> int:
+        """Return a count n up to `most`. The path encodes it as n - 1 False branches, then True."""
         rest = self._way[len(self.went) :]
         count = next((i for i, answer in enumerate(rest) if answer), len(rest)) + 1
-        if count > self.places.most:
+        if count > most:
             self.went += rest
-            what = f"{self.places.most} of {held.__name__} at once, at most"
-            raise RefusedHere(what, "", 0)
+            raise RefusedHere(too_many, "", 0)
         return count
 
     def _answered(self, off: Field, count: int) -> None:
-        """Constrain the number of orders to `count`, and record the branches that encode it."""
+        """Constrain `off` to 0, and record the branches that encode `count`."""
         self.questions += [*[NEVER] * (count - 1), len(existing_circuit(off).constraints)]
         self.went += [*[False] * (count - 1), True]
         enforce_zero(off, ANOTHER_WAY)
@@ -444,7 +450,18 @@ class TracedCall(Call):
         given = parameters(method, self._layout.app)
         return {name: self._argument(name, hint) for name, hint in given}
 
-    def _argument(self, name: str, hint: type) -> object:
+    def _list(self, name: str, of: ListType) -> list[object]:
+        """Return a list with the length of this execution path."""
+        private = self._facts.private_field
+        count = self._how_many(len(of.lengths), f"{name} must have {of.expected}")
+        length = self.lengths[name] = of.lengths[count - 1]
+        self._answered(private(length_input(name)) - length, count)
+        self._encoded += count
+        return of.made(of.input_names(name, length), lambda type_, at: type_.read(private(at)))
+
+    def _argument(self, name: str, hint: type | ListType) -> object:
+        if isinstance(hint, ListType):
+            return self._list(name, hint)
         if left := escrows_of(hint):
             return self._answer(*left) if hint is not left[0] else self._answer_one(left[0])
         if several := coins_of(hint):
@@ -465,7 +482,7 @@ class TracedCall(Call):
         if condition.answer is not None:
             return condition.answer
         at = len(self.went)
-        if at >= MAX_QUESTIONS:
+        if at - self._encoded >= MAX_QUESTIONS:
             misused(
                 f"too many branches on one execution path, expected at most {MAX_QUESTIONS}",
                 "each `assert` is a branch, and tx.require(..) is none; in a loop, take a fixed "

@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.contract.description import SATS, Method
+from grail.contract.language.list_parameters import described_list
 from grail.contract.values import Signed, loaded, text_of
 from grail.display import user_input
 from grail.errors import InvalidInput
@@ -38,6 +39,7 @@ class Parameter(Struct):
     A `coin` is given by its serial number, an `escrow` by its outpoint, and an `owner` by a name
     or an address. An `object`, such as a signed price, has a decimal string for each part.
     A `note` is given by its number in the sending wallet, so its secret stays on this machine.
+    In a list of tuples, the `type` is such as `Owner:U64`, and each item is an array.
     """
 
     name: str
@@ -55,7 +57,9 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
         listed = re.fullmatch(r"list\[(\w+).*", written)
         type_ = listed[1] if listed else written.partition(",")[0]
         kind = KINDS.get(type_, "object")
-        if any(coin.name == type_ for coin in description.coins):
+        if of := described_list(written):
+            type_, kind = ":".join(of.written), kind if len(of.parts) == 1 else "object"
+        elif any(coin.name == type_ for coin in description.coins):
             kind = "coin"
         elif description.escrow is not None and description.escrow.name == type_:
             kind = "escrow"
@@ -89,6 +93,9 @@ def read(
         if each.name not in given:
             continue
         value = given[each.name]
+        if of := described_list(method.parameters[each.name]):
+            found[each.name] = of.split(value) if isinstance(value, str) else value
+            continue
         if each.list and isinstance(value, str):  # as typed into a form
             value = [part.strip() for part in value.split(",")] if value.strip() else []
         if each.type == "Owner" and value == each.default == "":
