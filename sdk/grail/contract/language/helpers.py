@@ -12,22 +12,27 @@ import ast
 import linecache
 import operator
 import sys
+from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import date
 from functools import lru_cache
 from random import Random, SystemRandom, random
-from types import FrameType, FunctionType, MethodType
-from typing import Any
+from types import CodeType, FrameType, FunctionType, MappingProxyType, MethodType, ModuleType
+from typing import Any, NamedTuple
 
 from grail.contract import source, syntax
 from grail.contract.held import Held, Layout, attributes_of, is_invariant, maps_of
 from grail.contract.values import Condition, Id, Number, Text
 from grail.errors import InvalidInput
+from grail.protocol.charms.fact_list import FieldRef
 from grail.zk import location
 
-_ASKING = frozenset({"type", "hasattr", "getattr", "__class__", "is_", "is_not"})
+_ASKING = frozenset({"type", "hasattr", "__class__", "is_", "is_not"})
 """Names in an app's own functions that the syntax check cannot judge."""
+
+_SHOWING = frozenset({"logging", "warnings", "_pytest", "IPython", "ipykernel", "rich", "tqdm"})
+"""Packages that only show things. What they ask, also through other code, changes no rule."""
 
 _PLAIN: dict[type, object] = {Number: 1, Condition: True, Text: ""}
 """For each kind of placeholder, a value of the kind that it stands for."""
@@ -36,12 +41,20 @@ _SIMPLE = (
     *(ast.Name, ast.Attribute, ast.Subscript, ast.Constant, ast.expr_context),
     *(ast.Tuple, ast.List, ast.Set, ast.BinOp, ast.BitOr),  # the last two for `int | float`
 )
-_UNKNOWN = object()
+_UNKNOWN, _ANY_PLACEHOLDER = object(), object()
 
 _BY_VALUE = "compare with `==`, or test a condition as it is: `not flag`"
 _NO_TYPES = "leave the test out: the app's annotations have fixed the type"
 
 Fault = tuple[str, str]
+
+
+class Scope(NamedTuple):
+    """A running function. If it has just called a watched function: that code, and its result."""
+
+    frame: FrameType
+    called: CodeType | None = None
+    result: object = None
 
 
 def check(layout: Layout, run: Callable[[], object]) -> None:
@@ -52,23 +65,39 @@ def check(layout: Layout, run: Callable[[], object]) -> None:
     if _is_all_read(layout):
         return
     found: list[InvalidInput] = []
+    files: dict[str, dict[int, list[ast.AST]]] = {}
+    showing: list[FrameType] = []
+
+    def judge(scope: Scope) -> None:
+        file, line = scope.frame.f_code.co_filename, scope.frame.f_lineno
+        for node in files.get(file, {}).get(line, ()):
+            if fault := _fault(node, scope):
+                at = location.place(file, line)
+                found.append(InvalidInput(f"{at}: {fault[0]}", hint=fault[1]))
+
+    def step(frame: FrameType, event: str, result: object) -> Any:
+        if showing:
+            if event == "return":
+                showing.clear()
+            return step
+        # Also when a generator yields, since its item is assigned after the line has begun.
+        judge(Scope(frame))
+        if event == "return" and frame.f_back is not None and frame.f_back.f_trace is step:
+            judge(Scope(frame.f_back, frame.f_code, result))
+        return step
 
     def enter(frame: FrameType, _event: str, _argument: object) -> Any:
         module = frame.f_globals.get("__name__") or ""
         file = frame.f_code.co_filename
-        if found or source.is_foreign(module, file):
+        if found or showing:
             return None
-        by_line = _questions("".join(linecache.getlines(file, frame.f_globals)))
-
-        def step(frame: FrameType, _event: str, _argument: object) -> Any:
-            # Also when a generator yields, since its item is assigned after the line has begun.
-            for node in by_line.get(frame.f_lineno, ()):
-                if fault := _fault(node, frame):
-                    at = location.place(file, frame.f_lineno)
-                    found.append(InvalidInput(f"{at}: {fault[0]}", hint=fault[1]))
-            return step
-
-        return step if by_line else None
+        if module.partition(".")[0] in _SHOWING:
+            showing.append(frame)
+        elif source.is_foreign(module, file):
+            return None
+        elif file not in files:
+            files[file] = _questions("".join(linecache.getlines(file, frame.f_globals)))
+        return step
 
     before = sys.gettrace()
     sys.settrace(enter)
@@ -88,7 +117,7 @@ def _is_all_read(layout: Layout) -> bool:
     for function in read:
         if any(_ASKING.intersection(code.co_names) for code in source.codes(function.__code__)):
             return False
-        if source.imports(function):
+        if source.imports(function) or _gets_by_name(function):
             return False
         waiting += [*source.used_by(function), function.__defaults__, function.__kwdefaults__]
     waiting += [*layout.classes, *(each.record for each in maps_of(layout.app).values())]
@@ -118,6 +147,22 @@ def _is_all_read(layout: Layout) -> bool:
     return True
 
 
+def _gets_by_name(function: FunctionType) -> bool:
+    """Return whether a function uses `getattr` other than as `getattr(self, name)`."""
+    if not any("getattr" in code.co_names for code in source.codes(function.__code__)):
+        return False
+    if (tree := source.tree_of(function)) is None:
+        return True
+    uses = 0
+    for node in ast.walk(tree):
+        match node:
+            case ast.Name(id="getattr") | ast.Attribute(attr="getattr"):
+                uses += 1
+            case ast.Call(func=ast.Name(id="getattr"), args=[ast.Name(id="self"), _]):
+                uses -= 1
+    return uses > 0
+
+
 def _may_run(name: str, value: object) -> bool:
     """Return whether an app may use an attribute of a class. Python itself adds many others."""
     return name[:2] != "__" or (isinstance(value, FunctionType) and name != "__new__")
@@ -125,6 +170,10 @@ def _may_run(name: str, value: object) -> bool:
 
 def _is_known(value: object) -> bool:
     """Return whether a value is plain data, or a class or object of Python or of the SDK."""
+    if isinstance(value, ModuleType):  # as in `package.module.function`, which nobody has read
+        return source.is_foreign(value.__name__, "")
+    if isinstance(value, MappingProxyType | deque):
+        return False
     module = (value if isinstance(value, type) else type(value)).__module__.partition(".")[0]
     if callable(value) and source.library_of(value) in {*syntax.CHANGING, "_operator"}:
         return False
@@ -160,47 +209,89 @@ def _type_of(node: ast.AST) -> ast.expr | None:
     return None
 
 
-def _fault(node: ast.AST, frame: FrameType) -> Fault | None:
+def _fault(node: ast.AST, scope: Scope) -> Fault | None:
     """Return what is wrong with a node that is about to run, and what to write instead."""
     if (of := _type_of(node)) is not None:
-        return _wrong_type(node) if _plain(of, frame) else None
+        return _wrong_type(node) if _plain(of, scope) else None
     match node:
         case ast.Compare(left=left, ops=ops, comparators=others):
             for a, op, b in zip((left, *others), ops, others, strict=False):
-                if _compares_types(a, b, frame) or _compares_types(b, a, frame):
+                if _compares_types(a, b, scope) or _compares_types(b, a, scope):
                     return _wrong_type(node)
-                if isinstance(op, ast.Is | ast.IsNot) and _is_identity(a, b, frame):
+                if isinstance(op, ast.Is | ast.IsNot) and _is_identity(a, b, scope):
                     return _wrong_identity(node)
         case ast.Call():
-            return _wrong_call(node, frame)
-        case ast.Match(subject=subject, cases=cases) if plain := _plain(subject, frame):
-            for part in (part for case in cases for part in ast.walk(case.pattern)):
-                if isinstance(part, ast.MatchSingleton) and part.value is not None:
-                    return _wrong_identity(part)
-                if isinstance(part, ast.MatchClass) and _is_any(plain, _value(part.cls, frame)):
-                    return _wrong_type(part)
+            return _wrong_call(node, scope)
+        case ast.Match(subject=subject, cases=cases):
+            value = _matched(subject, scope)
+            faults = (each for case in cases for each in _wrong_cases(case.pattern, value, scope))
+            return next(faults, None)
     return None
 
 
-def _wrong_call(node: ast.Call, frame: FrameType) -> Fault | None:
-    called = _value(node.func, frame)
-    if _changes(called):
+def _matched(subject: ast.expr, scope: Scope) -> object:
+    """Return the subject of a `match`, as far as it is known."""
+    if isinstance(subject, ast.Tuple):
+        return tuple(_matched(each, scope) for each in subject.elts)
+    value = _value(subject, scope)
+    return _ANY_PLACEHOLDER if value is _UNKNOWN and _plain(subject, scope) else value
+
+
+def _wrong_cases(pattern: ast.pattern, value: object, scope: Scope) -> Iterator[Fault]:
+    """Yield the parts of a pattern that ask what a placeholder in this value is."""
+    inner: list[tuple[ast.pattern, object]] = []
+    unknown = value is _ANY_PLACEHOLDER
+    match pattern:
+        case ast.MatchSingleton(value=True | False) if _stands_for(value):
+            yield _wrong_identity(pattern)
+        case ast.MatchClass(cls, patterns, names, named):
+            kind = _value(cls, scope)
+            if _is_any(_stands_for(value), kind):
+                yield _wrong_type(pattern)
+            elif unknown:
+                inner = [(each, value) for each in (*patterns, *named)]
+            elif _is_any([value], kind):
+                by_place = zip(patterns, getattr(kind, "__match_args__", ()), strict=False)
+                parts = (*by_place, *zip(named, names, strict=True))
+                inner = [(each, getattr(value, name, None)) for each, name in parts]
+        case ast.MatchSequence(patterns) if unknown:
+            inner = [(each, value) for each in patterns]
+        case ast.MatchSequence(patterns) if isinstance(value, tuple | list):
+            stars = (i for i, each in enumerate(patterns) if isinstance(each, ast.MatchStar))
+            star = next(stars, len(patterns))
+            inner = [*zip(patterns[:star], value, strict=False)]
+            inner += zip(patterns[:star:-1], value[::-1], strict=False)
+        case ast.MatchOr(patterns):
+            inner = [(each, value) for each in patterns]
+        case ast.MatchAs(pattern=ast.pattern() as only):
+            inner = [(only, value)]
+    for each, part in inner:
+        yield from _wrong_cases(each, part, scope)
+
+
+def _wrong_call(node: ast.Call, scope: Scope) -> Fault | None:
+    called = _value(node.func, scope)
+    if _changes(called) or called is SystemRandom:
         text = f"{ast.unparse(node.func)}() would return the same for ever: {syntax.FROZEN}"
         return text, "take the value as a parameter"
+    match node.args:
+        case [ast.Call(func=ast.Name("str" | "repr" | "format"), args=[of, *_])]:
+            if called is len and isinstance(_value(of, scope), Number | Condition | Id):
+                return _wrong_type(node)[0], "compare numbers, not their digits: n >= 1_000"
     if len(node.args) < 2:
         return None
     first, second = node.args[:2]
     if called is operator.is_ or called is operator.is_not:
-        return _wrong_identity(node) if _is_identity(first, second, frame) else None
+        return _wrong_identity(node) if _is_identity(first, second, scope) else None
     if called is isinstance:
-        kinds = _value(second, frame)
-        is_wrong = _is_any(_plain(first, frame), kinds)
+        kinds = _value(second, scope)
+        is_wrong = _is_any(_plain(first, scope), kinds)
         return (
-            _wrong_type(node) if is_wrong and not _is_any([_value(first, frame)], kinds) else None
+            _wrong_type(node) if is_wrong and not _is_any([_value(first, scope)], kinds) else None
         )
-    if (called is hasattr or called is getattr) and isinstance(name := _value(second, frame), str):
-        has = any(hasattr(each, name) for each in _plain(first, frame))
-        return _wrong_type(node) if has and not hasattr(_value(first, frame), name) else None
+    if (called is hasattr or called is getattr) and isinstance(name := _value(second, scope), str):
+        has = any(hasattr(each, name) for each in _plain(first, scope))
+        return _wrong_type(node) if has and not hasattr(_value(first, scope), name) else None
     return None
 
 
@@ -225,19 +316,22 @@ def _wrong_identity(node: ast.AST) -> Fault:
     return f"`{ast.unparse(node):.60}` compares identity, not the value", _BY_VALUE
 
 
-def _is_identity(a: ast.expr, b: ast.expr, frame: FrameType) -> bool:
+def _is_identity(a: ast.expr, b: ast.expr, scope: Scope) -> bool:
     """Return whether `a is b` compares a placeholder with what could be its value."""
+    x, y = _value(a, scope), _value(b, scope)
+    if isinstance(x, Id) and isinstance(y, Id):  # two fields never hold the same token
+        return x is not y and not all(isinstance(each.ref, FieldRef) for each in (x, y))
     return any(
-        _plain(one, frame) and (_plain(other, frame) or isinstance(_value(other, frame), int | str))
+        _plain(one, scope) and (_plain(other, scope) or isinstance(_value(other, scope), int | str))
         for one, other in ((a, b), (b, a))
     )
 
 
-def _compares_types(a: ast.expr, b: ast.expr, frame: FrameType) -> bool:
+def _compares_types(a: ast.expr, b: ast.expr, scope: Scope) -> bool:
     """Return whether a is a placeholder's type, and b may be the type of its value."""
     of = _type_of(a)
-    plain = [] if of is None else _plain(of, frame)
-    kinds = _value(b, frame) if plain else ()
+    plain = [] if of is None else _plain(of, scope)
+    kinds = _value(b, scope) if plain else ()
     return kinds is _UNKNOWN or _is_any(plain, kinds)
 
 
@@ -248,20 +342,40 @@ def _is_any(values: list[object], kinds: Any) -> bool:
     return False
 
 
-def _plain(node: ast.expr, frame: FrameType) -> list[object]:
+def _plain(node: ast.expr, scope: Scope) -> list[object]:
     """Return a value of each kind for which an expression may be a placeholder."""
-    value = _value(node, frame)
+    value = _value(node, scope)
     if value is not _UNKNOWN:
-        return [plain for kind, plain in _PLAIN.items() if isinstance(value, kind)]
-    has_one = any(_has_placeholder(part) for part in _parts(node, frame))
+        return _stands_for(value)
+    if isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
+        return []
+    if isinstance(node, ast.Call):
+        called = _value(node.func, scope)
+        if called is bool or called is len or _watched_code(called):  # judged when it returns
+            return []
+    has_one = any(_has_placeholder(part) for part in _parts(node, scope))
     return [*_PLAIN.values()] if has_one else []
 
 
-def _parts(node: ast.AST, frame: FrameType) -> Iterator[object]:
+def _stands_for(value: object) -> list[object]:
+    is_any = value is _ANY_PLACEHOLDER
+    return [plain for kind, plain in _PLAIN.items() if is_any or isinstance(value, kind)]
+
+
+def _watched_code(called: object) -> CodeType | None:
+    """Return the code of a function or a method, unless it belongs to the SDK or to Python."""
+    function = called.__func__ if isinstance(called, MethodType) else called
+    if not isinstance(function, FunctionType):
+        return None
+    code, module = function.__code__, function.__globals__.get("__name__") or ""
+    return None if source.is_foreign(module, code.co_filename) else code
+
+
+def _parts(node: ast.AST, scope: Scope) -> Iterator[object]:
     """Yield the values of the largest parts of an expression that can be evaluated."""
     for child in ast.iter_child_nodes(node):
-        value = _value(child, frame) if isinstance(child, ast.expr) else _UNKNOWN
-        yield from _parts(child, frame) if value is _UNKNOWN else [value]
+        value = _value(child, scope) if isinstance(child, ast.expr) else _UNKNOWN
+        yield from _parts(child, scope) if value is _UNKNOWN else [value]
 
 
 def _has_placeholder(value: object) -> bool:
@@ -272,10 +386,18 @@ def _has_placeholder(value: object) -> bool:
     return isinstance(value, Number | Condition | Id | Held)
 
 
-def _value(node: ast.expr, frame: FrameType) -> object:
+def _value(node: ast.expr, scope: Scope) -> object:
     """Return the value of names, attributes and items. No call runs: it might have an effect."""
-    if all(isinstance(part, _SIMPLE) for part in ast.walk(node)):
+    if isinstance(node, ast.Call) and scope.called is not None:
+        is_it = _watched_code(_value(node.func, scope)) is scope.called
+        return scope.result if is_it else _UNKNOWN
+    if code := _compiled(node):
         with suppress(Exception):  # such as a name that the line has yet to assign
-            code = compile(ast.Expression(node), "<operand>", "eval")
-            return eval(code, frame.f_globals, dict(frame.f_locals))  # noqa: S307 -- the app's own
+            return eval(code, scope.frame.f_globals, dict(scope.frame.f_locals))  # noqa: S307 -- the app's own
     return _UNKNOWN
+
+
+@lru_cache(maxsize=1024)
+def _compiled(node: ast.expr) -> CodeType | None:
+    is_simple = all(isinstance(part, _SIMPLE) for part in ast.walk(node))
+    return compile(ast.Expression(node), "<operand>", "eval") if is_simple else None

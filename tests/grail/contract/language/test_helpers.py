@@ -2,16 +2,19 @@
 
 # ruff: noqa: ARG002, ARG005 -- all questions take the same values
 
+import logging
 import operator
 import random
 import sys
 import time
 from datetime import UTC, datetime
+from enum import IntEnum
+from types import MappingProxyType, ModuleType
 from typing import NamedTuple
 
 import pytest
 
-from grail import U64, Map, Owner, PooledApp, action
+from grail import NOBODY, U64, Map, Owner, PooledApp, action
 from grail.apps.lending.bank import Bank
 from grail.apps.pool.rules import Pool
 from grail.contract.held import Layout
@@ -37,7 +40,39 @@ def matching_a_class(number):
     return False
 
 
+def matching_a_part(value):
+    match value:
+        case (_, True) | Account(frozen=True):
+            return True
+    return False
+
+
+class Size(IntEnum):
+    SMALL, LARGE = 1, 2
+
+
+def size_of(number):
+    return Size.LARGE if number > 9 else Size.SMALL
+
+
+def same(value):
+    return value
+
+
+class Stamping(logging.Handler):
+    def emit(self, record):
+        self.at = time.time()
+
+
+LOG = logging.Logger("app")  # noqa: LOG001 -- no other test sees it
+LOG.addHandler(Stamping())
+
 WRONG = {
+    "a function's result": lambda n, flag: same(flag) is True,
+    "digits": lambda n, flag: len(str(n)) > 3,
+    "part of a tuple": lambda n, flag: matching_a_part((n, flag)),
+    "part of a record": lambda n, flag: matching_a_part(Account(n, flag)),
+    "the system's chance": lambda n, flag: random.SystemRandom().randrange(2) < 2,
     "is": lambda n, flag: flag is True,
     "is not": lambda n, flag: flag is not False,
     "is, computed": lambda n, flag: (n > 3) is True,
@@ -58,6 +93,10 @@ WRONG = {
     "chance": lambda n, flag: random.randrange(2) < 2,
 }
 RIGHT = {
+    "a function's constant": lambda n, flag: size_of(n) is Size.LARGE,
+    "a decided condition": lambda n, flag: bool(flag) is True,
+    "a constant part": lambda n, flag: matching_a_part((n, True)),
+    "a log": lambda n, flag: LOG.warning("asked") or True,
     "a constant's type": lambda n, flag: isinstance(NOTHING, int) or type(NOTHING) is object,
     "a container": lambda n, flag: isinstance(n, tuple | list) or type(n) is tuple,
     "None": lambda n, flag: n is not None and n is not NOTHING,
@@ -85,6 +124,8 @@ def app_asking(question):
 @pytest.mark.parametrize("name", WRONG)
 def test_a_question_about_a_placeholder_is_refused_at_its_line(name):
     lines = {WRONG[name].__code__.co_firstlineno}
+    if name.startswith("part"):
+        lines = {matching_a_part.__code__.co_firstlineno + 1}
     if name.startswith("case"):
         lines = {each.__code__.co_firstlineno + 1 for each in (matching, matching_a_class)}
     with pytest.raises(InvalidInput, match=rf"test_helpers\.py:({'|'.join(map(str, lines))}): "):
@@ -126,6 +167,54 @@ def test_an_app_that_was_deployed_with_such_a_question_still_opens():
     assert describe_as_released(app_asking(WRONG["is"]), Edition.THIRD) is not None
 
 
-@pytest.mark.parametrize("app", [Pool, Bank])
+package = ModuleType("package")
+package.module = ModuleType("package.module")
+package.module.ask = WRONG["is"]
+FIXED = MappingProxyType(WRONG)
+
+
+class ThroughAPackage(PooledApp):
+    @action
+    def go(self, tx, flag: bool):
+        tx.require(flag | package.module.ask(1, flag))
+
+
+class ThroughAFixedTable(PooledApp):
+    @action
+    def go(self, tx, flag: bool):
+        tx.require(flag | FIXED["is"](1, flag))
+
+
+class Seat(NamedTuple):
+    owner: Owner
+
+    def is_free(self):
+        return self.owner is NOBODY
+
+
+class AsksForAnOwner(PooledApp):
+    keeper: Owner
+
+    @action
+    def go(self, tx, flag: bool):
+        tx.require(flag | Seat(self.keeper).is_free())
+
+
+@pytest.mark.parametrize("app", [ThroughAPackage, ThroughAFixedTable, AsksForAnOwner])
+def test_identity_is_refused_wherever_the_helper_is(app):
+    with pytest.raises(InvalidInput, match=r"test_helpers\.py:\d+: `\S+ is "):
+        describe(app)
+
+
+class NamesItsField(PooledApp):
+    count: U64 = 0
+
+    @action
+    def go(self, tx):
+        for name in ("count",):
+            setattr(self, name, getattr(self, name) + 1)
+
+
+@pytest.mark.parametrize("app", [Pool, Bank, NamesItsField])
 def test_an_app_without_such_code_is_not_traced_once_more(app):
     helpers.check(Layout(app), lambda: pytest.fail("traced again"))
