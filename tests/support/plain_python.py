@@ -288,6 +288,9 @@ class Book(_Entries):
     def __setitem__(self, key: Any, value: Any) -> None:
         self._put(key, fits(number(value)))
 
+    def __delitem__(self, key: Any) -> None:
+        self._put(key, 0)
+
     def __contains__(self, key: Any) -> bool:
         return fits(number(key)) in self.entries
 
@@ -319,6 +322,8 @@ class Keys(_Entries):
         if key not in self:
             raise Refuses("absent")
         self.discard(key)
+
+    __delitem__ = remove
 
 
 class _Stores(ast.NodeTransformer):

@@ -167,6 +167,17 @@ def _done(way: tuple[TracedCall, Trial] | FailingPath) -> object:
     return call.went, trial.circuit.constraints, about, orders, journal, call.recorder.accesses
 
 
+def outline(way: tuple[TracedCall, Trial] | FailingPath) -> object:
+    """Return what an execution path does and says, to compare two runs of a method."""
+    if isinstance(way, FailingPath):
+        return way
+    call, trial = way
+    answer = getattr(getattr(call.answer, "element", None), "terms", call.answer)
+    skipped = [[each.terms for each in given] for _, given in call.left_out]
+    messages = [each.message for each in trial.circuit.statements]
+    return _done(way), trial.inputs, messages, skipped, answer
+
+
 def _ways(
     layout: Layout, name: str, places: Places, there: int = MAX_ROWS, *, trial: bool = False
 ) -> Found:

@@ -41,6 +41,7 @@ FORMS: Mapping[str, tuple[type[ast.AST], ...]] = {
         ast.NamedExpr,
         ast.Starred,
     ),
+    "`del items[key]`": (ast.Delete,),
     "`if`, `elif`, `else`, `a if b else c`": (ast.If, ast.IfExp),
     "`match` with numbers, texts, names, `|`, `_`, and tuples of these": (
         *(ast.Match, ast.match_case, ast.MatchValue, ast.MatchAs, ast.MatchOr),
@@ -72,7 +73,6 @@ _INSTEAD: Mapping[str, tuple[str, str]] = {
     ),
     "With": ("`with`", "write the statements without `with`"),
     "Raise": ("`raise`", 'write tx.require(condition, "why not"), or assert'),
-    "Delete": ("`del`", "leave it out; to close a coin, call tx.close(coin)"),
     "Global": ("`global`, whose variable is not on chain,", "use a field of the app"),
     "ClassDef": ("a class inside a method", "write it in the app's class"),
     "Yield": ("`yield`, which makes a generator that nobody would run,", "return a list"),
@@ -242,6 +242,14 @@ class _Checked:
         if isinstance(node.test, ast.Tuple):
             self._refuse(node, "a tuple is always true", 'write assert condition, "why not"')
 
+    def check_delete(self, node: ast.Delete) -> None:
+        if not all(isinstance(each, ast.Subscript) for each in node.targets):
+            self._refuse(
+                node,
+                "`del` of a name or a field cannot work in an app",
+                "leave it out; to close a coin, call tx.close(coin)",
+            )
+
     def check_expr(self, node: ast.Expr) -> None:
         """Refuse an expression statement that has no effect, such as a comparison."""
         value = node.value
@@ -383,7 +391,7 @@ def _in_order(node: ast.AST) -> Iterator[ast.AST]:
 
 
 def _is_set(node: ast.Name | ast.Subscript | ast.Attribute) -> bool:
-    return isinstance(node.ctx, ast.Store)
+    return isinstance(node.ctx, ast.Store | ast.Del)
 
 
 def _is_condition(node: ast.expr) -> bool:

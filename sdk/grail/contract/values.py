@@ -14,14 +14,14 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
-from grail.contract.language import powers
+from grail.contract.language import powers, signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
 from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
 from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
 from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 -- exports it
-from grail.contract.language.texts import check_fixed, formatted
+from grail.contract.language.texts import check_fixed, formatted, no_length
 from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
 from grail.display.user_input import as_given
@@ -137,7 +137,7 @@ class Condition:
     __hash__ = _no_key
     __int__ = __index__ = __float__ = __neg__ = __pos__ = __abs__ = _no_number
     __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = _no_number
-    __lt__ = __le__ = __gt__ = __ge__ = _no_number
+    __lt__ = __le__ = __gt__ = __ge__ = __pow__ = __lshift__ = __rshift__ = _no_number
 
 
 @old_members("left_over")
@@ -217,15 +217,17 @@ class Number:
 
     def __mul__(self, other: object) -> Number:
         if _any_signed(self, other):
-            return Signed(as_signed(self) * as_signed(other))
+            return signs.scaled(Signed(as_signed(self) * as_signed(other)), self, other)
         return Number(wide.multiply(self.uint, as_number(other).uint))
 
     __radd__, __rmul__ = __add__, __mul__
 
     def __sub__(self, other: object) -> Number:
         if _any_signed(self, other):
-            return Signed(as_signed(self) - as_signed(other))
+            a, b = as_signed(self), as_signed(other)
+            return signs.subtracted(a.unchecked, b.unchecked, Signed(a - b))
         right = as_number(other).uint
+        signs.subtracted(self.element, right.unchecked, None)
         if skipping.get() and right.field.is_constant and not right.field.value:
             return Number(self.uint)
         return Number(self.uint - right)
@@ -539,6 +541,7 @@ class Text(Id):
             return super().__eq__(Text(other) if isinstance(other, str) else other)
 
         __hash__ = _no_key
+        __len__ = no_length
 
 
 if TYPE_CHECKING:
@@ -668,7 +671,7 @@ def _exact_divmod(a: object, b: object, c: object) -> tuple[Number, Number]:
         misused("this is a division by zero", "use a divisor other than 0")
     if _any_signed(a, b, c):
         quotient, remainder = signed.mul_div(as_signed(a), as_signed(b), as_signed(c))
-        return Signed(quotient), Signed(remainder)
+        return signs.scaled(Signed(quotient), a, b), Signed(remainder)
     whole, rest = wide.mul_div(*(as_number(each).uint for each in (a, b, c)))
     return Number(whole, left_over=rest.field), Number(rest)
 
@@ -761,7 +764,7 @@ def _compared(left: Number, expected: str, right: object) -> Condition:
     a, b = (as_signed(each) if with_sign else as_number(each).uint for each in (left, right))
     written, holds = _HOLDS[expected]
     yes = _called(holds(a, b), written, a, b)
-    return Condition(yes, {"got": a.field, expected or "just": b.field})
+    return signs.compared(Condition(yes, {"got": a.field, expected or "just": b.field}))
 
 
 def _called(answer: Bool, written: str, *parts: Bool | UInt | SInt) -> Bool:

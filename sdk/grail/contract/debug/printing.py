@@ -36,7 +36,7 @@ CHANGES = frozenset(
 )
 """The functions and methods of Python and of the SDK that change something, or state a rule."""
 
-_STORES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE"})
+_STORES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR"})
 
 _OF_THE_FRAME = frozenset({"locals", "vars", "super"})
 

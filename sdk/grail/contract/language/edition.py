@@ -40,6 +40,8 @@ class Correction(Enum):
     FORMATTED_TEXTS = Edition.CURRENT, "only a message may format a value of the app"
     WATCHED_HELPERS = Edition.CURRENT, "no code may ask what a placeholder is, or read a clock"
     ORACLE_TYPES = Edition.CURRENT, "a price is signed by an `OracleKey`, for a `Token`"
+    SET_ORDER = Edition.CURRENT, "nothing may depend on the order of a set of texts"
+    ONE_SIGN = Edition.CURRENT, "a difference that may be negative is signed on every path"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
+from typing import NoReturn
 
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering
@@ -43,6 +44,15 @@ def check_fixed(text: str) -> None:
             "value, and not the value, which is unknown when the app is compiled",
             hint="use the value itself; a map's key may be a tuple: Map[tuple[str, U64], U64]",
         )
+
+
+def no_length(_: object) -> NoReturn:
+    """Replaces a text's `__len__`, from which Python takes nothing but a plain `int`."""
+    raise InvalidInput(
+        f"{location.place(*location.app_line())}: len() needs a text that is known when the app "
+        "is compiled",
+        hint=f'to refuse an empty text, write text != ""; no text has over {MAX_TEXT} bytes',
+    )
 
 
 def text_number(text: str) -> int:

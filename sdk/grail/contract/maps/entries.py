@@ -118,6 +118,14 @@ class Entries:
         entry.values, entry.is_written = new, True
         self._written_at = location.app_line()
 
+    def _empty(self, key: object) -> None:
+        self._recorder.deletes.setdefault(self._name, location.app_line())
+        zeros = zip(self._of.values, self._shape.zeros, strict=True)
+        self._set(key, [type_.read(Field.constant(zero)) for type_, zero in zeros])
+
+    def _finds_keys(self) -> None:
+        self._recorder.finds.setdefault(self._name, location.app_line())
+
     # ---- for methods
 
     def has(self, key: object) -> Any:
@@ -125,7 +133,8 @@ class Entries:
         entry = self._at(key)
         if self._shape.is_set:
             return Condition(entry.values[0].yes)
-        return as_condition(True) if entry.is_written else Condition(entry.found)
+        self._finds_keys()
+        return _is_there(entry)
 
     __contains__ = has
 
@@ -140,12 +149,21 @@ class Entries:
             misused(f"{self._name}: got {value!r:.40}", f"give a {self._of.record.__name__}")
         self._set(key, value if self._of.record else [value])
 
+    def __delitem__(self, key: object) -> None:
+        """Remove a member of a set. In a map, write the value as which a missing key reads."""
+        if self._shape.is_set:
+            self.remove(key)
+        else:
+            self._empty(key)
+
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent. Only numbers need no branch."""
         self._expect("get()", is_set=False)
         value = self[key]
         if isinstance(value, Number) and (type(default) is int or isinstance(default, Number)):
-            return where(self.has(key), value, default)  # type: ignore[call-overload]
+            is_zero = type(default) is int and not default  # as a deleted key reads
+            has: Any = _is_there(self._at(key)) if is_zero else self.has(key)
+            return where(has, value, default)  # type: ignore[call-overload]
         return value if self.has(key) else default
 
     def after(self, key: object, default: Any) -> Any:
@@ -160,6 +178,7 @@ class Entries:
         return self._key_at(entry.key[0] + 1 if entry.is_written else entry.low, 0, default)
 
     def _key_at(self, rank: Field, end: int, default: Any) -> Any:
+        self._finds_keys()
         is_end = equal(rank, end)
         found = self._of.keys[0].read(select(is_end, 0, rank - 1))
         return where(Condition(is_end), default, found)  # type: ignore[call-overload]
@@ -194,7 +213,7 @@ class Entries:
             f"{what} does not work on {self._name}",
             "use `in`, add(), discard() and remove()"
             if self._shape.is_set
-            else "use map[key], map[key] = value, `in` and get(); in place of deleting, write 0",
+            else "use map[key], map[key] = value, del map[key], `in` and get()",
         )
 
     def __getattr__(self, name: str) -> NoReturn:
@@ -216,6 +235,10 @@ class Entries:
 
     def __repr__(self) -> str:
         return self._name
+
+
+def _is_there(entry: Open) -> Condition:
+    return as_condition(True) if entry.is_written else Condition(entry.found)
 
 
 def begin(entries: Entries) -> None:

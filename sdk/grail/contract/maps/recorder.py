@@ -31,6 +31,7 @@ from grail.contract.values import (
 )
 from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS
+from grail.zk import location
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import decompose
 
@@ -47,6 +48,10 @@ class Recorder:
         self.accesses: list[Access] = []
         self.entries: list[tuple[Shape, list[Field]]] = []
         """The writes and the events, each with its words."""
+        self.deletes: dict[str, tuple[str, int]] = {}
+        """By the name of a map, a line that deletes a key."""
+        self.finds: dict[str, tuple[str, int]] = {}
+        """By the name of a map, a line whose result depends on which keys it has."""
 
     @property
     def words(self) -> list[Field]:
@@ -141,6 +146,23 @@ def fits(runs: Sequence[Recorder], own_fields: int) -> bool:
     """Return whether an action with a list of escrows can have all these runs."""
     fit = all(run.has_room(own_fields) for run in runs if run.entries)
     return fit and sum(run.levels for run in runs) <= MAX_LEVELS
+
+
+def check_deleted(runs: Sequence[Recorder]) -> None:
+    """Raise `InvalidInput` if an app deletes from a map, and could see that the key stays."""
+    finds = {name: line for run in runs for name, line in run.finds.items()}
+    for name, line in (each for run in runs for each in run.deletes.items()):
+        if name in finds:
+            raise still_found(name, line, finds[name])
+
+
+def still_found(name: str, deleted: tuple[str, int], found: tuple[str, int]) -> InvalidInput:
+    """Return the error for a line that would find a key of a map, which another has deleted."""
+    return InvalidInput(
+        f"{location.place(*deleted)}: `del` empties a value, but its key stays in {name}, so "
+        f"{location.place(*found)} would still find it",
+        hint=f"test the value there, as in {name}[key] != 0, or keep the keys in a Set",
+    )
 
 
 def journal_for(

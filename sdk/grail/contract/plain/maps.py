@@ -10,10 +10,12 @@ from typing import Any
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.entries import Entries
 from grail.contract.maps.journal import Numbers
+from grail.contract.maps.recorder import still_found
 from grail.contract.plain.field_types import FieldTypes
 from grail.contract.plain.numbers import NO, YES, PlainNumber, where
-from grail.contract.plain.refusal import Refusal
+from grail.contract.plain.refusal import Refusal, is_looking
 from grail.contract.values import misused
+from grail.zk import location
 
 Content = Mapping[Numbers, Numbers]
 """The entries of a map, in the numbers that a chain stores. A set's value is 1, or 0 if removed."""
@@ -50,6 +52,8 @@ class MapType:
         self.values = [types[each] for each in of.values]
         self.read, self.assigned, self.stored = zip(*self.values, strict=True)
         self.zeros, self.capacity = of.shape.zeros, of.shape.capacity
+        self.deleted_at: tuple[str, int] | None = None
+        """A line that has deleted a key. From then on, no method may ask which keys there are."""
 
 
 class PlainEntries(Entries):
@@ -95,8 +99,18 @@ class PlainEntries(Entries):
                 raise Refusal(f"{self._name} is full: it has room for {type_.capacity:,} keys")
         self._writes[at] = new
 
+    def _empty(self, key: object) -> None:
+        self._type.deleted_at = self._type.deleted_at or location.app_line()
+        self._set(key, [*map(call, self._type.read, self._type.zeros)])
+
+    def _finds_keys(self) -> None:
+        if self._type.deleted_at and not is_looking():
+            raise still_found(self._name, self._type.deleted_at, location.app_line())
+
     def has(self, key: object) -> Any:
         """Return `key in self` as a condition."""
+        if self._type.deleted_at:
+            self._finds_keys()
         found = self._find(self._key(key))
         return YES if found and (found[0] or not self._shape.is_set) else NO
 
@@ -121,7 +135,8 @@ class PlainEntries(Entries):
         value = self[key]
         is_number = type(default) is int or isinstance(default, PlainNumber)
         if is_number and isinstance(value, PlainNumber):
-            return where(self.has(key), value, default)
+            is_zero = type(default) is int and not default  # as a missing key reads
+            return where(is_zero or self.has(key), value, default)
         return value if self.has(key) else default
 
     def after(self, key: object, default: Any) -> Any:
@@ -140,6 +155,7 @@ class PlainEntries(Entries):
 
     def _near(self, key: Numbers) -> list[Numbers]:
         """Return the stored keys on both sides of a key, and the keys that the call has written."""
+        self._finds_keys()
         content = self._content
         keys = content.sorted_keys() if isinstance(content, Stored) else sorted(content)
         at = bisect_right(keys, key)

@@ -39,6 +39,7 @@ from grail.contract.held import (
     token_ref,
     units_of,
 )
+from grail.contract.language import signs
 from grail.contract.language.chosen_tokens import Chosen, Units
 from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
@@ -161,6 +162,7 @@ class TracedCall(Call):
         """File and line of each branch."""
         self.moves: list[Move] = []
         """What the sender pays and gets, in the order of the method."""
+        self.signs = signs.Notes()
         self._brought: list[Brought] = []
         self.taken: Counter[int] = Counter()
         self.counts: dict[str, TokenRef] = {}
@@ -176,6 +178,7 @@ class TracedCall(Call):
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
         wide = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
         token, outer = answering.set(self._decide), running.set(self)
+        noting = signs.noting.set(self.signs)
         try:
             with Outside(self._layout).unchanged(place(self._method(name))):
                 self._run(name)
@@ -194,6 +197,7 @@ class TracedCall(Call):
             answering.reset(token)
             has_wide.reset(wide)
             running.reset(outer)
+            signs.noting.reset(noting)
 
     def _method(self, name: str) -> Callable[..., object]:
         app = self._layout.app

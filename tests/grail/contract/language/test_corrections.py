@@ -70,3 +70,94 @@ def test_a_price_that_nobody_could_sign_is_refused(call):
 def test_an_item_may_get_the_value_of_the_last():
     app = app_with("items: list[U64] = [1, 2, 3]", "i: U64", "self.items[i] = self.items[-1]")
     assert grail.compile_app(app).circuits.keys() == {"deploy", "go"}
+
+
+def keeps_its_id(app):
+    then = describe_as_released(app, edition.Edition.THIRD)
+    return describe(app).compiled.vk == then.compiled.vk
+
+
+def is_refused_but_opens(app, line):
+    with pytest.raises(InvalidInput, match=rf"\.py:{line}: ") as refusal:
+        describe(app)
+    assert describe_as_released(app, edition.Edition.THIRD) is not None
+    return refusal.value.hint
+
+
+def with_a_set(*lines):
+    fields = 'last: str = ""; TAKEN = {"red", "green"}'
+    return app_with(fields, "name: str", "print(name, len(self.TAKEN))", *lines, "self.last = name")
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "for each in self.TAKEN: tx.require(name != each)",
+        'for each in {"a", "b"}: tx.require(name != each)',
+        'for each in set("ab") | self.TAKEN: tx.require(name != each)',
+        "tx.require(name not in list(self.TAKEN))",
+        'tx.require(name != "", f"expected one of {self.TAKEN}")',
+        'assert name != "", ", ".join(self.TAKEN)',
+        "tx.require(name != self.TAKEN.copy().pop())",
+    ],
+)
+def test_an_app_that_depends_on_the_order_of_a_set_is_refused(line):
+    app = with_a_set("fixed = sorted(self.TAKEN)", line)
+    assert "sorted" in is_refused_but_opens(app, 7)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "for each in sorted(self.TAKEN): tx.require(name != each)",
+        'if "red" in self.TAKEN: tx.require(name != "x" * sum(len(each) for each in self.TAKEN))',
+        'for each in {3, 1, 2}: tx.require(name != "x" * each)',
+        'seen = set(); seen.add("a"); seen.add("b"); tx.require(name != min(seen))',
+    ],
+)
+def test_a_set_whose_order_does_not_matter_keeps_the_id(line):
+    assert keeps_its_id(with_a_set(line))
+
+
+def with_a_sign(*lines):
+    return app_with("net: I64 = 0; total: U64 = 0", "profit: I64, fee: U64", *lines)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "self.net = max(profit, 0) - fee",
+        "self.net = fee - min(profit, 100)",
+        "self.net = (profit if fee > 1 else fee) * 2 - 5",
+        "self.total += max(profit, 0) - fee",
+        "self.total = 1 if max(profit, 0) - fee > 0 else 2",
+    ],
+)
+def test_a_difference_that_loses_its_sign_on_one_path_is_refused(line):
+    assert "I64" in is_refused_but_opens(with_a_sign(line), 5)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "self.net = I64(max(profit, 0)) - fee",
+        "self.net = U64(max(profit, 0)) - fee",
+        "self.total = max(profit, 0) - fee",
+        "self.total = (max(profit, 0) - fee) * 3 // 100",
+        "self.net = max(profit, fee) - fee",
+        "tx.require(max(profit, 0) >= fee); self.net = max(profit, 0) - fee",
+        "self.net = max(profit, 0) - fee; assert self.net >= 0",
+    ],
+)
+def test_a_difference_that_means_the_same_on_all_paths_keeps_the_id(line):
+    assert keeps_its_id(with_a_sign(line))
+
+
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [("tx.require(len(name) > 0)", '!= ""'), ("(name == '') << 1 or go()", "where")],
+)
+def test_what_python_cannot_ask_of_a_placeholder_is_refused_with_advice(line, advice):
+    with pytest.raises(InvalidInput, match=r"\.py:5: ") as refusal:
+        describe(app_with('last: str = ""', "name: str", line))
+    assert advice in refusal.value.hint
