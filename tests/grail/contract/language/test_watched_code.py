@@ -18,7 +18,7 @@ from grail import NOBODY, U64, Map, Owner, PooledApp, action
 from grail.apps.lending.bank import Bank
 from grail.apps.pool.rules import Pool
 from grail.contract.held import Layout
-from grail.contract.language import helpers
+from grail.contract.language import watched_code
 from grail.contract.language.edition import Edition
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.errors import InvalidInput
@@ -128,7 +128,9 @@ def test_a_question_about_a_placeholder_is_refused_at_its_line(name):
         lines = {matching_a_part.__code__.co_firstlineno + 1}
     if name.startswith("case"):
         lines = {each.__code__.co_firstlineno + 1 for each in (matching, matching_a_class)}
-    with pytest.raises(InvalidInput, match=rf"test_helpers\.py:({'|'.join(map(str, lines))}): "):
+    with pytest.raises(
+        InvalidInput, match=rf"test_watched_code\.py:({'|'.join(map(str, lines))}): "
+    ):
         describe(app_asking(WRONG[name]))
 
 
@@ -159,7 +161,7 @@ def test_a_frozen_account_cannot_withdraw_through_a_method_of_its_record():
             tx.require(self.may_withdraw(tx.sender))
 
     line = Account.may_spend.__code__.co_firstlineno + 1
-    with pytest.raises(InvalidInput, match=rf"test_helpers\.py:{line}: "):
+    with pytest.raises(InvalidInput, match=rf"test_watched_code\.py:{line}: "):
         describe(Vault)
 
 
@@ -202,7 +204,7 @@ class AsksForAnOwner(PooledApp):
 
 @pytest.mark.parametrize("app", [ThroughAPackage, ThroughAFixedTable, AsksForAnOwner])
 def test_identity_is_refused_wherever_the_helper_is(app):
-    with pytest.raises(InvalidInput, match=r"test_helpers\.py:\d+: `\S+ is "):
+    with pytest.raises(InvalidInput, match=r"test_watched_code\.py:\d+: `\S+ is "):
         describe(app)
 
 
@@ -217,4 +219,4 @@ class NamesItsField(PooledApp):
 
 @pytest.mark.parametrize("app", [Pool, Bank, NamesItsField])
 def test_an_app_without_such_code_is_not_traced_once_more(app):
-    helpers.check(Layout(app), lambda: pytest.fail("traced again"))
+    watched_code.check(Layout(app), lambda: pytest.fail("traced again"))
