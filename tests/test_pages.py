@@ -5,6 +5,7 @@ A new page needs no entry here: its Python runs from top to bottom in an empty f
 
 from __future__ import annotations
 
+import inspect
 import json
 import linecache
 import pkgutil
@@ -16,6 +17,7 @@ from pathlib import Path
 import pytest
 import typer
 
+import grail
 from grail.cli import build
 from grail.commands.init import write_project
 from grail.course import results
@@ -90,7 +92,8 @@ def test_python_of_a_page_runs(page, tmp_path, monkeypatch):
     try:
         exec(compile(code, page, "exec", dont_inherit=True), names)
         for name in [name for name in names if name.startswith("test_")]:
-            names[name]()
+            takes_net = "net" in inspect.signature(names[name]).parameters
+            names[name](*[grail.simulate()] if takes_net else [])
     finally:
         sys.modules.pop("jar", None)
         if "net" in names:
