@@ -1,5 +1,6 @@
 """Keys with two opposite points let anybody forge proofs, like keys with two equal points."""
 
+from dataclasses import replace
 from itertools import permutations
 
 import pytest
@@ -70,17 +71,17 @@ class Backdoor(PooledApp):
 
 @pytest.mark.devnet
 def test_Z7_wallets_do_not_deploy_such_a_key_and_operators_do_not_sign(monkeypatch, tmp_path):
-    honest = Files.vk
+    honest = Files.compiled
 
-    def vk(files, r1cs):
-        made = honest(files, r1cs)
-        bad = any("forged_key_marker" in name for name in files.traced.private)
-        return changed(made, DELTA, opposite(made[GAMMA])) if bad else made
+    def compiled(files):
+        made = honest(files)
+        bad = any("forged_key_marker" in name for name in made.private)
+        return replace(made, vk=changed(made.vk, DELTA, opposite(made.vk[GAMMA]))) if bad else made
 
     with grail.local(4, 3) as net:
         alice = net.wallet("alice")
         monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-        monkeypatch.setattr(Files, "vk", vk)
+        monkeypatch.setattr(Files, "compiled", compiled)
         with pytest.raises(SpellIncorrect) as caught:
             alice.deploy(Backdoor)
         assert caught.value.rule == "KeyUnsafe"
