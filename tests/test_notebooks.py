@@ -166,7 +166,7 @@ def amm_with(trades: int, folder: Path) -> Run:
     path.write_text(AMM.read_text().replace("TRADES = 100_000", f"TRADES = {trades:_}"))
     run = asyncio.run(Run.of(path, folder))
     text = run.outputs["text/plain"]
-    assert not run.errors
+    assert [bool(re.fullmatch(r"100%\|.*\]\n", each)) for each in run.errors] == [True] * 2  # bars
     assert not [secret for secret in run.secrets if secret in json.dumps(run.book)]
     assert re.search(r"Zoe began without tokens, and has \d", text)
     assert re.search(r"Surge: fees 0?[.\d]*[1-9]\d* %, loss -", text)

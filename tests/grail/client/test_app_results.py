@@ -303,3 +303,27 @@ def test_a_state_whose_before_fails_warns_and_names_the_field(played) -> None:
         assert app.positions[0].earned is None
     with pytest.raises(Unsatisfied, match="the field per_token"):
         alice.use(app.stake())
+
+
+def test_a_class_whose_settings_cannot_be_copied_is_deployed_and_used(played) -> None:
+    class Settings:
+        def __init__(self):
+            self.step = 3
+
+        def __copy__(self):
+            raise NotImplementedError
+
+    settings = Settings()
+
+    class Counter(PooledApp):
+        count: U64 = 0
+
+        @action
+        def add(self, _tx: Call):
+            self.count += settings.step
+
+    net, _, alice, _ = played
+    app = alice.deploy(Counter)
+    net.mine()
+    alice.use(app.add())
+    assert app.state.count == 3

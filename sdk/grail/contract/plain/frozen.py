@@ -137,7 +137,9 @@ class Frozen:
     def _instance(self, value: Any) -> Any:
         """Copy an object with settings, such as an instance of the author's dataclass."""
         kind = type(value)
-        is_own = kind is SimpleNamespace or (type(kind) is type and self._is_own(kind.__module__))
+        # Classes that `exec` has made are in the module `builtins`, as Python's own are.
+        is_written = type(kind) is type and kind.__flags__ & _HEAP_TYPE
+        is_own = kind is SimpleNamespace or (is_written and self._is_own(kind.__module__))
         if not is_own:
             return self._keep(value, copy.copy(value)) if _is_table(value) else value
         if isinstance(value, cached_property) or not (parts := _attributes(value)):
@@ -219,6 +221,7 @@ class Frozen:
 
 
 _OBJECT_SIZE = type("Empty", (), {}).__basicsize__
+_HEAP_TYPE = 1 << 9
 
 
 @lru_cache(maxsize=1024)
