@@ -108,5 +108,5 @@ class Lockstep:
                 result, outcome = type(error).__name__, "invalid"
             net.mine(blocks)
             results.append((outcome, without_hashes(result), without_hashes(seen(app)), net.height))
-        assert results[0] == results[1], (name, who)
+        assert results[0] == results[1], (name, who, [each[:2] for each in results])
         self.count[outcome] += 1

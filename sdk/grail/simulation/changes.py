@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from grail.display import amount
-from grail.errors import InsufficientFunds
+from grail.errors import InsufficientFunds, InvalidInput
 from grail.simulation.log import Row
 from grail.simulation.world import World
+from grail.types import MAX_MONEY
 
 Flow = tuple[int, int, int]
 """An owner, a token, and the units that the owner gets; negative if the owner pays them."""
@@ -30,7 +31,9 @@ def balances_after(world: World, flows: Iterable[Flow], what: Callable[[], str])
         held = world.balances.setdefault(owner, {})
         if (has := held.get(token, 0)) + units < 0:
             name, who = world.shown(token), world.directory.owners[owner]
-            raise InsufficientFunds(
+            # On a chain, more than all bitcoin is no valid amount.
+            kind = InvalidInput if name == "sats" and -units > MAX_MONEY else InsufficientFunds
+            raise kind(
                 f"{what()}: {who} has {amount(has, name)}, and needs {-units:,}",
                 hint="ask the faucet: net.faucet(wallet, sats)" if name == "sats" else "",
             )
