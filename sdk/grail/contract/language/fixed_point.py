@@ -1,6 +1,6 @@
 """`exp`, `ln` and powers of fixed-point numbers: whole numbers in which 10^18 stands for 1.
 
-The functions give the same results in a circuit, in a simulation, and on plain integers outside an app.
+The functions give the same results in a circuit, in a simulation, and outside an app.
 """
 
 from __future__ import annotations
