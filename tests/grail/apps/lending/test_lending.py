@@ -78,7 +78,9 @@ def test_a_loan_reads_as_one_and_its_money_is_there_to_use(w: SimpleNamespace) -
     assert "of USD, in no block yet: usable" in str(w.bob.balance())
     # others wait for a block, and so does he after a payment that no operator signed
     w.bob.transfer(w.usd, 7_000, w.carol)
-    assert "of USD, in no block yet: usable" not in f"{w.carol.balance()}{w.bob.balance()}"
+    assert "usable" not in str(w.carol.balance())
+    [usable] = [row for row in str(w.bob.balance()).splitlines() if "usable" in row]
+    assert "zkBTC" in usable  # the loan's change, which the transfer has not touched
     w.net.mine()
     assert "usable" not in str(taken)
     given = w.bob.use(w.market.repay, w.market.positions[0])
