@@ -7,7 +7,7 @@ import io
 import re
 import warnings
 from collections import Counter
-from contextlib import redirect_stdout
+from contextlib import redirect_stdout, suppress
 from random import Random
 from unittest import mock
 
@@ -26,6 +26,31 @@ def story(name, net):
     return app
 
 
+ENDING = {"english_auction": ("SALE", False), "private_vote": ("VOTE", True)}
+"""Apps that refuse every call after their stories: each one's name, and whether it opens only after
+its story's long wait."""
+
+
+class Stop(Exception):
+    """Ends a story early."""
+
+
+def while_open(name, app_class, net):
+    """Run a story as far as its app takes calls, and return the app."""
+    if name not in ENDING:
+        return story(name, net)
+    (deployed, waits), mine = ENDING[name], type(net).mine
+
+    def mine_or_stop(self, blocks=1):
+        mine(self, blocks if waits else 1)
+        if blocks > 1:
+            raise Stop
+
+    with mock.patch.object(type(net), "mine", mine_or_stop), suppress(Stop):
+        story(name, net)
+    return net.app(deployed, app_class)
+
+
 def without_hashes(value):
     """Hashes of owners, tokens and notes differ between networks."""
     return re.sub("[0-9a-f]{64}", "#", repr(value))
@@ -42,12 +67,12 @@ def seen(app):
 
 
 class Lockstep:
-    """An app of the gallery after its story, on both networks."""
+    """An app of the gallery that takes calls, on both networks."""
 
     def __init__(self, name, app_class, net, seed):
         self.random, self.app_class = Random(seed), app_class
         self.nets = grail.simulate(automine=False), net
-        self.apps = [story(name, each) for each in self.nets]
+        self.apps = [while_open(name, app_class, each) for each in self.nets]
         self.people = [wallet.name for wallet in self.nets[0].wallets()]
         self.count = Counter()
 

@@ -3,7 +3,7 @@
 import pytest
 from effects import EFFECTS, Stage
 from gallery import NAMES, app_in
-from lockstep import Lockstep, seen, story, told, without_hashes
+from lockstep import ENDING, Lockstep, seen, story, told, without_hashes
 
 import grail
 
@@ -17,8 +17,11 @@ def test_each_story_of_the_gallery_runs(name):
 def lockstep(name, calls, seed):
     with grail.local(1, 1, proofs=False) as net:
         both = Lockstep(name, app_in(name), net, seed)
-        for _ in range(calls):
-            both.step()
+        in_a_row = 10 if name in ENDING else calls  # so that the app is open again
+        for _ in range(calls // in_a_row):
+            with both.nets[0].undo(), net.undo():
+                for _ in range(in_a_row):
+                    both.step()
     return both.count
 
 
@@ -31,10 +34,7 @@ def test_random_calls_of_uniswap_agree():
 @pytest.mark.parametrize("name", NAMES)
 def test_random_calls_of_the_gallery_agree(name):
     count = lockstep(name, calls=150, seed=None)
-    assert count["accepted"] or name in (
-        "english_auction",
-        "private_vote",
-    )  # their stories end them
+    assert count["accepted"]
     assert count["refused"]
 
 
