@@ -182,3 +182,13 @@ def test_who_lacks_the_fee_is_told_to_pay_less_only_where_he_pays_sats() -> None
     with pytest.raises(InsufficientFunds) as short:
         moving.fund(Purse([token], ALICE.script, 2))
     assert "less" not in short.value.hint
+
+
+@pytest.mark.parametrize("order", [(0, 1), (1, 0)])
+def test_what_is_received_comes_before_the_change_whatever_the_ids(order) -> None:
+    sold, bought = (TOKENS[at] for at in order)
+    draft = Draft(CONTEXT)
+    draft.spend(coin(0, 1_000, {sold: 50}))
+    draft.pay(BOB.script, CARRIER, {sold: 20})
+    draft.keep_apart(ALICE.script, {each: 70 * (each == bought) for each in TOKENS})
+    assert [dict(each.charms) for each in draft.payments[1:]] == [{bought: 70}, {sold: 30}]
