@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from grail.contract.call import Call
 from grail.contract.guarded import PooledApp
 from grail.contract.held import Layout, action, invariant
+from grail.contract.language.trades import Trades
 from grail.contract.values import U64, Token, isqrt, mul_div, where
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ class Pool(PooledApp):
     fee: U64
 
     locked_shares = LOCKED  # tells `audit` how many shares nobody holds
+    _trades = Trades("asset_a", "asset_b", "swap")  # a subclass may have a field `trades`
 
     # The app's id covers the docstrings and messages of `start` and of all actions. If they
     # changed, released pools would no longer be recognised.

@@ -1,0 +1,1 @@
+"""Quotes, prices and routes for every app that declares `Trades`."""
