@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from grail.contract.plain.app import PlainApp
+from grail.contract.plain.constants import content
 from grail.display import Listed
 from grail.display.progress import showing
 from grail.simulation.world import Deployed, World
@@ -17,7 +18,7 @@ def is_edited(app: Deployed, now: Any = None) -> bool:
     """Return whether a class, by default the app's own, has other rules than the deployed app."""
     then = app.plain.rules
     rules = PlainApp(now or then.app).rules
-    return (rules.code, rules.constants) != (then.code, then.constants)
+    return rules.code != then.code or content(rules.constants) != content(then.constants)
 
 
 def check(world: World) -> Checked:

@@ -87,12 +87,28 @@ def test_an_edit_is_seen_and_leaves_the_app_and_its_pickle(sim, monkeypatch, edi
 
 
 @pytest.mark.parametrize("table", TABLES, ids=lambda table: type(table).__name__)
-def test_an_edit_of_a_table_leaves_the_app(sim, table):
+def test_an_edit_of_a_table_is_seen_and_leaves_the_app_and_its_pickle(sim, table):
     table[0] = 5
     try:
-        assert sim.app("SHOP").fees() == 14
+        assert sim.app("SHOP").fees() == pickle.loads(pickle.dumps(sim)).app("SHOP").fees() == 14
+        with pytest.raises(InvalidInput):
+            sim.app("SHOP", Shop)
     finally:
         table[0] = 1
+    assert sim.app("SHOP", Shop).fees() == 14
+
+
+@pytest.mark.parametrize(
+    "table", [[1, 2], np.array([1, np.nan]), pd.Series([1, 2]), pd.DataFrame([[1, 2]])]
+)
+def test_an_edit_of_a_table_in_the_class_makes_its_app_old(table):
+    class Tiered(Shop):
+        tiers = table
+
+    app = grail.simulate().wallet("alice").deploy(Tiered)
+    assert "old" not in str(app)
+    table[0] = 5
+    assert "old" in str(app)
 
 
 def test_a_global_with_the_name_of_a_field_is_no_edit(sim, monkeypatch):

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
 from grail.client.app_reader import AppReader
+from grail.contract.plain.constants import content, is_data
 from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
@@ -52,8 +53,8 @@ def _attributes(app: type) -> dict[tuple[type, str], object]:
         for name, value in vars(base).items():
             if hasattr(value, "__code__"):
                 found[base, name] = value.__code__
-            elif isinstance(value, int | str) and not name.startswith("__"):
-                found[base, name] = value
+            elif not name.startswith("__") and (isinstance(value, int | str) or is_data(value)):
+                found[base, name] = content(value)
     return found
 
 

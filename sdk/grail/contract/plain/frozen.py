@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import copy
 import dis
-import numbers
 import sys
 import sysconfig
 from collections.abc import Mapping, Sequence
@@ -31,10 +30,8 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
 from grail.contract.held import Pooled
+from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
 from grail.contract.plain.numbers import Member
-
-_SCALARS = (bool, int, float, str, bytes, type(None))
-_COLLECTIONS = (list, tuple, set, frozenset)
 
 _LIBRARY = sysconfig.get_path("stdlib")
 
@@ -107,7 +104,7 @@ class Frozen:
             entries: dict[Any, Any] = self._keep(value, {})
             entries |= {self.of(key): self.of(each) for key, each in value.items()}
             return entries
-        if kind in _COLLECTIONS:
+        if kind in COLLECTIONS:
             return kind(map(self.of, value))
         return self._instance(value)
 
@@ -128,7 +125,7 @@ class Frozen:
         return new
 
     def _named(self, holder: str, name: str, value: object) -> Any:
-        if not _is_data(value):
+        if not is_data(value):
             return self.of(value)
         found = self.of(self._earlier.get((holder, name), value))
         self.constants[holder, name] = found
@@ -141,7 +138,7 @@ class Frozen:
         is_written = type(kind) is type and kind.__flags__ & _HEAP_TYPE
         is_own = kind is SimpleNamespace or (is_written and self._is_own(kind.__module__))
         if not is_own:
-            return self._keep(value, copy.copy(value)) if _is_table(value) else value
+            return self._keep(value, copy.copy(value)) if is_table(value) else value
         if isinstance(value, cached_property) or not (parts := _attributes(value)):
             return value
         made = self._keep(value, copy.copy(value))
@@ -176,7 +173,7 @@ class Frozen:
         outer, cells = old.__globals__, old.__closure__ or ()
         if id(outer) not in self._made:
             # A debugger can evaluate these. The other globals, such as frames, are not kept alive.
-            light = (*_SCALARS, FunctionType, ModuleType, type)
+            light = (*SCALARS, FunctionType, ModuleType, type)
             self._keep(
                 outer, {n: v for n, v in outer.items() if isinstance(v, light) or n[:2] == "__"}
             )
@@ -243,12 +240,6 @@ def _attributes(value: object) -> dict[str, object]:
     return {**getattr(value, "__dict__", {}), **{name: getattr(value, name) for name in slots}}
 
 
-def _is_table(value: object) -> bool:
-    """Whether a value is a container of `collections`, an array of NumPy, or a table of pandas."""
-    package = type(value).__module__.partition(".")[0]
-    return package in ("collections", "numpy", "pandas") and hasattr(value, "__setitem__")
-
-
 def _is_authors(module: str | None) -> bool:
     """Whether a module may belong to an app, and not to Python, to the SDK or to a library."""
     name = module or ""
@@ -258,13 +249,3 @@ def _is_authors(module: str | None) -> bool:
     if file is None:
         return name not in sys.builtin_module_names
     return not file.startswith(_LIBRARY) and "site-packages" not in file
-
-
-def _is_data(value: object, levels: int = 8) -> bool:
-    if isinstance(value, dict) and type(value) is dict:
-        value = [*value.items()]
-    is_record = isinstance(value, tuple) and hasattr(value, "_fields")
-    if isinstance(value, _COLLECTIONS) and (type(value) in _COLLECTIONS or is_record):
-        return levels > 0 and all(_is_data(each, levels - 1) for each in value)
-    is_numpys = isinstance(value, numbers.Number) and type(value).__module__ == "numpy"
-    return type(value) in _SCALARS or is_numpys
