@@ -15,7 +15,7 @@ language gets an action here, and a row in `EFFECTS`.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import grail
 from grail import I64, SATS, U64, Guarded, Hash, Map, Note, Owner, PooledApp, Set, Token, action
@@ -100,6 +100,11 @@ class Money(PooledApp):
         self.seen = tx.height
 
 
+class Cheque(NamedTuple):
+    to: Owner
+    sats: U64
+
+
 class Words(PooledApp):
     """Writes maps, emits events and returns values."""
 
@@ -124,6 +129,11 @@ class Words(PooledApp):
         tx.require(grail.hash(note, 1) not in self.spent, "spent already")
         self.spent.add(grail.hash(note, 1))
         tx.pay_out(SATS, 10_000)
+
+    @action
+    def cash(self, tx, key: grail.PublicKey, cheque: grail.Signed[Cheque]):
+        cheque.require_signed(key)
+        tx.pay_out(SATS, cheque.sats, to=cheque.to)
 
     @action
     def emit(self, tx, n: I64):
@@ -170,6 +180,13 @@ class NoteOf:
     """An argument: the caller's note with this number."""
 
     number: int
+
+
+@dataclass(frozen=True)
+class ByBob:
+    """An argument: bob's key; or with `sats`, a cheque for alice that he has signed."""
+
+    sats: int = 0
 
 
 @dataclass(frozen=True)
@@ -248,6 +265,7 @@ EFFECTS = [
         {"order": OrderOf("alice", listed=False)},
         {"USD": 1_000, "sats": 4_000},
     ),
+    Effect("signed message", "W", "cash", {"key": ByBob(), "cheque": ByBob(900)}, {"sats": 900}),
 ]
 
 TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O")
@@ -288,6 +306,8 @@ class Stage:
         def value(name, given):
             if isinstance(given, NoteOf):
                 return (wallet or self.alice).note(app, given.number)
+            if isinstance(given, ByBob):
+                return self.by_bob(given)
             if isinstance(given, OrderOf):
                 order = self.order(given, app)
                 return [order] if given.listed else order
@@ -296,6 +316,12 @@ class Stage:
             return self.net.wallet(given) if name == "to" else given
 
         return app.action(effect.action)(**{n: value(n, v) for n, v in effect.arguments.items()})
+
+    def by_bob(self, wanted):
+        """The text that a `ByBob` stands for."""
+        app = self.net.app("W")
+        cheque = Cheque(self.alice, wanted.sats)
+        return self.bob.sign(app, cheque) if wanted.sats else self.bob.public_key(app)
 
     def order(self, wanted, app=None):
         """The open order that an `OrderOf` stands for."""

@@ -16,7 +16,7 @@ from functools import partial
 from unittest import mock
 
 import shell
-from effects import APPS, EFFECTS, TOKENS, NoteOf, OrderOf, Stage
+from effects import APPS, EFFECTS, TOKENS, ByBob, NoteOf, OrderOf, Stage
 from mixed_coins import issue_many, put_in_one_coin
 from page_world import Served
 
@@ -100,6 +100,8 @@ def _typed(table, effect, note="alice:{}"):
     def text(value):
         if isinstance(value, NoteOf):
             return note.format(value.number)
+        if isinstance(value, ByBob):
+            return table.stage.by_bob(value)
         if isinstance(value, list):
             return ",".join(":".join(map(str, item)) for item in value)
         return str(table.stage.order(value).handle if isinstance(value, OrderOf) else value)
@@ -262,7 +264,8 @@ class Table:
     @staticmethod
     def refusal(effect, way, state):
         """The error that a cell may end in, and words that its message has; or None."""
-        if state == "exact sats" and ("together" in way or effect.name == "sats to=sender"):
+        pays_to_her = effect.name in ("sats to=sender", "signed message")
+        if state == "exact sats" and ("together" in way or pays_to_her):
             return InsufficientFunds, "sats"  # a second step costs more; `to=` cannot pay a fee
         if state == "full coin" and "together" in way and min(effect.gets.values(), default=0) < 0:
             return TooManyTokens, "other tokens"  # the second app is the 33rd

@@ -7,6 +7,7 @@ from inspect import Parameter, Signature
 
 from grail.contract.description import FailingPath, Method
 from grail.contract.language.list_parameters import described_list
+from grail.contract.signed.shape import described_message
 from grail.contract.traced.call import ANOTHER_WAY
 from grail.contract.values import Signed, loaded, text_of
 from grail.errors import escaped
@@ -18,6 +19,7 @@ _GIVEN = {
     "Token": "a token, or its name",
     "Owner": "a wallet, or an address",
     "OracleKey": "an oracle",
+    "PublicKey": "wallet.public_key(app)",
     "Seal": "a grail.Secret",
     "Note": "a note, such as wallet.note(app, 0)",
     "Hash": "the result of grail.hash(..)",
@@ -50,6 +52,8 @@ def _parameters(method: Method) -> list[Parameter]:
     listed = []
     for name, described in method.parameters.items():
         type_ = str(described_list(described) or _WRITTEN.get(described, described))
+        if shape := described_message(described):
+            type_ = f"Signed[{shape}]"
         default = method.defaults.get(name)
         shown: object = Parameter.empty if default is None else default
         if default is not None and type_ == "I64":

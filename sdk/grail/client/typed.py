@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from grail.contract import guarded, held, price, values
     from grail.contract.call import Call
     from grail.contract.maps import hashes
+    from grail.contract.signed import keys, parameter
     from grail.protocol.charms.app import App, Contract
 
     P = ParamSpec("P")
@@ -54,6 +55,8 @@ if TYPE_CHECKING:
     Price: TypeAlias = price.Price | Any
     AgreedPrice: TypeAlias = price.AgreedPrice | Any
     MedianPrice: TypeAlias = price.MedianPrice | Any
+    PublicKey: TypeAlias = keys.PublicKey | Any
+    Signed: TypeAlias = parameter.Signed[R] | Any
 
     class Action(Generic[P, R_co]):
         """A method under `@action`. A wallet calls it without `tx`, another action with `tx`."""

@@ -46,7 +46,8 @@ Given = Annotated[
     typer.Argument(
         metavar="[VALUE|NAME=VALUE]...",
         help="The app's arguments: numbers, texts, yes or no, names of tokens and wallets, serial "
-        "numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes of wallets (alice:0), or "
+        "numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes of wallets (alice:0), "
+        "signed messages, or "
         "@FILE: JSON such as a signed price, and JSON or CSV for a map. Give a negative number, "
         "and a text with an equals sign, by name: tick=-60.",
     ),
@@ -315,6 +316,46 @@ def take_back(
                 f"{app.name} has no open order {at}", hint=f"list them: grail app show {which}"
             )
     show(receipt, as_json=as_json)
+
+
+@verbs.command(epilog=example("app public-key CHANNELS --wallet alice"))
+def public_key(
+    which: Annotated[
+        str, typer.Argument(metavar="APP", help="The app; before it is deployed, FILE:CLASS.")
+    ],
+    *,
+    wallet: WalletName,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """The key with which a wallet signs messages for an app."""
+    with opened(network) as net:
+        key = net.existing(wallet).public_key(loaded(which) if ":" in which else net.app(which))
+    emit({"key": key}, as_json=as_json, text=key)
+
+
+@verbs.command(epilog=example("app sign CHANNELS Voucher channel=1 total=900 -w alice", READING))
+def sign(
+    which: AppName,
+    message: Annotated[str, typer.Argument(metavar="MESSAGE", help="The name of its type.")],
+    given: Annotated[list[str], typer.Argument(metavar="NAME=VALUE...", help="Its fields.")],
+    *,
+    wallet: WalletName,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Sign a message for an app, and print it as text. Nothing is sent."""
+    from grail.client.apps.messages import shape_of
+    from grail.contract.description import Method
+
+    with opened(network) as net:
+        app, names = net.app(which), dict.fromkeys(word.partition("=")[0] for word in given)
+        shape = shape_of(app.inner.description, message, names)
+        values, fields = read(Method(message, False, "", dict(shape.fields), {}, ()), given)
+        if values:
+            raise InvalidInput(f"got {values[0]!r:.60}, expected NAME=VALUE for each field")
+        text = str(net.existing(wallet).sign(app, message, **fields))
+    emit({"message": text}, as_json=as_json, text=text)
 
 
 @verbs.command("show", epilog=example("app show JAR", READING))

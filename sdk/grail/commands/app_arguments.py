@@ -20,7 +20,7 @@ MAX_FILE = 1_000_000
 MAX_DIGITS = 100
 """Maximum number of characters of a number. The largest, a key or a seal, has 77 digits."""
 
-TEXTS = {"str", "Text", "Token", "Owner", "Hash", "Map", "Set"}
+TEXTS = {"str", "Text", "Token", "Owner", "Hash", "PublicKey", "Map", "Set"}
 """The types whose values are taken as typed, such as texts and the names of tokens and wallets."""
 
 ANSWERS = {"true": True, "yes": True, "false": False, "no": False}
@@ -53,11 +53,14 @@ def read(method: Method, words: Sequence[str]) -> tuple[list[object], dict[str, 
 def value(type_: str, text: str) -> object:
     """Convert a word to a value of this type. Raises `InvalidInput`."""
     from grail.contract.language.list_parameters import described_list  # loads the compiler
+    from grail.contract.signed.shape import described_message
 
     if type_ in TEXTS:
         return text
     if listed := described_list(type_):
         return file_of(text) if is_file(text) else listed.split(text)
+    if described_message(type_):
+        return _text(file_of(text)) if text.startswith("@") else text
     if type_ in {"bool", "Condition"}:
         if text.lower() not in ANSWERS:
             raise InvalidInput(f"got {text[:60]!r}, expected yes or no")
@@ -96,6 +99,12 @@ def _number(text: str) -> int:
             f"got {text!r}, expected a whole number, digits only", hint=advice(text, "units")
         )
     return int(text)
+
+
+def _text(path: Path) -> str:
+    raw = read_file(path, MAX_FILE, "give the path of a file with a signed message after the @")
+    is_wide = raw.startswith((b"\xff\xfe", b"\xfe\xff"))  # as PowerShell's `>` writes
+    return raw.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
 
 
 def _object(path: Path) -> object:

@@ -63,6 +63,14 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         """This wallet's secret note number 0, 1, .. in an app. See `AsyncWallet.note`."""
         return self.inner.note(app, number)
 
+    def public_key(self, app: DeployedApp | typed.Deployed | type) -> str:
+        """The key with which this wallet signs for an app. See `AsyncWallet.public_key`."""
+        return self.inner.public_key(app)
+
+    def sign(self, app: DeployedApp | typed.Deployed, message: object, /, **fields: object) -> str:
+        """Sign a message for an app, off the chain. See `AsyncWallet.sign`."""
+        return self.inner.sign(app, message, **fields)
+
     def keep_key(self) -> None:
         """Write the wallet's key file if that file is missing. See `AsyncWallet.keep_key`."""
         self.inner.keep_key()

@@ -5,11 +5,11 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from hashlib import sha256
 from typing import ClassVar, Protocol, Self, cast
 
 from grail.contract.language.edition import Correction
 from grail.contract.maps.hashes import Hash
+from grail.contract.signed.keys import key_number, state_signed, storable_key
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import U64, Number, OracleKey, Seal, Token, mul_div, state_that
 from grail.crypto import babyjub
@@ -19,10 +19,8 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.fact_list import Name
 from grail.zk import location
-from grail.zk.circuit import Field, existing_circuit
-from grail.zk.gadgets.babyjub import Point
+from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import Bool, select
-from grail.zk.gadgets.eddsa import assert_signed
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.poseidon import poseidon
 
@@ -118,7 +116,7 @@ class Price:
     def _verify(self, key: OracleKey, *messages: Field) -> None:
         [message], (x, y, rx, ry, s) = messages, self._signed
         poseidon([x, y]).assert_equal(key.field, ANOTHER)
-        _state_signed((message, (x, y, rx, ry, s)))
+        state_signed(ELSEWHERE, (message, (x, y, rx, ry, s)))
 
 
 class AgreedPrice(Price):
@@ -137,7 +135,8 @@ class AgreedPrice(Price):
         (is_first | is_last).assert_true("one oracle signed twice")
         one = select(is_first, x1, x2), select(is_first, y1, y2)
         other = select(is_last, x3, x2), select(is_last, y3, y2)
-        _state_signed(
+        state_signed(
+            ELSEWHERE,
             (messages[0], (*one, rx, ry, s)),
             (messages[-1], (*other, rx2, ry2, s2)),
         )
@@ -175,16 +174,6 @@ class MedianPrice(AgreedPrice):
         state_that(one * 100 <= other * (100 + APART), DIFFER)
         state_that(other * 100 <= one * (100 + APART), DIFFER)
         super().require_signed(key, within, of)
-
-
-def _state_signed(*signed: tuple[Field, tuple[Field, Field, Field, Field, Field]]) -> None:
-    """Constrain each message to be signed by its key.
-
-    The error names the likely cause of a wrong signature: the price is for another app or token.
-    """
-    with existing_circuit(signed[0][0], *signed[0][1]).statement(ELSEWHERE):
-        for message, (x, y, rx, ry, s) in signed:
-            assert_signed(Point.checked(x, y), message, Point.checked(rx, ry), s)
 
 
 @dataclass(frozen=True)
@@ -259,15 +248,13 @@ class Oracle(Signer):
     def __init__(self, secret: bytes | None = None) -> None:
         """`secret` has 32 bytes. Without it, the oracle creates a new key."""
         drawn = secrets.token_bytes(32) if secret is None else secret
-        self._in_group = self._alone = babyjub.SigningKey(drawn)
+        self._in_group = babyjub.SigningKey(drawn)
         self.public = self._in_group.public
         # Apps store the key's hash in 253 bits, and a third of all hashes are longer. Then the
         # oracle derives another key (`_alone`) whose hash fits, for apps with one oracle. In an
         # `OracleGroup` it still signs with the first key, since apps store only the group's hash.
-        while (key := hashed([self._alone.public.x, self._alone.public.y])) >> 253:
-            drawn = sha256(drawn).digest()
-            self._alone = babyjub.SigningKey(drawn)
-        self.key = key
+        self._alone = storable_key(drawn) if key_number(self.public) >> 253 else self._in_group
+        self.key = key_number(self._alone.public)
 
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
         """Do the same as `Signer.signed()`.

@@ -126,6 +126,8 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
         return payee_field(name, label)
     if kind == "token":
         return choice(name, label, ((each, each) for each in tokens))
+    if parameter.type.startswith("Signed["):
+        return labelled(label, tag("input", name=name, required=""), "paste the signed message")
     if kind == "text":
         return labelled(label, tag("input", name=name, **default), "text")
     note = PASTED.get(parameter.type, "paste dict(oracle.sign(..))")
@@ -137,5 +139,6 @@ PASTED = {
     "Seal": "paste secret.seal",
     "Secret": "paste dict(secret)",
     "OracleKey": "paste oracle.key",
+    "PublicKey": "paste wallet.public_key(app)",
 }
 """What to enter for a parameter whose value only Python can make."""

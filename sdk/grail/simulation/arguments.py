@@ -12,6 +12,7 @@ from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, coins_of
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import NOTE_PART, Note
+from grail.contract.signed.parameter import MessageType
 from grail.display.user_input import whole
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
@@ -108,6 +109,8 @@ class Parameters:
         for name, hint in self._types.items():
             if isinstance(hint, ListType):
                 found.append(hint.items(name, read.private))
+            elif isinstance(hint, MessageType):
+                found.append({part: read.private[f"{name}.{part}"] for part in hint.shape.inputs})
             elif left := escrows_of(hint):
                 found.append(Coins(read.escrows, are_escrows=True, is_one=hint is left[0]))
             elif several := coins_of(hint):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from typing import TypeVar
 
+from grail.contract.signed.shape import SIGNATURE
 from grail.errors import InvalidInput
 from grail.payments.operation import intent_of
 from grail.simulation.arguments import Owned
@@ -16,7 +17,8 @@ T = TypeVar("T")
 
 def call_identity(app: Deployed, action: str, arguments: Sequence[object]) -> object:
     """Return the identity of an app's call. Prices, notes and secrets are no part of it."""
-    return app.key, action, [each for each in arguments if not isinstance(each, Mapping)]
+    kept = [each for each in arguments if not isinstance(each, Mapping) or SIGNATURE[-1] in each]
+    return app.key, action, kept
 
 
 def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:

@@ -12,6 +12,7 @@ from grail.contract.held import CARRIER
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.maps import writes_of
+from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
 from grail.draft.app_call import only_carrier
 from grail.draft.escrow import SERVICE_MARGIN
@@ -205,6 +206,8 @@ class Plan:
         if isinstance(given, Coins):
             found = [*self.orders] if given.are_escrows else [each.serial for each in given.handles]
             return found[0] if given.is_one else found
+        if isinstance(seen, PlainSigned):
+            return tuple(given.values())
         if isinstance(seen, PlainPrice):
             return seen.values_signed, int(seen.at), seen.signed_for
         if isinstance(given, Mapping):

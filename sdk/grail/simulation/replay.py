@@ -10,6 +10,7 @@ import re
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice
 from typing import Any
 
@@ -23,7 +24,9 @@ from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import Digest, Note
 from grail.contract.price import AgreedPrice, Oracle, OracleGroup, Price, SignedPrice
 from grail.contract.secret import Secret
+from grail.contract.signed.parameter import MessageType
 from grail.contract.values import NOBODY
+from grail.crypto.poseidon import poseidon
 from grail.display import Cell, Renderable, amount, notebook
 from grail.display.progress import showing
 from grail.errors import (
@@ -39,6 +42,7 @@ from grail.protocol.charms.app import fe
 from grail.simulation.compiling import is_edited
 from grail.simulation.history import Logged, logged
 from grail.simulation.log import Row
+from grail.simulation.signers import signers
 from grail.simulation.views import Views
 from grail.simulation.world import SATS_NUMBER, AppState, World
 from grail.wallet.named_values import OwnerName, TokenName
@@ -202,6 +206,18 @@ class _Sender:
             self._oracles[key] = OracleGroup() if is_group else Oracle()
         return self._oracles[key]
 
+    @cached_property
+    def _signers(self) -> Mapping[int, tuple[str, type]]:
+        return signers(self._world)
+
+    def _message(self, state: AppState, of: MessageType, inputs: Sequence[int]) -> str:
+        """Let the signer's wallet on the network sign the same message."""
+        *numbers, x, y, _, _, _ = inputs
+        fields = zip(of.shape.fields, numbers, strict=True)
+        values = {name: self._value(state, type_, n) for (name, type_), n in fields}
+        signer = self._net.wallet(self._signers[poseidon([x, y])][0])
+        return signer.sign(self._apps[state.app.key], of.shape.name, **values)
+
     def _order(self, app: bytes, at: object) -> Any:
         positions = self._apps[app].positions
         return next(c for c in positions if getattr(c.handle, "txid", None) == self._orders[at])
@@ -209,6 +225,9 @@ class _Sender:
     def _value(self, state: AppState, type_: str, number: int) -> Any:
         if type_ == "Owner":
             return self._owner(number)
+        if type_ == "PublicKey":
+            wallet, app = self._signers.get(number, ("", None))
+            return self._net.wallet(wallet).public_key(app) if app else number
         if type_ == "OracleKey":
             return self._oracle(state, number)
         if type_ in ("Hash", "Seal"):
@@ -227,6 +246,8 @@ class _Sender:
                 found[name] = self._value(state, FIELD_CLASSES[hint].__name__, given)
             elif isinstance(hint, ListType):
                 found[name] = hint.made(given.rows, lambda t, n: self._value(state, t.__name__, n))
+            elif isinstance(hint, MessageType):
+                found[name] = self._message(state, hint, given)
             elif escrows_of(hint):
                 orders = (
                     [self._order(state.app.key, at) for at in given]

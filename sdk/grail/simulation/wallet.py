@@ -11,6 +11,7 @@ from typing import Any
 from grail.bitcoin.script import dust_limit
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
+from grail.client.apps import messages
 from grail.client.holdings import Holdings
 from grail.client.maps.first_entries import read_lists, read_maps, report
 from grail.client.name_clashes import warn_of_hidden_names
@@ -51,6 +52,7 @@ from grail.simulation.receipts import (
     SimulatedReceipt,
     quoted,
 )
+from grail.simulation.signers import secret_of
 from grail.simulation.together import SimulatedTogether
 from grail.simulation.world import (
     ADDRESS,
@@ -132,6 +134,17 @@ class SimulatedWallet(Renderable, Owned):
         contract = bytes(deployed_of(self, app).contract)
         secret = sha256(f"{self.address} {whole(number, '')} ".encode() + contract).digest()
         return ToyNote(int.from_bytes(secret) % (1 << ID_BITS))
+
+    def public_key(self, app: SimulatedApp | type) -> str:
+        """The key with which this wallet signs for an app, or for the apps of a class."""
+        name = messages.class_name(app) or deployed_of(self, app).outline.name
+        return messages.public_key(secret_of(self._world, self.name, name))
+
+    def sign(self, app: SimulatedApp, message: object, /, **fields: object) -> str:
+        """Sign a message for an app of this simulation."""
+        world, deployed = self._world, deployed_of(self, app)
+        about = deployed.outline, SimulatedReader(world, deployed), deployed.scope
+        return messages.sign(lambda name: secret_of(world, self.name, name), about, message, fields)
 
     # ---- tokens and sats
 

@@ -15,7 +15,9 @@ from random import Random
 from typing import Any, cast
 
 from grail.contract import source
+from grail.contract.audit.messages import Message
 from grail.contract.audit.simulation import (
+    KEYS,
     OWNERS,
     STRANGER,
     Chain,
@@ -50,6 +52,8 @@ from grail.contract.maps.hashes import Hash, Note
 from grail.contract.maps.journal import Numbers
 from grail.contract.price import Price
 from grail.contract.secret import Secret
+from grail.contract.signed.keys import PublicKey
+from grail.contract.signed.parameter import MessageType
 from grail.contract.values import (
     MAX_AMOUNT,
     MAX_TEXT,
@@ -289,6 +293,11 @@ class Players:
             length = self.random.choice(self.random.choice((type_.lengths[:3], type_.lengths)))
             rows = [type_.parts] * length
             return type_.made(rows, lambda part, _: self._value(part, by, state, taken))
+        if isinstance(type_, MessageType):
+            return self._message(type_, by, state, taken)
+        if type_ is PublicKey:  # usually the sender's own
+            is_own = by in OWNERS and self.random.random() < 0.8
+            return KEYS[OWNERS.index(by)] if is_own else self.random.choice(KEYS)
         if left := escrows_of(type_):
             numbers = len(fields_of(left[0])) - 1
             if type_ is left[0]:
@@ -309,6 +318,28 @@ class Players:
         if type_ is Wide or type_ is Signed:
             return self._wide(type_, by, state, taken)
         raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
+
+    def _message(
+        self, of: MessageType, by: Named, state: State | None, taken: Sequence[Coin]
+    ) -> Message:
+        """Return a message that was used before, or a new one, which a stranger may have signed."""
+        random, in_maps = self.random, self._in_maps(state)
+        earlier = [each for each in state.messages if each.shape == of.shape] if state else []
+        if earlier and random.random() < 0.3:
+            return random.choice(earlier)
+        # A serial number or a nonce must be exact, so numbers are often those that the app stores.
+        stored = [n for coin in (*taken, *([state.pool] if state else ())) for n in coin.fields]
+        serials = [*map(self.chain.serial, taken)]
+        exact = [0, *serials * 4, *(n for n in (*stored, *in_maps.get(Number, ())) if n < 100)]
+        values = tuple(
+            random.choice(exact)
+            if part is Number and random.random() < 0.5
+            else self._value(part, by, state, taken)
+            for part in of.parts
+        )
+        known = [key for key in KEYS if key in (*stored, *in_maps.get(PublicKey, ()))]
+        keys = random.choices((known or KEYS, KEYS, (STRANGER,)), (8, 1, 1))[0]
+        return Message(of.shape, values, random.choice(keys))
 
     def _wide(
         self, type_: type[Number], by: Named, state: State | None, taken: Sequence[Coin]

@@ -15,6 +15,7 @@ from operator import add
 from typing import Any, Self
 
 from grail.contract import source
+from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
 from grail.contract.held import SATS, FieldClass, Pooled, coins_of, fields_of
@@ -28,8 +29,11 @@ from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import ESCROW, Places
 from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports it
 from grail.contract.plain.maps import Content, reads_of, writes_of
+from grail.contract.plain.messages import was_used
 from grail.contract.price import ANOTHER, UNIT, Price
 from grail.contract.secret import Secret
+from grail.contract.signed.keys import PublicKey
+from grail.contract.signed.parameter import MessageType
 from grail.contract.values import (
     BIAS,
     MAX_AMOUNT,
@@ -52,7 +56,7 @@ PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""
 
 STRANGER = 99
-"""The key of an oracle that the simulated app does not trust."""
+"""The key of an oracle or a signer that the simulated app does not trust."""
 
 OVERFLOW = re.compile(r"the (number|result) does not fit")
 """Matches the messages of the compiler's range checks."""
@@ -97,6 +101,9 @@ class PlainText(Named):
 
 
 OWNERS = tuple(Named(101 + i, name) for i, name in enumerate(PEOPLE))
+
+KEYS = tuple(Named(401 + i, f"{name}'s key") for i, name in enumerate(PEOPLE))
+"""The key with which each of `OWNERS` signs messages."""
 
 
 def person(number: int) -> str:
@@ -152,7 +159,18 @@ class Left:
     numbers: tuple[int, ...]
 
 
-Value = int | Quote | Secret | Note | FirstEntries | CoinRef | Left | tuple[Any, ...] | list[Any]
+Value = (
+    int
+    | Quote
+    | Message
+    | Secret
+    | Note
+    | FirstEntries
+    | CoinRef
+    | Left
+    | tuple[Any, ...]
+    | list[Any]
+)
 """An argument. A list parameter has a list; several coins or escrows are a tuple."""
 
 
@@ -180,7 +198,8 @@ class State:
 
     `got` has what each person has got from the app so far, minus what that person has paid. The
     numbers are in the order of `Coin.holds`. If the pool has owners, `traded` has the part of `got`
-    from trades, which are calls whose sender both pays and gets.
+    from trades, which are calls whose sender both pays and gets. `messages` has the signed messages
+    that have had an effect, once for each time.
     """
 
     height: int
@@ -190,6 +209,7 @@ class State:
     prices: Mapping[str, int] = field(default_factory=dict)
     maps: Sequence[Content] = ()
     traded: Mapping[int, Numbers] = field(default_factory=dict)
+    messages: tuple[Message, ...] = ()
     seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
     """The last result of `Chain.now`."""
     view: Any = field(default=None, init=False, repr=False)
@@ -198,7 +218,8 @@ class State:
     def at(self, height: int, prices: Mapping[str, int] | None = None) -> State:
         """Return the same state at another height, and perhaps with other prices."""
         prices = self.prices if prices is None else prices
-        return State(height, self.pool, self.coins, self.got, prices, self.maps, self.traded)
+        rest = self.maps, self.traded, self.messages
+        return State(height, self.pool, self.coins, self.got, prices, *rest)
 
 
 @dataclass(slots=True)
@@ -272,7 +293,8 @@ class Done:
 
     `paid` has the payment to the owner of each escrow, in the order of the escrows. All amounts are
     in the order of `Coin.holds`. `has_found` says whether the call found a key in a map. `taken`
-    and `left` are the guarded coins that the call took, and those that it left.
+    and `left` are the guarded coins that the call took, and those that it left. `messages` are the
+    signed messages that it read.
     """
 
     state: State
@@ -282,6 +304,7 @@ class Done:
     has_found: bool = False
     taken: Sequence[Coin] = ()
     left: Sequence[Coin] = ()
+    messages: Sequence[Message] = ()
 
 
 class _Quoted(PlainPrice):
@@ -303,7 +326,7 @@ class Chain:
 
     def __init__(self, app: type[Pooled], whole: Chain | None = None) -> None:
         """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
-        self.app, self.plain = app, PlainApp(app, prices=_Quoted)
+        self.app, self.plain = app, PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
         if whole is not None:  # it would be slow to trace each copy
             self.plain.divisions = whole.plain.divisions
         self.layout = self.plain.layout
@@ -315,11 +338,8 @@ class Chain:
         """What each number of `Coin.holds` counts."""
         keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
         self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
-        self.id_types: Mapping[int, type] = {
-            each: type_
-            for type_, ids in ((Owner, OWNERS), (Token, self.tokens), (OracleKey, self.keys))
-            for each in ids
-        }
+        ids = {Owner: OWNERS, Token: self.tokens, OracleKey: self.keys, PublicKey: KEYS}
+        self.id_types: Mapping[int, type] = {each: type_ for type_ in ids for each in ids[type_]}
         self.places = Places([*map(self.plain.types[Token].read, map(int, self.tokens))])
         self.nothing = (0,) * len(self.units)
         self.asked = 0
@@ -465,7 +485,20 @@ class Chain:
 
         return read
 
+    def _message(self, of: MessageType) -> Reader:
+        parts = [self._reader(bool if each is Condition else each) for each in of.parts]
+
+        def read(message: Message, state: State, height: int) -> dict[str, int]:
+            fields = zip(of.shape.names, parts, message.values, strict=True)
+            return {name: part(n, state, height) for name, part, n in fields} | {
+                SIGNER: message.key
+            }
+
+        return read
+
     def _reader(self, hint: Any) -> Reader:
+        if isinstance(hint, MessageType):
+            return self._message(hint)
         if isinstance(hint, ListType):
             return self._items(hint)
         if left := escrows_of(hint):
@@ -519,8 +552,17 @@ class Chain:
         if maps:
             maps = _written(maps, tx)
             has_found = any(any(reads_of(each).values()) for each in tx.maps)
-        after = State(state.height, pool, coins, got, state.prices, maps, traded)
-        return Done(after, gets, paid, tx.events, has_found, taken, made)
+        used: Any = [deed.given[name] for name, each in tx.arguments.items() if was_used(each)]
+        after = State(state.height, pool, coins, got, state.prices, maps, traded, state.messages)
+        if used and (any(map(any, gets.values())) or self._stored(state) != self._stored(after)):
+            after.messages, after.seen = (*state.messages, *used), None
+        return Done(after, gets, paid, tx.events, has_found, taken, made, used)
+
+    def _stored(self, state: State) -> object:
+        """Return what the app stores, without what each call changes."""
+        now = self.now(state)
+        fields = zip(self.names[0], now.pool.fields, strict=True)
+        return [n for name, n in fields if name != "last_block"], sorted(now.coins), [*now.maps]
 
     def _add(self, sums: dict[int, Numbers], who: int, more: Sequence[int]) -> None:
         sums[who] = tuple(map(add, sums.get(who, self.nothing), more))

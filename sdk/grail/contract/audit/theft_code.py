@@ -6,9 +6,20 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
+from typing import cast
 
+from grail.contract.audit.messages import Message
 from grail.contract.audit.random_steps import TEXTS, Players
-from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, FirstEntries, Named, Quote, Value
+from grail.contract.audit.simulation import (
+    KEYS,
+    OWNERS,
+    CoinRef,
+    Deed,
+    FirstEntries,
+    Named,
+    Quote,
+    Value,
+)
 from grail.contract.audit.thief import FLAGS, ZOE, Move, Theft
 from grail.contract.held import several_of
 from grail.contract.price import Price
@@ -90,7 +101,10 @@ class Program:
         given = [move.deed.by for move in plan.theft.story]
         given += [v for m in plan.theft.story for v in m.deed.given.values() if type(v) is Named]
         has_map = any(isinstance(v, FirstEntries) for v in plan.theft.story[0].deed.given.values())
-        has_list = any(type(v) is list for m in plan.theft.story for v in m.deed.given.values())
+        values = [v for m in (*plan.theft.story, *plan.theft.moves) for v in m.deed.given.values()]
+        has_list = any(
+            type(v) in (list, Message) or (type(v) is Named and v in KEYS) for v in values
+        )
         people = [*(each for each in OWNERS if has_map or has_list or each in given), ZOE]
         yield "net = grail.local(proofs=False)"
         yield f"{', '.join(map(str, people))} = map(net.wallet, {[each.name for each in people]})"
@@ -162,6 +176,15 @@ class Program:
         match value:
             case Named() if value in chain.tokens:
                 return repr(self.names[chain.place(value)])
+            case Named() if value in KEYS:
+                return f"{OWNERS[KEYS.index(value)]}.public_key({chain.app.__name__})"
+            case Message(shape=shape, values=values, key=key):
+                fields = ", ".join(
+                    f"{name}={bool(n) if type_ == 'Condition' else self._code(n)}"
+                    for (name, type_), n in zip(shape.fields, values, strict=True)
+                )
+                signer = dict(zip(KEYS, OWNERS, strict=True)).get(cast(Named, key), ZOE)
+                return f"{signer}.sign(app, {shape.name!r}, {fields})"
             case Named() if value in chain.keys:
                 return f"{value}_signer"
             case Named() if value in (*OWNERS, ZOE, *TEXTS):

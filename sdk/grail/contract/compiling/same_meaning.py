@@ -133,6 +133,8 @@ def _by_circuit(
             private |= hint.inputs(name, given)
         elif isinstance(given, int):
             private[name] = given
+        elif isinstance(given, dict):
+            private |= {f"{name}.{part}": number for part, number in given.items()}
         else:
             coins += [given] if isinstance(given, Coin) else given
     facts: dict[FactKey, int] = {Fact(Name.SELF, ()): 0, Fact(Name.NET, ()): 0}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from random import Random
 from typing import Any, NamedTuple
 
@@ -16,6 +17,10 @@ from grail.contract.maps.hashes import Hash
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import Coin, Kind
+from grail.contract.signed.keys import PublicKey, key_number, storable_key
+from grail.contract.signed.parameter import MessageType
+from grail.crypto.babyjub import SigningKey
+from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 
 _NUMBERS = (0, 0, 1, 1, 2, 3, 7, 100, 1_000, 12_345, 10**6, 10**9)
@@ -23,8 +28,13 @@ _IDS = (values.Owner, values.OracleKey, values.Seal, Hash)
 _FIRST_ID, _FIRST_TOKEN = 1 << 220, 1 << 230
 
 
+@cache
+def _key(number: int) -> SigningKey:
+    return storable_key(number.to_bytes(32))
+
+
 class NoSample(Exception):
-    """A method takes something that cannot be made up, such as a signature."""
+    """A method takes something that cannot be made up, such as a price."""
 
 
 class Sample(NamedTuple):
@@ -75,6 +85,11 @@ class Samples:
         if isinstance(hint, ListType):
             length = self._random.choice(hint.lengths)
             return Items(tuple(self._row(hint.parts) for _ in range(length)))
+        if isinstance(hint, MessageType):  # signed for the app 0 on the network 0
+            key, fields = _key(0), self._row(hint.parts)
+            made = key.sign(poseidon(hint.shape.hashed((0, 0), fields)))
+            numbers = *fields, key.public.x, key.public.y, made.r8.x, made.r8.y, made.s
+            return dict(zip(hint.shape.inputs, numbers, strict=True))
         if several := coins_of(hint):
             kinds = [self._app.kinds[self._app.layout.number(each)] for each in several]
             coins = [self._coin(kind, 0) for kind in kinds]
@@ -107,6 +122,8 @@ class Samples:
             return choice(self._texts)
         if class_ is values.Token:
             return choice(self._tokens or [_FIRST_TOKEN])
+        if class_ is PublicKey:
+            return key_number(_key(choice((0, 0, 0, 1))).public)
         if class_ in _IDS:
             return _FIRST_ID + choice((0, 0, 1))
         if class_ is Root or class_ is Size:

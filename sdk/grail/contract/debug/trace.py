@@ -16,6 +16,7 @@ from grail.contract.language.list_parameters import Items, described_list
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.plain.numbers import RoundedUp
+from grail.contract.signed.shape import described_message
 from grail.contract.values import BIAS, text_of
 from grail.display import LINE, Cell, Html, Renderable, amount, html_table, tag, text_table
 from grail.display import text_of as cell_text
@@ -270,6 +271,9 @@ class Tracer:
             rows = (map(self._value, listed.names, row) for row in given.rows)
             items = [", ".join(map(cell_text, map(_cell, row))) for row in rows]
             return f"[{', '.join(f'({i})' if len(listed.parts) > 1 else i for i in items)}]"
+        if isinstance(given, Mapping) and given and (shape := described_message(type_)):
+            fields = (f"{n}={cell_text(_cell(self._value(t, given[n])))}" for n, t in shape.fields)
+            return f"signed {shape.name}({', '.join(fields)})"
         if is_secret(given):
             return "a note" if NOTE_PART in given else "a sealed number"
         if isinstance(given, Mapping):

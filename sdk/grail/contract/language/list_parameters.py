@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from grail.contract.maps.hashes import Hash
+from grail.contract.signed.keys import PublicKey
 from grail.contract.values import Condition, Id, Number, Owner, Signed, Text, Token, Wide
 from grail.errors import InvalidInput
 
@@ -28,7 +29,8 @@ MAX_PARTS = 8
 ItemClass = type[Number] | type[Condition] | type[Id]
 
 _CLASSES: Mapping[str, ItemClass] = {
-    each.__name__: each for each in (Number, Wide, Signed, Condition, Text, Owner, Token, Hash)
+    each.__name__: each
+    for each in (Number, Wide, Signed, Condition, Text, Owner, Token, Hash, PublicKey)
 }
 _WRITTEN = {"Number": "U64", "Condition": "bool", "Text": "str"}
 _DESCRIBED = re.compile(r"list\[([\w,]+)\]\[([0-9]{1,2})\.\.([0-9]{1,2})\]")

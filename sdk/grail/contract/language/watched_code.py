@@ -22,7 +22,17 @@ from types import CodeType, FrameType, FunctionType, MappingProxyType, MethodTyp
 from typing import Any, NamedTuple
 
 from grail.contract import source, syntax
-from grail.contract.held import Held, Layout, attributes_of, is_invariant, maps_of
+from grail.contract.held import (
+    Held,
+    Layout,
+    actions_of,
+    attributes_of,
+    is_invariant,
+    maps_of,
+    parameters,
+    questions_of,
+)
+from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Id, Number, Text
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
@@ -121,6 +131,9 @@ def _is_all_read(layout: Layout) -> bool:
             return False
         waiting += [*source.used_by(function), function.__defaults__, function.__kwdefaults__]
     waiting += [*layout.classes, *(each.record for each in maps_of(layout.app).values())]
+    for method in (actions_of(layout.app) | questions_of(layout.app)).values():
+        hints = dict(parameters(method, layout.app)).values()
+        waiting += [hint.record for hint in hints if isinstance(hint, MessageType)]
     seen: dict[int, object] = {}
     while waiting:
         each = waiting.pop()

@@ -44,8 +44,10 @@ from grail.contract.plain.field_types import class_of, field_types
 from grail.contract.plain.frozen import Constants, Frozen
 from grail.contract.plain.ids import NameOf, PlainId, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
+from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.numbers import Truth
 from grail.contract.plain.refusal import TOO_MUCH, Refusal
+from grail.contract.signed.parameter import MessageType
 from grail.contract.values import MAX_AMOUNT, in_python
 from grail.protocol.charms.app import script_fe
 
@@ -80,7 +82,7 @@ class PlainApp:
 
     It has no state. `run` takes the app's coins and maps as numbers, and says what they become. An
     argument is its stored number; or `Items`; or a `Coin`, or a sequence of them; or, for a price,
-    a secret and a note, its numbers by name.
+    a message, a secret and a note, its numbers by name.
     """
 
     def __init__(
@@ -88,8 +90,9 @@ class PlainApp:
         app: type[Pooled] | Rules,
         name_of: NameOf = unnamed,
         prices: type[brought.PlainPrice] = brought.PlainPrice,
+        messages: type[PlainSigned] = PlainSigned,
     ) -> None:
-        """Owners and tokens print as `name_of` says. The class `prices` checks their signatures.
+        """Owners and tokens print as `name_of` says. `prices` and `messages` check signatures.
 
         Raises `InvalidInput` for a field or a parameter that no app can have.
         """
@@ -98,7 +101,7 @@ class PlainApp:
         own = (each for each in app.__mro__ if each.__module__.startswith("grail.contract."))
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
         frozen, self._prices = Frozen({**_BASES, **pools}, constants), prices
-        self.layout, self.types = Layout(app), field_types(name_of)
+        self.layout, self.types, self._messages = Layout(app), field_types(name_of), messages
         self.kinds = [
             Kind(number, each, frozen.of(each), self.types)
             for number, each in enumerate(self.layout.classes)
@@ -132,6 +135,8 @@ class PlainApp:
     def _reader(self, hint: Any) -> Callable[[Any], Any]:
         if isinstance(hint, ListType):
             return lambda items: hint.made(items.rows, lambda type_, n: self.types[type_].read(n))
+        if isinstance(hint, MessageType):
+            return partial(self._messages, hint, self.types)
         if left := escrows_of(hint):
             return self._take_escrow if hint is left[0] else partial(_each, list, self._take_escrow)
         if several := coins_of(hint):

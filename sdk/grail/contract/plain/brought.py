@@ -12,10 +12,10 @@ from grail.contract.plain.numbers import NO, YES, Truth, Unsigned, u64, used
 from grail.contract.plain.refusal import Refusal
 from grail.contract.price import ANOTHER, ELSEWHERE, AgreedPrice, Price
 from grail.contract.secret import SEALED, Secret
+from grail.contract.signed.keys import satisfies
 from grail.contract.values import BIAS, NOBODY, in_python, misused
-from grail.crypto import babyjub
 from grail.crypto.poseidon import poseidon
-from grail.errors import GrailError, InvalidInput
+from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 
 
@@ -62,12 +62,8 @@ class PlainPrice(Price):
         if len(signed) > 1 and not (parts["first"] or parts["last"]):
             raise Refusal("one oracle signed twice")
         for public, message, n in signed:
-            try:
-                r8 = babyjub.Point(parts[f"rx{n}"], parts[f"ry{n}"])
-                signature = babyjub.Signature(r8, parts[f"s{n}"])
-                babyjub.verify(babyjub.Point(*public), message, signature)
-            except GrailError:
-                raise Refusal(ELSEWHERE) from None
+            if not satisfies(message, *public, parts[f"rx{n}"], parts[f"ry{n}"], parts[f"s{n}"]):
+                raise Refusal(ELSEWHERE)
 
     def __repr__(self) -> str:
         return f"a price of {self._value:,} at height {self.at:,}"

@@ -10,6 +10,7 @@ from grail.contract import values
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.plain import ids, numbers
+from grail.contract.signed.keys import PublicKey
 from grail.contract.values import BIAS
 
 
@@ -53,6 +54,7 @@ def field_types(name_of: ids.NameOf) -> FieldTypes:
         values.OracleKey: of_id(ids.PlainKey, few=True),
         values.Seal: of_id(ids.PlainSeal),
         Hash: of_id(ids.PlainHash),
+        PublicKey: of_id(ids.PlainPublicKey),
         Root: FieldType(int, int, int),  # a run without trees leaves these two as they are
         Size: FieldType(int, int, int),
     }
@@ -64,6 +66,7 @@ _OF_IDS: Mapping[type, type] = {
     ids.PlainKey: values.OracleKey,
     ids.PlainSeal: values.Seal,
     ids.PlainHash: Hash,
+    ids.PlainPublicKey: PublicKey,
     ids.PlainText: values.Text,
 }
 

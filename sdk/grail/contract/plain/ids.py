@@ -91,6 +91,13 @@ class PlainKey(PlainId):
     TYPE = "OracleKey"
 
 
+class PlainPublicKey(PlainId):
+    """The key with which a wallet signs messages."""
+
+    __slots__ = ()
+    TYPE = "PublicKey"
+
+
 class PlainSeal(PlainId):
     """The commitment to a secret number."""
 

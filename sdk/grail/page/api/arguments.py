@@ -13,6 +13,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.contract.description import SATS, Method
 from grail.contract.language.list_parameters import described_list
+from grail.contract.signed.shape import described_message
 from grail.contract.values import Signed, loaded, text_of
 from grail.display import user_input
 from grail.errors import InvalidInput
@@ -26,7 +27,7 @@ KINDS: Mapping[str, Kind] = {
     **dict.fromkeys(("Number", "int", "U64", "U128", "I64"), "number"),
     **dict.fromkeys(("Condition", "bool"), "boolean"),
     **dict.fromkeys(("Text", "str"), "text"),
-    **dict.fromkeys(("OracleKey", "Seal", "Hash"), "hash"),
+    **dict.fromkeys(("OracleKey", "Seal", "Hash", "PublicKey"), "hash"),
     "Note": "note",
     "Token": "token",
     "Owner": "owner",
@@ -59,6 +60,8 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
         kind = KINDS.get(type_, "object")
         if of := described_list(written):
             type_, kind = ":".join(of.written), kind if len(of.parts) == 1 else "object"
+        elif shape := described_message(written):
+            type_, kind = f"Signed[{shape.name}]", "text"
         elif any(coin.name == type_ for coin in description.coins):
             kind = "coin"
         elif description.escrow is not None and description.escrow.name == type_:

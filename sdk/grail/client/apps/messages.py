@@ -1,0 +1,99 @@
+"""Signs messages for an app, and reads them as arguments. Both need only the app's description."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, Protocol
+
+from grail.contract.description import Description
+from grail.contract.held import Pooled
+from grail.contract.maps.journal import Column
+from grail.contract.signed import text
+from grail.contract.signed.keys import key_number, storable_key
+from grail.contract.signed.shape import MessageShape, described_message
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+
+SecretOf = Callable[[str], bytes]
+"""Returns a wallet's secret for the apps whose class has this name."""
+
+
+class Reading(Protocol):
+    """The reader of an app's arguments."""
+
+    def part(self, name: str, column: Column, value: object) -> int:
+        """Return the stored number of a value."""
+
+    def script(self, owner: Any) -> bytes:
+        """Return the script of an owner."""
+
+
+def class_name(app: object) -> str | None:
+    """Return the name of an app's class, or None for anything else, such as a deployed app."""
+    return app.__name__ if isinstance(app, type) and issubclass(app, Pooled) else None
+
+
+def public_key(secret: bytes) -> str:
+    """Return the key of a secret in the form in which an app's state shows it."""
+    return f"{key_number(storable_key(secret).public):064x}"
+
+
+def shape_of(description: Description, name: str, fields: Mapping[str, object]) -> MessageShape:
+    """Return the app's message with this name and these fields. Raises `InvalidInput`."""
+    types = (each for method in description.methods.values() for each in method.parameters.values())
+    known = dict.fromkeys(filter(None, map(described_message, types)))
+    found = [shape for shape in known if shape.name == name and {*shape.names} == fields.keys()]
+    if len(found) == 1:
+        return found[0]
+    got = as_given(f"{name}({', '.join(fields)})", 200)
+    if found:
+        raise InvalidInput(
+            f"{description.name} takes several messages that look like {got}",
+            hint="give each NamedTuple of the app its own name",
+        )
+    raise InvalidInput(
+        f"{description.name} takes no message {got}",
+        hint=f"sign {' or '.join(map(str, known))}" if known else "it has no parameter Signed[..]",
+    )
+
+
+def sign(
+    secret_of: SecretOf,
+    app: tuple[Description, Reading, tuple[int, int]],
+    message: Any,
+    fields: Mapping[str, object],
+) -> text.SignedMessage:
+    """See `AsyncWallet.sign`. `app` ends with the app and the network as field elements."""
+    description, reader, scope = app
+    if isinstance(message, tuple) and hasattr(message, "_asdict") and not fields:
+        message, fields = type(message).__name__, message._asdict()
+    if not isinstance(message, str):
+        raise InvalidInput(
+            f"sign: got {as_given(message, 60)}, expected a NamedTuple, or its name and its fields",
+            hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5)',
+        )
+    shape, values = shape_of(description, message, fields), list[int | bytes]()
+    for name, type_ in shape.fields:
+        number = reader.part(shape.name, Column(name, type_, ""), fields[name])
+        values.append(reader.script(fields[name]) if type_ == "Owner" and number else number)
+    return text.sign(storable_key(secret_of(description.name)), shape, scope, values)
+
+
+def read_message(what: str, shape: MessageShape, given: object) -> text.Content:
+    """Read the argument `what`, which is a message of this shape. Raises `InvalidInput`."""
+    if not isinstance(given, str):
+        raise InvalidInput(
+            f"{what}: got {as_given(given, 60)}, expected a signed {shape.name}",
+            hint="give the result of wallet.sign(app, message), or its text",
+        )
+    try:
+        found = text.parse(given)
+    except InvalidInput as exc:
+        exc.args = (f"{what}: {exc.args[0]}",)
+        raise
+    if found.shape != shape:
+        raise InvalidInput(
+            f"{what}: got a {found.shape.described:.200}, expected a {shape.described}",
+            hint="a signature is valid for one type of message",
+        )
+    return found

@@ -1,0 +1,44 @@
+"""Signed messages in an audit. They name their signer's key, in place of a signature."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from types import SimpleNamespace
+from typing import Any
+
+from grail.contract.plain.messages import PlainSigned
+from grail.contract.plain.refusal import Refusal
+from grail.contract.signed.parameter import ANOTHER_KEY
+from grail.contract.signed.shape import MessageShape
+
+SIGNER = "signed by"
+"""The name of the key among a simulated message's numbers."""
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    """A message that a simulated user, or a stranger, has signed with `key`."""
+
+    shape: MessageShape
+    values: tuple[Any, ...]
+    key: int
+
+    @property
+    def fields(self) -> Mapping[str, Any]:
+        """The values by name."""
+        return dict(zip(self.shape.names, self.values, strict=True))
+
+    def view(self) -> SimpleNamespace:
+        """Return what invariants see: the fields, and `signed_by(key)`."""
+        return SimpleNamespace(**{"signed_by": lambda key: key == self.key, **self.fields})
+
+
+class SimulatedSigned(PlainSigned):
+    """A `Message` as a method sees it."""
+
+    __slots__ = ()
+
+    def _verify(self, key: int) -> None:
+        if key != self._inputs[SIGNER]:
+            raise Refusal(ANOTHER_KEY)

@@ -1,0 +1,47 @@
+"""A signed message as an argument of a method that runs as plain Python."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from grail.contract.plain.field_types import FieldTypes
+from grail.contract.plain.ids import PlainPublicKey
+from grail.contract.plain.refusal import Refusal
+from grail.contract.signed.keys import satisfies
+from grail.contract.signed.parameter import ANOTHER_KEY, ELSEWHERE, MessageType, Signed
+from grail.contract.values import in_python
+from grail.crypto.poseidon import poseidon
+
+
+class PlainSigned(Signed[Any]):
+    """A message, made from its private inputs by name."""
+
+    __slots__ = ("_inputs", "_shape")
+
+    def __init__(self, of: MessageType, types: FieldTypes, inputs: Mapping[str, int]) -> None:
+        fields = zip(of.parts, of.shape.names, strict=True)
+        super().__init__(of.record._make(types[type_].read(inputs[n]) for type_, n in fields))
+        self._shape, self._inputs = of.shape, inputs
+
+    def require_signed(self, key: Any) -> None:
+        """See `Signed.require_signed`."""
+        self._read()
+        self._verify(PlainPublicKey.assigned(key).number)
+
+    def _read(self) -> Any:
+        self._used_at = "", 0  # only the compiler needs the line
+        return self._message
+
+    def _verify(self, key: int) -> None:
+        *fields, x, y, rx, ry, s = map(self._inputs.__getitem__, self._shape.inputs)
+        if poseidon([x, y]) != key:
+            raise Refusal(ANOTHER_KEY)
+        digest = poseidon(self._shape.hashed(in_python.get().scope, fields))
+        if not satisfies(digest, x, y, rx, ry, s):
+            raise Refusal(ELSEWHERE)
+
+
+def was_used(argument: object) -> bool:
+    """Return whether an argument is a message that its method has read or verified."""
+    return isinstance(argument, PlainSigned) and argument._used_at is not None  # noqa: SLF001

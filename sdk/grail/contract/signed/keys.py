@@ -1,0 +1,50 @@
+"""The keys that sign messages and prices, and the check of a signature in both meanings.
+
+An app stores a key as the Poseidon hash of its point on BabyJubJub. The caller gives the point.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from grail.contract.values import Id
+from grail.crypto import babyjub
+from grail.crypto.poseidon import poseidon
+from grail.errors import GrailError
+from grail.zk.circuit import Field, existing_circuit
+from grail.zk.gadgets.babyjub import Point
+from grail.zk.gadgets.eddsa import assert_signed
+
+
+class PublicKey(Id):
+    """The key with which a wallet signs messages: `wallet.public_key(app)`."""
+
+
+def key_number(public: babyjub.Point) -> int:
+    """Return the number by which apps know a key."""
+    return poseidon([public.x, public.y])
+
+
+def storable_key(secret: bytes) -> babyjub.SigningKey:
+    """Derive a key whose number fits a field's 253 bits. A third of all hashes are longer."""
+    while key_number((key := babyjub.SigningKey(secret)).public) >> 253:
+        secret = sha256(secret).digest()
+    return key
+
+
+def state_signed(
+    refusal: str, *signed: tuple[Field, tuple[Field, Field, Field, Field, Field]]
+) -> None:
+    """Constrain each digest to be signed. It comes with the key's x and y, and R's x, y and s."""
+    with existing_circuit(signed[0][0], *signed[0][1]).statement(refusal):
+        for digest, (x, y, rx, ry, s) in signed:
+            assert_signed(Point.checked(x, y), digest, Point.checked(rx, ry), s)
+
+
+def satisfies(digest: int, x: int, y: int, rx: int, ry: int, s: int) -> bool:  # noqa: PLR0917
+    """Return whether these numbers satisfy the constraints of `state_signed`."""
+    try:
+        babyjub.verify(babyjub.Point(x, y), digest, babyjub.Signature(babyjub.Point(rx, ry), s))
+    except GrailError:
+        return False
+    return True

@@ -1,0 +1,162 @@
+"""Signed messages as parameters, such as `voucher: Signed[Voucher]` for a `NamedTuple`."""
+
+from __future__ import annotations
+
+import operator
+import typing
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import reduce
+from typing import Any, Generic, Protocol, TypeVar
+
+from grail.contract.language.type_hints import type_hints
+from grail.contract.signed.keys import PublicKey, state_signed
+from grail.contract.signed.shape import MAX_FIELDS, MessageShape
+from grail.contract.values import misused
+from grail.errors import InvalidInput
+from grail.protocol.charms.fact_list import Name
+from grail.zk import location
+from grail.zk.circuit import Field
+from grail.zk.gadgets.poseidon import poseidon
+
+M = TypeVar("M")
+
+ANOTHER_KEY = "a message that another key has signed"
+
+ELSEWHERE = "a message that was signed for another app or network"
+
+
+class Signed(Generic[M]):
+    """An action's parameter: a `NamedTuple` that somebody has signed with `wallet.sign`.
+
+    It has the tuple's fields and methods. A signature stays valid for ever, so the app itself must
+    refuse a message that it has accepted before.
+    """
+
+    __slots__ = ("_message", "_used_at")
+
+    def __init__(self, message: M) -> None:
+        self._message: Any = message
+        self._used_at: tuple[str, int] | None = None
+
+    def require_signed(self, key: Any) -> None:
+        """Refuse the message unless this `PublicKey` has signed it, for this app and network."""
+        raise NotImplementedError
+
+    def _read(self) -> Any:
+        self._used_at = self._used_at or location.app_line()
+        return self._message
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__") or name in Signed.__slots__:  # `copy` asks an empty object
+            raise AttributeError(name)
+        found = getattr(self._message, name)
+        self._read()
+        return found
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self._read())
+
+    def __getitem__(self, at: int) -> Any:
+        return self._read()[at]
+
+    def __len__(self) -> int:
+        return len(self._message)
+
+    def __eq__(self, other: object) -> Any:
+        """Compare the fields, as tuples do, but without a branch. The signers may differ."""
+        if not isinstance(other, Signed | tuple) or len(other) != len(self):
+            misused("a message is compared with something else", "compare one of its fields")
+        return reduce(operator.and_, map(operator.eq, self, other))
+
+    def __ne__(self, other: object) -> Any:
+        return ~(self == other)
+
+    __hash__ = None  # type: ignore[assignment]
+
+    def __repr__(self) -> str:
+        return f"signed {self._message!r}"
+
+
+class Tracing(Protocol):
+    """What a message needs of a `TracedCall`."""
+
+    def fact(self, number: Name, /) -> Field:
+        """Return a fact of the transaction."""
+
+    def leaves_out(self, check: Callable[..., object], *about: Field) -> bool:
+        """Return whether this run skips slow checks."""
+
+
+@dataclass(frozen=True)
+class MessageType:
+    """The type of a parameter `Signed[record]`. `parts` has the class of each field."""
+
+    record: Any
+    parts: tuple[Any, ...]
+    shape: MessageShape
+
+    @property
+    def __name__(self) -> str:
+        """The type's name in a description."""
+        return self.shape.described
+
+    def given(self, call: Tracing, private: Callable[[str], Field]) -> Signed[Any]:
+        """Read the message from the caller's private inputs."""
+        return _Traced(self, call, [*map(private, self.shape.inputs)])
+
+
+class _Traced(Signed[Any]):
+    __slots__ = ("_call", "_inputs", "_is_checked", "_shape")
+
+    def __init__(self, of: MessageType, call: Tracing, inputs: Sequence[Field]) -> None:
+        fields = zip(of.parts, inputs, strict=False)
+        super().__init__(of.record._make(type_.read(field) for type_, field in fields))
+        self._shape, self._call, self._inputs, self._is_checked = of.shape, call, inputs, False
+
+    def require_signed(self, key: Any) -> None:
+        self._is_checked, call = True, self._call
+        about = PublicKey.assigned(key).field, call.fact(Name.SELF), call.fact(Name.NET)
+        if not call.leaves_out(self._verify, *about, *self._inputs):
+            self._verify(*about)
+
+    def _verify(self, key: Field, *scope: Field) -> None:
+        *fields, x, y, rx, ry, s = self._inputs
+        poseidon([x, y]).assert_equal(key, ANOTHER_KEY)
+        state_signed(ELSEWHERE, (poseidon(self._shape.hashed(scope, fields)), (x, y, rx, ry, s)))
+
+    def check_used(self) -> None:
+        """Raise `InvalidInput` if the method read the message without verifying its signature."""
+        if self._used_at and not self._is_checked:
+            raise InvalidInput(
+                f"{location.place(*self._used_at)}: the method uses a {self._shape.name} that "
+                "nobody has signed",
+                hint="call its require_signed(key) on each branch that uses it",
+            )
+
+
+def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> MessageType:
+    """Return the type of the parameter `what`, which is `Signed`. Raises `InvalidInput`."""
+    [record] = typing.get_args(hint) or (None,)
+    names = getattr(record, "_fields", ()) if isinstance(record, type) else ()
+    hints = type_hints(record) if names else {}
+    if not 0 < len(names) <= MAX_FIELDS or not hints.keys() >= {*names}:
+        raise InvalidInput(
+            f"{what}: expected Signed[..] of a NamedTuple with 1 to {MAX_FIELDS} typed fields",
+            hint="write `class Voucher(NamedTuple): total: U64`, and then Signed[Voucher]",
+        )
+    for name in names:
+        if hasattr(_Traced, name):
+            raise InvalidInput(
+                f"{what}: every signed message already has an attribute {name!r}",
+                hint="choose another name for the field",
+            )
+        if hints[name] not in classes:
+            raise InvalidInput(
+                f"{what}: a message cannot hold {name}, a {getattr(hints[name], '__name__', '?')}",
+                hint="use U64, U128, I64, bool, str, Owner, Token, Hash or PublicKey; name a coin "
+                "by its serial number",
+            )
+    parts = tuple(classes[hints[name]] for name in names)
+    fields = tuple((name, part.__name__) for name, part in zip(names, parts, strict=True))
+    return MessageType(record, parts, MessageShape(record.__name__, fields))

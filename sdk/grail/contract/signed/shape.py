@@ -1,0 +1,62 @@
+"""The type of a signed message as an app's description has it: a name, and named fields."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TypeVar
+
+from grail.crypto.poseidon import MAX_INPUTS
+from grail.protocol.charms.app import fe
+
+T = TypeVar("T")
+
+MAX_FIELDS = MAX_INPUTS - 3
+"""Maximum number of fields in a message. Its hash also covers the type, the app and the network."""
+
+SIGNATURE = ("key x", "key y", "signature x", "signature y", "signature s")
+"""The names of the private inputs beside the fields. No field can have such a name."""
+
+_DESCRIBED = re.compile(rf"Signed\[([^\s:]+)((?: [^\s:]+:\w+){{1,{MAX_FIELDS}}})\]")
+
+
+@dataclass(frozen=True)
+class MessageShape:
+    """`fields` has the name of each field, and the name of its type in a description."""
+
+    name: str
+    fields: tuple[tuple[str, str], ...]
+
+    @property
+    def described(self) -> str:
+        """The type's name in a description: `Signed[Voucher channel:Number total:Number]`."""
+        return f"Signed[{' '.join([self.name, *map(':'.join, self.fields)])}]"
+
+    @cached_property
+    def names(self) -> tuple[str, ...]:
+        """The names of the fields."""
+        return tuple(name for name, _ in self.fields)
+
+    @cached_property
+    def inputs(self) -> tuple[str, ...]:
+        """The names of all private inputs: the fields, then the key and the signature."""
+        return (*self.names, *SIGNATURE)
+
+    def hashed(self, scope: Sequence[T], fields: Sequence[T]) -> list[T | int]:
+        """Return the inputs of the hash that is signed. `scope` has the app and the network."""
+        return [fe(b"message" + self.described.encode()), *scope, *fields]
+
+    def __str__(self) -> str:
+        return f"{self.name}({', '.join(self.names)})"
+
+
+def described_message(type_: str) -> MessageShape | None:
+    """Return the message that a type's name in a description stands for, or None."""
+    if (found := _DESCRIBED.fullmatch(type_)) is None:
+        return None
+    fields = dict(each.split(":") for each in found[2].split())
+    shape = MessageShape(found[1], tuple(fields.items()))
+    are_names = all(name.isidentifier() for name in (shape.name, *fields))
+    return shape if are_names and shape.described == type_ else None

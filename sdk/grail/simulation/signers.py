@@ -1,0 +1,23 @@
+"""The keys with which simulated wallets sign messages."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from grail.client.apps.messages import public_key
+from grail.simulation.world import World
+
+
+def secret_of(world: World, wallet: str, class_name: str) -> bytes:
+    """Return a wallet's secret for a class of apps. Only who has the simulation can compute it."""
+    return sha256(world.directory.network_id + f"{class_name} {wallet}".encode()).digest()
+
+
+def signers(world: World) -> dict[int, tuple[str, type]]:
+    """Return the wallet's name and the app's class for each key of the deployed apps."""
+    classes = {state.app.outline.name: state.app.plain.rules.app for state in world.apps.values()}
+    return {
+        int(public_key(secret_of(world, wallet, name)), 16): (wallet, app)
+        for wallet in world.wallets
+        for name, app in classes.items()
+    }
