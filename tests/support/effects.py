@@ -140,6 +140,10 @@ class Words(PooledApp):
         tx.emit("Said", who=tx.sender, n=n, text="hello")
 
     @action
+    def show(self, tx, word: grail.Bytes32, label: str):
+        tx.emit("Shown", word=word, letters=len(label))
+
+    @action
     def number(self, tx):
         self.calls += 1
         return self.calls + 2**60
@@ -249,6 +253,7 @@ EFFECTS = [
     Effect("set, note in", "W", "hide", {"note": NoteOf(1)}, {"sats": -10_000}),
     Effect("note out", "W", "unhide", {"note": NoteOf(0)}, {"sats": 10_000}),
     Effect("emit", "W", "emit", {"n": -5}),
+    Effect("32 bytes, a length", "W", "show", {"word": b"\xff" + bytes(31), "label": "né"}),
     Effect("returns number", "W", "number"),
     Effect("returns bool", "W", "yes"),
     Effect("returns owner", "W", "owner"),

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 from grail.zk.circuit import Circuit, Field
 from grail.zk.program import OPERATION, _apply, evaluate
-from grail.zk.r1cs import R1cs, value_of
+from grail.zk.r1cs import MODULUS, R1cs, value_of
 from grail.zk.soundness import solutions
 
 FREE = "free"
@@ -113,3 +113,27 @@ def every_edit_is_refused(circuit: Circuit, inputs: Sequence[int], by: int = 1) 
         if r1cs.first_failure(edited) is None:
             open_wires.append(wire)
     return open_wires
+
+
+def choices(constraints, given):
+    """Return the wires in which a prover may have a choice, at any inputs.
+
+    A wire has one value if it is a product of such wires, a bit of one in at most 253 bits, or
+    the answer y of a test for zero: x * v = 1 - y and x * y = 0. Nothing else may read v.
+    """
+    fixed, booleans, helpers = {0, *given}, set(), set()
+    for (a, b, c), following in zip(constraints, [*constraints[1:], None], strict=True):
+        in_a, in_b, in_c = ([wire for wire in part if wire not in fixed] for part in (a, b, c))
+        if len(in_a) == 1 and (a, b, c) == ({in_a[0]: 1}, {in_a[0]: 1, 0: MODULUS - 1}, {}):
+            booleans.update(in_a)
+        elif not in_a and not in_b and len(in_c) == 1:
+            fixed.update(in_c)
+        elif b == {0: 1} and not in_c and booleans.issuperset(in_a) and len(in_a) <= 253:
+            if [a[wire] for wire in in_a] == [1 << at for at in range(len(in_a))]:
+                fixed.update(in_a)
+        elif not in_a and len(in_b) == len(in_c) == 1:
+            [answer] = in_c
+            if c == {0: 1, answer: MODULUS - 1} and following == (a, {answer: 1}, {}):
+                fixed.add(answer)
+                helpers.update(in_b)
+    return {wire for each in constraints for part in each for wire in part} - fixed - helpers

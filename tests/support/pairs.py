@@ -102,6 +102,8 @@ def _typed(table, effect, note="alice:{}"):
             return note.format(value.number)
         if isinstance(value, ByBob):
             return table.stage.by_bob(value)
+        if isinstance(value, bytes):
+            return value.hex()
         if isinstance(value, list):
             return ",".join(":".join(map(str, item)) for item in value)
         return str(table.stage.order(value).handle if isinstance(value, OrderOf) else value)

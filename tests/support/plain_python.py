@@ -95,11 +95,17 @@ class Natural:
     def __pow__(self, exponent: int) -> Natural:
         return Natural(self.look() ** exponent, signed=self.signed)
 
-    def __lshift__(self, bits: int) -> Natural:
-        return Natural(self.look() << bits, signed=self.signed)
+    def __lshift__(self, bits: int | Natural) -> Natural:
+        return Natural(self.look() << _shift(bits), signed=self.signed)
 
-    def __rshift__(self, bits: int) -> Natural:
-        return Natural(self.look() >> bits, signed=self.signed)
+    def __rshift__(self, bits: int | Natural) -> Natural:
+        return Natural(self.look() >> _shift(bits), signed=self.signed)
+
+    def __rlshift__(self, value: int) -> Natural:
+        return Natural(value, signed=value < 0) << self
+
+    def __rrshift__(self, value: int) -> Natural:
+        return Natural(value, signed=value < 0) >> self
 
     def __bool__(self) -> bool:
         return self.look() != 0
@@ -132,6 +138,10 @@ class Natural:
 def number(value: Any) -> int:
     """The integer that an operand is."""
     return value.look() if isinstance(value, Natural) else int(value)
+
+
+def _shift(bits: int | Natural) -> int:
+    return converted(7, bits).number if isinstance(bits, Natural) else bits
 
 
 def operands(*values: Any) -> tuple[bool, list[int]]:
@@ -231,6 +241,9 @@ class Word(str):
         return Yes(str(self) != str(other))
 
     __hash__ = str.__hash__
+
+
+FUNCTIONS |= {"len": lambda value: Natural(len(value)) if type(value) is Word else len(value)}
 
 
 class Holder:

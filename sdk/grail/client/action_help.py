@@ -8,9 +8,11 @@ from inspect import Parameter, Signature
 from grail.contract.description import FailingPath, Method
 from grail.contract.language.list_parameters import described_list
 from grail.contract.signed.shape import described_message
+from grail.contract.language.text_length import NO_TEXT
 from grail.contract.traced.call import ANOTHER_WAY
 from grail.contract.values import Signed, loaded, text_of
 from grail.errors import escaped
+from grail.zk.gadgets import sha256
 
 _WRITTEN = {"Number": "U64", "Condition": "bool", "Text": "str"}
 """Maps the names of types in a description to the names that an app's author writes."""
@@ -23,13 +25,14 @@ _GIVEN = {
     "Seal": "a grail.Secret",
     "Note": "a note, such as wallet.note(app, 0)",
     "Hash": "the result of grail.hash(..)",
+    "Bytes32": "32 bytes, or 64 hexadecimal digits",
     "Secret": "the grail.Secret that was sealed",
     **dict.fromkeys(("Price", "AgreedPrice", "MedianPrice"), "oracle.sign(app, value)"),
 }
 """What a caller passes for the types whose names do not say it."""
 
 
-_INTERNAL = (ANOTHER_WAY, "is not the Poseidon hash of its inputs")
+_INTERNAL = (ANOTHER_WAY, "is not the Poseidon hash of its inputs", sha256.WRONG, NO_TEXT)
 """Messages of the compiler that look like those of the app."""
 
 

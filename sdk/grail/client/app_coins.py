@@ -16,6 +16,7 @@ from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
 from grail.contract.app_bytes import UNSTATED
+from grail.contract.bytes32.halves import BYTES32, HIGH, HexBytes, whole_fields
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.language.list_parameters import input_type
 from grail.contract.maps.hashes import Digest
@@ -178,7 +179,7 @@ class CoinViews:
         type_ = outcome.way.answer_type or self._passed_on(method, outcome, value)
         if type_ == "Condition":
             return bool(value)
-        return self._field(type_, value if type_ in NUMBERS else value.to_bytes(32, "big"))
+        return cast(Answer, self._field(type_, value if type_ in NUMBERS else value.to_bytes(32)))
 
     def _passed_on(self, method: Method, outcome: Outcome, value: int) -> str:
         """The type of the input that a method returned. Methods cannot compute owners or tokens."""
@@ -236,9 +237,10 @@ class CoinViews:
         app, kind = self._app, state[0]
         held = app.description.coins[kind]
         fields: dict[str, Any] = {}
-        for (name, _), means, value in zip(held.fields, held.means, state[1:], strict=True):
+        values = whole_fields(held.means, state[1:])
+        for (name, _), means, value in zip(held.fields, held.means, values, strict=True):
             type_, _, several = means.removesuffix("]").partition("[")
-            if type_ in {"Root", "Size", "Journal"}:
+            if type_ in {"Root", "Size", "Journal", HIGH}:
                 continue
             if several:  # `votes_0`, `votes_1`, .. are shown as one list
                 fields[several] = [*fields.get(several, ()), self._field(type_, value)]
@@ -248,7 +250,9 @@ class CoinViews:
         handle = CoinHandle(kind, serial, app.contract, seen)
         return CoinView(held.name if kind else self._name, fields, self._held(units, sats), handle)
 
-    def _field(self, means: str, value: Any) -> int | bool | str:
+    def _field(self, means: str, value: Any) -> Any:
+        if means == BYTES32 and isinstance(value, int):
+            return HexBytes.of(value)
         if not isinstance(value, bytes):
             shown: int | bool = loaded(Signed, value) if means == "I64" else value
             return shown
@@ -294,7 +298,7 @@ def serial_of(coin: CoinView) -> tuple[int, int]:
 def _cell(value: int | bool | str | list[int] | None) -> Cell:
     if isinstance(value, MapView | SetView):
         return told(value)
-    return escaped(str(value)) if isinstance(value, bool | list | str) else value
+    return escaped(str(value)) if isinstance(value, bool | list | str | bytes) else value
 
 
 def beside(

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     OracleKey: TypeAlias = values.OracleKey | Any
     Seal: TypeAlias = values.Seal | Any
     Hash: TypeAlias = hashes.Hash | Any
+    Bytes32: TypeAlias = bytes
     Price: TypeAlias = price.Price | Any
     AgreedPrice: TypeAlias = price.AgreedPrice | Any
     MedianPrice: TypeAlias = price.MedianPrice | Any

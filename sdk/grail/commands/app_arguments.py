@@ -20,7 +20,7 @@ MAX_FILE = 1_000_000
 MAX_DIGITS = 100
 """Maximum number of characters of a number. The largest, a key or a seal, has 77 digits."""
 
-TEXTS = {"str", "Text", "Token", "Owner", "Hash", "PublicKey", "Map", "Set"}
+TEXTS = {"str", "Text", "Token", "Owner", "Hash", "PublicKey", "Bytes32", "Map", "Set"}
 """The types whose values are taken as typed, such as texts and the names of tokens and wallets."""
 
 ANSWERS = {"true": True, "yes": True, "false": False, "no": False}

@@ -19,7 +19,7 @@ from grail.contract.branch_advice import advise
 from grail.contract.call import DEPLOY
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
-from grail.contract.held import Layout, elements_of, fields_of, parameters, place, units_of
+from grail.contract.held import Layout, elements_of, parameters, place, stored_types, units_of
 from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType
 from grail.contract.language.outside import ChangedOutside, Outside
@@ -119,7 +119,7 @@ def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
                 raise
         else:
             runs = [call.recorder for call in made(found)]
-            if most == 1 or recorder.fits(runs, len(fields_of(layout.app))):
+            if most == 1 or recorder.fits(runs, len(stored_types(layout.app))):
                 return found
         most //= 2
 

@@ -283,7 +283,8 @@ class _Checked:
     def check_call(self, node: ast.Call) -> None:
         called = self._named(node.func)
         name = getattr(called, "__name__", "")
-        if name in _CALLS and called is getattr(builtins, name, None):
+        is_constant = called is bytes and all(isinstance(each, ast.Constant) for each in node.args)
+        if name in _CALLS and called is getattr(builtins, name, None) and not is_constant:
             self._refuse(node, f"{name}() cannot see the value of an app's number", _CALLS[name])
         if source.library_of(called) not in _LIBRARY:
             text = ast.unparse(node.func)

@@ -257,7 +257,7 @@ class Number:
         return divide(other, self)
 
     __pow__, __lshift__, __rshift__ = powers.power, powers.shift_left, powers.shift_right
-    __rpow__ = __rlshift__ = __rrshift__ = powers.on_the_right
+    __rpow__, __rlshift__, __rrshift__ = powers.as_exponent, powers.left_by, powers.right_by
 
     # ---- comparison
 

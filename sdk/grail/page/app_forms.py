@@ -136,6 +136,7 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
 
 PASTED = {
     "Hash": "paste grail.hash(..)",
+    "Bytes32": "64 hexadecimal digits",
     "Seal": "paste secret.seal",
     "Secret": "paste dict(secret)",
     "OracleKey": "paste oracle.key",

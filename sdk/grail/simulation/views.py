@@ -12,6 +12,7 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_value
+from grail.contract.bytes32.halves import HexBytes
 from grail.contract.held import CARRIER
 from grail.contract.maps.hashes import Digest
 from grail.contract.maps.journal import Column, EventShape, Numbers
@@ -70,6 +71,8 @@ class Views:
                 return number - BIAS
             case "Condition":
                 return bool(number)
+            case "Bytes32":
+                return HexBytes.of(number)
             case "Text":
                 return text_of(number)
         return Digest(number) if type_ == "Hash" else f"{number:064x}"

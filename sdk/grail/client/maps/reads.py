@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from grail.contract.bytes32.halves import whole_row, width
 from grail.contract.description import Outcome
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.maps.tree import rank_of
@@ -16,8 +17,7 @@ _RANK, _VALUES = 1, 3
 def _accesses(outcome: Outcome, maps: Sequence[MapShape]) -> Iterator[tuple[int, Access, Numbers]]:
     """Yield each access with its position and its key."""
     for at, access in enumerate(outcome.way.accesses):
-        key = access.numbers[: len(maps[access.map].keys)]
-        yield at, access, tuple(map(outcome.value, key))
+        yield at, access, whole_row(maps[access.map].keys, map(outcome.value, access.numbers))
 
 
 def finds_a_hash(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
@@ -44,14 +44,21 @@ def updated_parts(outcome: Outcome, maps: Sequence[MapShape]) -> set[tuple[str, 
         input_name(at, _VALUES + i)
         for at, access in enumerate(way.accesses)
         if not access.is_write
-        for i in range(len(maps[access.map].values))
+        for i in range(width(maps[access.map].values))
     ]
     for step, name in enumerate(stored, 1):  # different steps, so that they do not cancel
         private[name] = private.get(name, 0) + step
     other = Outcome(way, way.sketch.run_once(outcome.facts, private)[0])
+
+    def written(run: Outcome, access: Access) -> Numbers:
+        shape = maps[access.map]
+        return whole_row(shape.columns, map(run.value, access.numbers))[len(shape.keys) :]
+
     return {
         (maps[access.map].name, key, i)
         for _, access, key in _accesses(outcome, maps)
-        for i, terms in enumerate(access.numbers[len(key) :])
-        if other.value(terms) != outcome.value(terms)
+        for i, (then, now) in enumerate(
+            zip(written(other, access), written(outcome, access), strict=True)
+        )
+        if then != now
     }

@@ -9,6 +9,7 @@ from grail.client.app_results import spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.maps.index import trees_at
+from grail.contract.bytes32.halves import whole_fields
 from grail.contract.debug.of_circuit import ESCROW
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded
 from grail.contract.maps.journal import EventShape, MapShape, Numbers
@@ -55,8 +56,9 @@ def _call(app: AsyncDeployedApp, name: str, tx: Tx, acted: spell.Spell) -> Recor
 
     def state(coin: Coin) -> tuple[int, Numbers]:
         stored: Any = coin.charms[nft]
-        types = (type_ for _, type_ in description.coins[stored[0]].fields)
-        return stored[0], tuple(map(element, types, stored[1:]))
+        held = description.coins[stored[0]]
+        types = (type_ for _, type_ in held.fields)
+        return stored[0], whole_fields(held.means, map(element, types, stored[1:]))
 
     taken, left = (
         sorted((coin for coin in coins.values() if nft in coin.charms), key=lambda c: state(c)[0])

@@ -10,9 +10,10 @@ from typing import Any
 
 from grail.contract import branches
 from grail.contract.audit.simulation import Chain, Coin, Deed, Done, State, escrows, refs
+from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
 from grail.contract.description import Method, Outcome
-from grail.contract.held import CARRIER
+from grail.contract.held import CARRIER, stored_types
 from grail.contract.language.list_parameters import Items
 from grail.contract.maps.tree import Tree
 from grail.contract.pooled_compiler import _asked
@@ -87,6 +88,7 @@ class Circuits:
             pool |= {tree.shape.root_field: tree.root, tree.shape.size_field: len(tree.entries)}
         taken = [state.pool._replace(fields=tuple(pool.values()))]
         taken += [self._chain.coin(state, ref) for ref in refs(deed)]
+        taken = [*map(self._stored, taken)]
         side = OUT if deed.action == DEPLOY else IN  # a deployment reads its fields from its output
         for at, (kind, fields, (*units, sats)) in enumerate(taken):
             coin = side, kind, sum(each.kind == kind for each in taken[:at])
@@ -109,7 +111,7 @@ class Circuits:
             return (*(units.get(ref, 0) for ref in self._layout.refs), value(coin.sats) - CARRIER)
 
         coins = [Coin(c.kind, tuple(map(value, c.fields)), holds(c)) for c in way.coins]
-        if self._own(coins) != self._own([done.state.pool, *done.left]):
+        if self._own(coins) != self._own([*map(self._stored, (done.state.pool, *done.left))]):
             return False
         maps = [dict(each) for each in before.maps]
         for write in outcome.writes:
@@ -129,10 +131,15 @@ class Circuits:
             for his in [[numbers for to, numbers in flows if to == who]]
         )
 
+    def _stored(self, coin: Coin) -> Coin:
+        """Return a coin with each `Bytes32` in two fields, as a circuit has it."""
+        means = [each.__name__ for each in self._chain.types[coin.kind].values()]
+        return coin._replace(fields=stored_fields(means, coin.fields))
+
     def _own(self, coins: Sequence[Coin]) -> list[Coin]:
         """Sort coins, and leave out the roots and sizes of maps, which a simulation lacks."""
         pool, *others = coins
         hidden = {name for each in self._chain.plain.maps for name in each.of.fields}
-        fields = zip(self._chain.names[0], pool.fields, strict=True)
+        fields = zip(stored_types(self._chain.app), pool.fields, strict=True)
         own = tuple(number for name, number in fields if name not in hidden)
         return [pool._replace(fields=own), *sorted(others)]

@@ -18,6 +18,7 @@ from grail.contract import source
 from grail.contract.audit.messages import Message
 from grail.contract.audit.simulation import (
     KEYS,
+    HASH_CHAINS,
     OWNERS,
     STRANGER,
     Chain,
@@ -32,8 +33,10 @@ from grail.contract.audit.simulation import (
     Quote,
     State,
     Value,
+    named_bytes,
 )
 from grail.contract.audit.views import plain
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.call import DEPLOY
 from grail.contract.escrow import escrows_of
 from grail.contract.held import (
@@ -308,6 +311,8 @@ class Players:
             kept = self._in_maps(state).get(Hash, ())
             n = self.random.choice((*HASHES, *kept, *kept))
             return next((each for each in HASHES if each == n), Named(n, f"hash {n >> 229:06x}"))
+        if type_ is Bytes32:
+            return self._bytes32(state, taken)
         if type_ is Seal:
             secret = self.random.choice(SECRETS)
             return Named(secret.seal, f"the seal of {secret.number}")
@@ -340,6 +345,22 @@ class Players:
         known = [key for key in KEYS if key in (*stored, *in_maps.get(PublicKey, ()))]
         keys = random.choices((known or KEYS, KEYS, (STRANGER,)), (8, 1, 1))[0]
         return Message(of.shape, values, random.choice(keys))
+
+    def _bytes32(self, state: State | None, taken: Sequence[Coin]) -> Named:
+        """Return 32 bytes: often a value that the app has stored, or a preimage of one."""
+        kept = [*self._in_maps(state).get(Bytes32, ())]
+        for coin in () if state is None else (state.pool, *taken):
+            types = self.chain.types[coin.kind].values()
+            kept += [n for n, type_ in zip(coin.fields, types, strict=True) if type_ is Bytes32]
+        opening = [
+            p
+            for each in HASH_CHAINS
+            for at, p in enumerate(each)
+            if {*kept} & {*map(int, each[at + 1 :])}
+        ]
+        fresh = [value for each in HASH_CHAINS for value in (*each, each[1])]
+        among: Sequence[int] = self.random.choice((opening, opening, kept, fresh)) or fresh
+        return named_bytes(int(self.random.choice(among)))
 
     def _wide(
         self, type_: type[Number], by: Named, state: State | None, taken: Sequence[Coin]

@@ -7,6 +7,7 @@ the app.
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,6 +17,7 @@ from typing import Any, Self
 
 from grail.contract import source
 from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
+from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
 from grail.contract.held import SATS, FieldClass, Pooled, coins_of, fields_of
@@ -98,6 +100,41 @@ class PlainText(Named):
 
     def __hash__(self) -> int:
         return hash(self.text)
+
+
+class NamedBytes(Named):
+    """The number of a `Bytes32`. It equals its bytes too, and its name is their Python."""
+
+    def __bytes__(self) -> bytes:
+        return self.to_bytes(32)
+
+    def __eq__(self, other: object) -> bool:
+        return (bytes(self) if isinstance(other, bytes) else int(self)) == other
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(bytes(self))
+
+
+def _hash_chain(byte: int) -> Iterator[NamedBytes]:
+    raw, name = bytes([byte]) * 32, f"bytes([{byte}] * 32)"
+    for _ in range(3):
+        yield NamedBytes(int.from_bytes(raw), name)
+        raw, name = hashlib.sha256(raw).digest(), f"grail.sha256({name})"
+
+
+HASH_CHAINS = tuple(tuple(_hash_chain(byte)) for byte in (0, 1, 255))
+"""The values of type `Bytes32` that users choose: a preimage, its hash, and the hash of that."""
+
+_NAMED_BYTES = {int(each): each for chain in HASH_CHAINS for each in chain}
+
+
+def named_bytes(number: int) -> NamedBytes:
+    """Return the `Bytes32` for a stored number."""
+    found = _NAMED_BYTES.get(number)
+    return NamedBytes(number, f'bytes.fromhex("{number:064x}")') if found is None else found
 
 
 OWNERS = tuple(Named(101 + i, name) for i, name in enumerate(PEOPLE))
@@ -433,6 +470,8 @@ class Chain:
             return bool(number)
         if type_ is Signed:
             return number - BIAS
+        if type_ is Bytes32:
+            return named_bytes(number)
         if type_ is Text:
             return PlainText(text_of(number))
         return self.named.get(number, number) if issubclass(type_, Id) else number
@@ -513,6 +552,10 @@ class Chain:
             return _price
         if issubclass(hint, Secret | Note):
             return lambda parts, *_: parts
+        if hint is Bytes32:
+            return lambda value, *_: constant_number(
+                bytes(value) if isinstance(value, NamedBytes) else value
+            )
         if hint is bool:
             return _number_in(range(2))
         if hint is int or issubclass(hint, Number):

@@ -17,6 +17,7 @@ from grail.contract.audit.simulation import (
     Deed,
     FirstEntries,
     Named,
+    NamedBytes,
     Quote,
     Value,
 )
@@ -174,6 +175,8 @@ class Program:
     def _code(self, value: Value) -> str:
         chain = self.chain
         match value:
+            case NamedBytes():
+                return value.name
             case Named() if value in chain.tokens:
                 return repr(self.names[chain.place(value)])
             case Named() if value in KEYS:

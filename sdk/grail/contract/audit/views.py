@@ -13,13 +13,22 @@ from functools import cached_property
 from types import FunctionType
 from typing import Any, Self, cast
 
-from grail.contract.audit.simulation import Chain, Coin, CoinRef, Left, Named, PlainText, State
+from grail.contract.audit.simulation import (
+    Chain,
+    Coin,
+    CoinRef,
+    Left,
+    Named,
+    NamedBytes,
+    PlainText,
+    State,
+)
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, several_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain import numbers
 from grail.contract.plain.field_types import class_of
-from grail.contract.plain.ids import PlainId
+from grail.contract.plain.ids import PlainBytes, PlainId
 from grail.contract.plain.lists import PlainCells
 from grail.contract.plain.maps import Content
 from grail.contract.values import (
@@ -179,6 +188,8 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
         return chain.plain.kinds[value._coin.kind].opened(value._coin, chain.places)
     if kind is str or kind is PlainText:
         return chain.plain.types[FIELD_CLASSES[str]].assigned(getattr(value, "text", value))
+    if isinstance(value, bytes | NamedBytes):
+        return PlainBytes.assigned(bytes(value))
     if kind is Named or kind is int:
         return chain.plain.types[declared or chain.id_types[value]].read(int(value))
     if kind is list or kind is tuple:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from grail.contract.bytes32.halves import whole_fields, whole_row
 from grail.contract.call import DEPLOY
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
 from grail.contract.description import Description, FactKey, Method, Outcome, Terms
@@ -51,7 +52,11 @@ class CircuitCall:
         """Return the record of the call. Raises `AmountTooLarge`."""
         way, trees, python = outcome.way, self._trees, self._description.python
         after = [
-            (c.kind, tuple(map(outcome.value, c.fields)), self._held(outcome, c.units, c.sats))
+            (
+                c.kind,
+                self._whole(c.kind, map(outcome.value, c.fields)),
+                self._held(outcome, c.units, c.sats),
+            )
             for c in way.coins
         ]
         payouts = [self._held(outcome, each.units, each.sats) for each in way.payouts]
@@ -63,7 +68,7 @@ class CircuitCall:
         reads: list[dict[Numbers, Numbers | None]] = [{} for _ in trees]
         for access in way.accesses:
             tree = trees[access.map]
-            key = tuple(map(outcome.value, access.numbers[: len(tree.shape.keys)]))
+            key = whole_row(tree.shape.keys, map(outcome.value, access.numbers))
             reads[access.map][key] = tree.entries.get(key)
         is_shown = python is not None and python.code.has_looks  # a print may read any entry
         pairs = zip(trees, reads, strict=True)
@@ -87,6 +92,9 @@ class CircuitCall:
             None if answer is None else (way.answer_type or "Number", outcome.value(answer)),
         )
         return call
+
+    def _whole(self, kind: int, stored: Iterable[int]) -> Numbers:
+        return whole_fields(self._description.coins[kind].means, stored)
 
     def _too_large(self, name: str, amount: int) -> AmountTooLarge:
         """No constraint of the app checks its amounts, so only its class knows the line."""
@@ -143,7 +151,7 @@ class CircuitCall:
         facts, at = self._facts, (IN, kind, self._count[kind])
         self._count[kind] += 1
         count = len(self._description.coins[kind].fields)
-        fields = tuple(facts.get(Fact(Name.STATE, (*at, i)), 0) for i in range(count))
+        fields = self._whole(kind, (facts.get(Fact(Name.STATE, (*at, i)), 0) for i in range(count)))
         units = (facts.get(Fact(Name.UNITS, (*at, ref)), 0) for ref in self._refs)
         self._taken.append((kind, fields, (*units, facts.get(Fact(Name.SATS, at), 0) - CARRIER)))
         return self._taken[-1]

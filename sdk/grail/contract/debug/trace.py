@@ -29,7 +29,7 @@ MAX_LINES = 200
 NameOf = Callable[[str, int], str]
 Value = int | bool | str | None
 
-_UNSHOWN = ("Root", "Size", "Journal")
+_UNSHOWN = ("Root", "Size", "Journal", "High")
 """The types of the SDK's own fields."""
 _FIXED = ("Token", "OracleKey")
 """The types of fields that are set when a coin is made. They are shown only where they differ."""

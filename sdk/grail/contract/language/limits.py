@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from grail.contract.action_spec import ActionSpec
+from grail.contract.bytes32.halves import high_field
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.held import (
     Held,
     Pooled,
@@ -16,6 +18,7 @@ from grail.contract.held import (
     fields_of,
     place,
     several_of,
+    stored_types,
 )
 from grail.contract.traced.call import TracedCall
 from grail.errors import InvalidInput, Unsatisfied
@@ -48,7 +51,7 @@ def _check_fields(held: type[Held]) -> None:
     lists = {name: len(several.start) for name, several in several_of(held).items()}
     longest = max(lists.values(), default=0)
     # a list of millions of items is refused before each item gets a name
-    count = len(fields_of(held)) if longest <= MAX_FIELDS else None
+    count = len(stored_types(held)) if longest <= MAX_FIELDS else None
     if count is None or count > MAX_FIELDS:
         got = "too many" if count is None else f"{count}"
         own = 3 if issubclass(held, Pooled) else 1
@@ -56,13 +59,14 @@ def _check_fields(held: type[Held]) -> None:
         raise InvalidInput(
             f"{held.__name__} has {got} fields, expected at most {MAX_FIELDS}: "
             + ", ".join([*parts, f"the SDK takes {own}"]),
-            hint="each item of a list is a field; keep more data in guarded coins",
+            hint="each item of a list is a field, a Bytes32 two; keep more data in guarded coins",
         )
     fields = fields_of(held)
-    for name in fields:
-        if len(name) > MAX_NAME:
+    for name, type_ in fields.items():
+        most = MAX_NAME - len(high_field("")) * (type_ is Bytes32)
+        if len(name) > most:
             raise InvalidInput(
-                f"{held.__name__}.{name} has {len(name)} characters, expected at most {MAX_NAME}",
+                f"{held.__name__}.{name} has {len(name)} characters, expected at most {most}",
                 hint="choose a shorter name",
             )
     for name, value in defaults_of(held).items() if issubclass(held, Pooled) else ():

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import PublicKey
 from grail.contract.values import Condition, Id, Number, Owner, Signed, Text, Token, Wide
@@ -30,7 +31,7 @@ ItemClass = type[Number] | type[Condition] | type[Id]
 
 _CLASSES: Mapping[str, ItemClass] = {
     each.__name__: each
-    for each in (Number, Wide, Signed, Condition, Text, Owner, Token, Hash, PublicKey)
+    for each in (Number, Wide, Signed, Condition, Text, Owner, Token, Hash, PublicKey, Bytes32)
 }
 _WRITTEN = {"Number": "U64", "Condition": "bool", "Text": "str"}
 _DESCRIBED = re.compile(r"list\[([\w,]+)\]\[([0-9]{1,2})\.\.([0-9]{1,2})\]")
@@ -163,8 +164,8 @@ def list_type(
     if more or len(known) != len(parts) or not 1 + is_tuple <= len(parts) <= MAX_PARTS:
         raise InvalidInput(
             f"{what} is a list of items that a method cannot take",
-            hint="write list[U64], or use U128, I64, bool, str, Owner, Token or Hash, or a tuple "
-            f"of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
+            hint="write list[U64], or use U128, I64, bool, str, Owner, Token, Hash or Bytes32, "
+            f"or a tuple of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
         )
     length = stated[-1] if stated else Length(1, 8)
     least, most = length.least, length.least if length.most is None else length.most

@@ -1,17 +1,20 @@
-"""`**`, `<<` and `>>` with a constant on the right, written with `*` and `//`.
+"""`**`, `<<` and `>>`, written with `*`, `//` and `%`. An exponent must be a constant.
 
 So they have one meaning in circuits and in plain Python, and need no constraints of their own.
 """
 
 from __future__ import annotations
 
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeGuard
 
 from grail.errors import InvalidInput
 from grail.zk import location
 
 MOST = 250
 """The largest exponent or shift. A larger power of two is no signed number of an app."""
+
+SHIFT_BITS = 7
+"""A shift that is unknown when the app is compiled is below 2 to this power."""
 
 
 def power(base: Any, exponent: object, modulus: object = None) -> Any:
@@ -27,20 +30,49 @@ def power(base: Any, exponent: object, modulus: object = None) -> Any:
 
 def shift_left(number: Any, bits: object) -> Any:
     """`number << bits`."""
-    return number * (1 << _constant(bits, "<<"))
+    return number * _power_of_two(bits, "<<")
 
 
 def shift_right(number: Any, bits: object) -> Any:
     """`number >> bits`. Unlike the result of `//`, `tx.pay_in` never rounds it up."""
-    return number // (1 << _constant(bits, ">>")) + 0
+    return number // _power_of_two(bits, ">>") + 0
 
 
-def on_the_right(*_: object) -> NoReturn:
-    """Refuse an app's number as an exponent or a shift, as in `1 << n`."""
+def left_by(bits: object, number: Any) -> Any:
+    """`number << bits`, where `number` is a constant."""
+    return shift_left(number, bits)
+
+
+def right_by(bits: object, number: Any) -> Any:
+    """`number >> bits`, where `number` is a constant."""
+    return shift_right(number, bits)
+
+
+def as_exponent(*_: object) -> NoReturn:
+    """Refuse an app's number as an exponent, as in `3 ** n`."""
     _refuse(
-        "an exponent or a shift must be known when the app is compiled",
-        "choose among constants: where(n == 1, 2, 4); or keep the power itself in a field",
+        "an exponent must be known when the app is compiled",
+        "for a power of two, write 1 << n; or keep the power itself in a field",
     )
+
+
+def _is_fixed(value: object) -> TypeGuard[int]:
+    return isinstance(value, int) and not type(value).__module__.startswith("grail.contract.")
+
+
+def _power_of_two(bits: Any, operator: str) -> Any:
+    """Return 2^bits. For a number of the app, it is a product with a factor for each bit."""
+    from grail.contract.values import Number, state_that  # that module imports this one
+
+    if _is_fixed(bits) or isinstance(bits, float):
+        return 1 << _constant(bits, operator)
+    rest: Any = Number(bits)
+    state_that(rest < 1 << SHIFT_BITS, f"the shift of `{operator}` is too large")
+    rest, result = rest % (1 << SHIFT_BITS), 1
+    for at in range(SHIFT_BITS):
+        rest, bit = divmod(rest, 2)
+        result *= bit * ((1 << (1 << at)) - 1) + 1
+    return result
 
 
 def _constant(value: object, operator: str) -> int:
@@ -49,8 +81,8 @@ def _constant(value: object, operator: str) -> int:
             f"`{operator}` takes a whole number, got {value}",
             "for the whole part of a square root, write grail.isqrt(n)",
         )
-    if not isinstance(value, int) or type(value).__module__.startswith("grail.contract."):
-        on_the_right()
+    if not _is_fixed(value):
+        as_exponent()
     if not 0 <= value <= MOST:
         _refuse(f"`{operator}` got {value}, expected 0 to {MOST}", "to divide, write `//`")
     return int(value)

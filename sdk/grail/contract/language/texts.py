@@ -47,11 +47,10 @@ def check_fixed(text: str) -> None:
 
 
 def no_length(_: object) -> NoReturn:
-    """Replaces a text's `__len__`, from which Python takes nothing but a plain `int`."""
+    """Replaces a text's `__len__`, which runs only where `text_length.as_len` has no effect."""
     raise InvalidInput(
-        f"{location.place(*location.app_line())}: len() needs a text that is known when the app "
-        "is compiled",
-        hint=f'to refuse an empty text, write text != ""; no text has over {MAX_TEXT} bytes',
+        f"{location.place(*location.app_line())}: the length of a text cannot be taken here",
+        hint="write len(text) in a method of the app, and pass the number on",
     )
 
 

@@ -33,6 +33,7 @@ from grail.contract.held import (
     questions_of,
 )
 from grail.contract.signed.parameter import MessageType
+from grail.contract.language.text_length import length
 from grail.contract.values import Condition, Id, Number, Text
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
@@ -289,7 +290,9 @@ def _wrong_call(node: ast.Call, scope: Scope) -> Fault | None:
         return text, "take the value as a parameter"
     match node.args:
         case [ast.Call(func=ast.Name("str" | "repr" | "format"), args=[of, *_])]:
-            if called is len and isinstance(_value(of, scope), Number | Condition | Id):
+            if (called is len or called is length) and isinstance(
+                _value(of, scope), Number | Condition | Id
+            ):
                 return _wrong_type(node)[0], "compare numbers, not their digits: n >= 1_000"
     if len(node.args) < 2:
         return None
@@ -365,6 +368,8 @@ def _plain(node: ast.expr, scope: Scope) -> list[object]:
     if isinstance(node, ast.Call):
         called = _value(node.func, scope)
         if called is bool or called is len or _watched_code(called):  # judged when it returns
+            return []
+        if called is length and not any(isinstance(part, Text) for part in _parts(node, scope)):
             return []
     has_one = any(_has_placeholder(part) for part in _parts(node, scope))
     return [*_PLAIN.values()] if has_one else []

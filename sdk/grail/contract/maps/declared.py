@@ -9,6 +9,8 @@ from functools import cache
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
+from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.type_hints import type_hints
 from grail.contract.maps.journal import LEVEL_BITS, MAX_DEPTH, MAX_PARTS, Column, MapShape
 from grail.contract.maps.tree import Tree
@@ -124,7 +126,7 @@ def column_of(name: str, type_: Any) -> Column:
     """Describe a part whose values have this class in a method."""
     is_number = not issubclass(type_, Id | Condition)
     zero = type_.assigned(0).element.value if is_number else 0
-    return Column(name, type_.__name__, type_.TYPE, zero)
+    return Column(name, type_.__name__, "bytes32" if type_ is Bytes32 else type_.TYPE, zero)
 
 
 def declared(
@@ -156,8 +158,8 @@ def declared(
         if classes.get(each, Token) in (Token, OracleKey):
             raise InvalidInput(
                 f"{what}: a map cannot hold a {getattr(each, '__name__', each)}",
-                hint="use numbers, bool, str, Owner, Seal or Hash; a tuple of these as the key; a "
-                "NamedTuple of these as the value",
+                hint="use numbers, bool, str, Owner, Seal, Hash or Bytes32; a tuple of these as "
+                "the key; a NamedTuple of these as the value",
             )
     shape = MapShape(
         what.rpartition(".")[2],
@@ -166,6 +168,8 @@ def declared(
         origin is Set,
         _depth(what, default),
     )
+    if max(width(shape.keys), width(shape.values)) > MAX_PARTS:
+        raise InvalidInput(f"{what}: expected at most {MAX_PARTS} parts; a Bytes32 counts twice")
     parts = [tuple(classes[each] for each in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
     return Declared(shape, parts[0], parts[1], record, is_given)

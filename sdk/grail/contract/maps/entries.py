@@ -6,12 +6,15 @@ ends. Every opening sees the writes before it, so two keys may be equal, as in a
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn, cast
 
+from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.maps.declared import Declared, Size
-from grail.contract.maps.hashes import checked_element
+from grail.contract.maps.hashes import checked_elements
+from grail.contract.maps.journal import Column
 from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.tree import end_rank
 from grail.contract.values import Condition, Number, as_condition, misused, state_that, where
@@ -52,7 +55,7 @@ class Entries:
 
     def _read(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
         """Return whether a key is present, and its leaf: rank, next rank and values."""
-        found, *leaf = self._recorder.access(self._shape, key, 3 + len(self._of.values))
+        found, *leaf = self._recorder.access(self._shape, key, 3 + width(self._shape.values))
         return Bool(found), leaf
 
     def _write(self, entry: Open, values: list[Field]) -> None:
@@ -68,7 +71,7 @@ class Entries:
         entry, self._open = self._open, None
         if entry is not None and entry.is_written:
             with location.on_behalf_of(self._written_at):
-                values, size = [*map(checked_element, entry.values)], self._size
+                values, size = checked_elements(entry.values), self._size
                 self._write(entry, values)
                 self._recorder.publish(self._shape, [*entry.key, *values])
                 self._fields[self._shape.size_field] = Size.read(size + 1 - entry.found.field)
@@ -82,23 +85,26 @@ class Entries:
         parts = key if isinstance(key, tuple) and len(types) > 1 else (key,)
         if len(parts) != len(types):
             misused(f"{self._name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
-        fields = [checked_element(t.assigned(part)) for t, part in zip(types, parts, strict=True)]
+        fields = checked_elements(t.assigned(part) for t, part in zip(types, parts, strict=True))
         if self._open is None or [f.terms for f in self._open.key] != [f.terms for f in fields]:
             self._write_back()
             found, (low, next_, *stored) = self._read(fields)
             name = f"{self._name}[{', '.join(field.name or '..' for field in fields)}]"
-            values = [
-                type_.read(
-                    select(found, number, column.zero).named(
-                        f"{name}.{column.name}" if self._of.record else name
-                    )
+            rest = iter(stored)
+            values = self._values(
+                lambda column: select(found, next(rest), column.zero).named(
+                    f"{name}.{column.name}" if self._of.record else name
                 )
-                for type_, column, number in zip(
-                    self._of.values, self._shape.values, stored, strict=True
-                )
-            ]
+            )
             self._open = Open(fields, found, low, next_, values)
         return self._open
+
+    def _values(self, element: Callable[[Column], Field]) -> list[Any]:
+        """Return the parts of a value. `element` gives its field elements, one after the other."""
+        return [
+            Bytes32.of(element(of), element(of)) if type_ is Bytes32 else type_.read(element(of))
+            for type_, of in zip(self._of.values, self._shape.values, strict=True)
+        ]
 
     def _check_not_given(self, of: Declared) -> None:
         if of.is_given:
@@ -120,8 +126,7 @@ class Entries:
 
     def _empty(self, key: object) -> None:
         self._recorder.deletes.setdefault(self._name, location.app_line())
-        zeros = zip(self._of.values, self._shape.zeros, strict=True)
-        self._set(key, [type_.read(Field.constant(zero)) for type_, zero in zeros])
+        self._set(key, self._values(lambda column: Field.constant(column.zero)))
 
     def _finds_keys(self) -> None:
         self._recorder.finds.setdefault(self._name, location.app_line())

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
+from grail.contract.bytes32.halves import halves
+from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.values import (
     BIAS,
@@ -137,18 +139,34 @@ def checked_element(value: Number | Condition | Id) -> Field:
     return value.element
 
 
+def checked_elements(values: Iterable[Number | Condition | Id]) -> list[Field]:
+    """Return the `checked_element` of each value, and both halves of a `Bytes32`."""
+    each = (v.halves if isinstance(v, Bytes32) else [checked_element(v)] for v in values)
+    return [element for elements in each for element in elements]
+
+
 def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
     """Return the Poseidon hash of 1 to 15 numbers, bools, texts, owners, notes or hashes.
+
+    A `Bytes32` counts as two numbers: its first and its last 16 bytes.
 
     In a method the result is a `Hash`. Elsewhere it is an int of 253 bits, and an owner is given as
     a wallet. The hash covers values, not types: 1 and True have the same hash.
     """
+    parts = tuple(each for part in parts for each in _split(part))
     if not 1 <= len(parts) < MAX_INPUTS:
-        misused(f"grail.hash got {len(parts)} values", f"give 1 to {MAX_INPUTS - 1}")
+        most = MAX_INPUTS - 1
+        misused(f"grail.hash got {len(parts)} values", f"give 1 to {most}; a Bytes32 counts twice")
     if plain := in_python.get():
         return plain.hash(parts)
     found = _hashed([as_field(_element(part)) for part in parts])
     return Digest(found.value) if answering.get(None) is None else Hash(found)
+
+
+def _split(part: Any) -> Sequence[object]:
+    if isinstance(part, Bytes32):
+        return [*map(Id, part.halves)]
+    return halves(constant_number(bytes(part))) if hasattr(part, "__bytes__") else [part]
 
 
 _known: WeakKeyDictionary[Circuit, dict[object, Mapping[int, int]]] = WeakKeyDictionary()

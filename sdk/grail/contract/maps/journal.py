@@ -14,8 +14,8 @@ from grail.errors import DecodeError
 
 ID_BITS, WORD_BITS = 253, 128
 
-BITS = {"bool": 1, "u64": 64, "u128": WORD_BITS, "id": ID_BITS}
-"""The bits of each type on chain. An id takes two words, every other type one."""
+BITS = {"bool": 1, "u64": 64, "u128": WORD_BITS, "id": ID_BITS, "bytes32": 256}
+"""The bits of each type on chain. An id and a bytes32 take two words, every other type one."""
 
 MAX_ENTRIES = WORD_BITS // 8
 """Maximum number of writes and events in one call."""
@@ -48,7 +48,12 @@ class Column:
     @property
     def words(self) -> int:
         """The number of words that this part takes in the journal."""
-        return 2 if self.type == "id" else 1
+        return 2 if BITS[self.type] > WORD_BITS else 1
+
+    @property
+    def elements(self) -> int:
+        """The number of field elements that this part takes in a circuit and in a tree."""
+        return 2 if self.type == "bytes32" else 1
 
 
 @dataclass(frozen=True, slots=True)

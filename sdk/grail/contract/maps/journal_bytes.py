@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from grail.contract.bytes32.halves import width
 from grail.contract.maps.journal import (
     BITS,
     MAX_DEPTH,
@@ -57,7 +58,9 @@ def read_journal(
         _expect(least <= len(listed) <= most, "a key, a value or an event of too many or no parts")
         for _, _, type_, zero in listed:
             _expect(type(zero) is int and 0 <= zero < 1 << BITS[type_], "a default beyond its type")
-        return tuple(Column(name_of(n), name_of(means), t, zero) for n, means, t, zero in listed)
+        found = tuple(Column(name_of(n), name_of(means), t, zero) for n, means, t, zero in listed)
+        _expect(width(found) <= most, "a key, a value or an event of too many elements")
+        return found
 
     shapes = []
     for name, keys, values, is_set, depth, first in maps:
@@ -93,7 +96,7 @@ def read_accesses(
         _expect(type(number) is int and 0 <= number < len(journal.maps), "an unknown map")
         shape = journal.maps[number]
         parts = shape.columns if is_write is True else shape.keys
-        _expect(len(numbers) == len(parts), "a key or a value of another length")
+        _expect(len(numbers) == width(parts), "a key or a value of another length")
         _expect(all(len(each) <= MAX_TERMS for each in numbers), "a key of too many wires")
     return tuple(Access(at, w is True, tuple(map(terms, numbers))) for at, w, numbers in value)
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from grail.contract.bytes32 import halves
 from grail.contract.maps.declared import Root
 from grail.contract.maps.entries import Entries, Open
 from grail.contract.maps.hashes import low_bits
@@ -61,7 +62,7 @@ class Proven(Entries):
     _is_changed = False
 
     def _read(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
-        shape, width = self._shape, 2 + len(self._shape.values)
+        shape, width = self._shape, 2 + halves.width(self._shape.values)
         slot, *given = self._recorder.access(shape, key, 1 + width + shape.depth * ARITY)
         leaf = low, next_, *_ = given[:width]
         with existing_circuit(slot).statement(f"{self._name}: {OFF}"):

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NoReturn
 
+from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.maps.declared import column_of
-from grail.contract.maps.hashes import Digest, Hash, checked_element
+from grail.contract.maps.hashes import Digest, Hash, checked_elements
 from grail.contract.maps.journal import (
     ID_BITS,
     MAX_ENTRIES,
@@ -73,7 +75,7 @@ class Recorder:
 
         Returns this many private inputs, which `grail.contract.maps.witness` fills in.
         """
-        at, is_write = len(self.accesses), len(numbers) > len(shape.keys)
+        at, is_write = len(self.accesses), len(numbers) > width(shape.keys)
         if at == MAX_ACCESSES:
             misused(
                 f"the method reads and writes maps more than {MAX_ACCESSES} times",
@@ -86,7 +88,8 @@ class Recorder:
     def publish(self, shape: Shape, numbers: Sequence[Field]) -> None:
         """Add an entry to the journal. The caller has proven the range of all numbers but ids."""
         words: list[Field] = []
-        for column, number in zip(shape.columns, numbers, strict=True):
+        columns = (column for column in shape.columns for _ in range(column.elements))
+        for column, number in zip(columns, numbers, strict=True):
             if column.type == "id":
                 bits = decompose(number, ID_BITS)
                 words += [bits.number(WORD_BITS), bits.number(0, WORD_BITS)]
@@ -99,7 +102,7 @@ class Recorder:
         check_names(name, values)
         parts = {part: _value(part, value) for part, value in values.items()}
         columns = tuple(column_of(part, type(value)) for part, value in parts.items())
-        self.publish(EventShape(str(name), columns), [*map(checked_element, parts.values())])
+        self.publish(EventShape(str(name), columns), checked_elements(parts.values()))
 
     def fields(self, journal: Journal) -> list[Field]:
         """Return the values of the journal's fields."""
@@ -132,6 +135,8 @@ def _value(name: str, value: Any) -> Any:
         return value
     if isinstance(value, bool):
         return Condition.assigned(value)
+    if isinstance(value, bytes):
+        return Bytes32.assigned(value)
     if isinstance(value, str | Digest):
         return (Text if isinstance(value, str) else Hash).assigned(value)
     if not isinstance(value, int | Number):
@@ -186,6 +191,6 @@ def journal_for(
                 f"{action} publishes {len(run.words)} words in {len(run.entries)} writes and "
                 f"events, but the pool has room for {max(room, 0)} words in {MAX_ENTRIES}",
                 hint="write and emit less in one action, or give the app fewer fields: a number or "
-                "a bool takes one word; an owner, a text or a hash takes two",
+                "a bool takes one word; an owner, a text, a hash or a Bytes32 takes two",
             )
     return Journal(tuple(maps), events, max((len(run.words) for _, run in runs), default=0))

@@ -13,6 +13,7 @@ from functools import cache
 from itertools import pairwise
 
 from grail import native
+from grail.contract.bytes32.halves import split_row
 from grail.contract.maps.journal import ARITY, ID_BITS, LEVEL_BITS, MapShape, Numbers
 from grail.errors import DecodeError
 
@@ -32,7 +33,7 @@ def rank_of(shape: MapShape, key: Numbers) -> int:
     """Return a key's place in the sorted list."""
     if shape.is_ordered:  # a circuit refuses a key beyond 64 bits, whatever leaf it gets
         return 1 + key[0] % (1 << 64)
-    return 1 + native.poseidon([RANKED, *key]) % (1 << RANK_BITS)
+    return 1 + native.poseidon([RANKED, *split_row(shape.keys, key)]) % (1 << RANK_BITS)
 
 
 @cache
@@ -114,6 +115,11 @@ class Tree:
 
     # ---- nodes
 
+    def _leaf(self, slot: int) -> list[int]:
+        """Return a leaf as field elements."""
+        rank, next_, *values = self._leaves[slot]
+        return [rank, next_, *split_row(self.shape.values, values)]
+
     def _children(self, level: int, parent: int) -> list[int]:
         nodes, empty = self._nodes[level], _empty(level)
         return [nodes.get(parent * ARITY + i, empty) for i in range(ARITY)]
@@ -122,7 +128,7 @@ class Tree:
         stale = self._stale
         for slot in stale:
             is_used = slot < len(self._leaves)
-            self._nodes[0][slot] = native.poseidon(self._leaves[slot]) if is_used else 0
+            self._nodes[0][slot] = native.poseidon(self._leaf(slot)) if is_used else 0
         for level in range(self.shape.depth):
             stale = {at >> LEVEL_BITS for at in stale}
             for at in stale:
@@ -146,13 +152,13 @@ class Tree:
     def look(self, key: Numbers) -> list[int]:
         """Return whether a key is present, and the leaf that has the key or comes before it."""
         rank = rank_of(self.shape, key)
-        low, *rest = self._leaves[self._low(rank)]
+        low, *rest = self._leaf(self._low(rank))
         return [int(low == rank), low, *rest]
 
     def opening(self, key: Numbers, *, path: bool = True) -> list[int]:
         """Return the slot, the leaf and the path that prove a key's value, or its absence."""
         slot = self._low(rank_of(self.shape, key))
-        return [slot, *self._leaves[slot], *(self.path(slot) if path else ())]
+        return [slot, *self._leaf(slot), *(self.path(slot) if path else ())]
 
     def writing(self, key: Numbers, values: Numbers) -> list[int]:
         """Write an entry. Returns the path to its slot, after the opened leaf has changed."""

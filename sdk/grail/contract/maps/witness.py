@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from grail.contract.bytes32.halves import whole_row
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.maps.tree import Tree
 from grail.errors import InvalidInput
@@ -98,8 +99,9 @@ def _replay(
     writes: dict[tuple[int, Numbers], Write] = {}
     marks = [tree.mark for tree in trees]
     try:
-        for at, (access, row) in enumerate(zip(accesses, numbers, strict=True)):
+        for at, (access, elements) in enumerate(zip(accesses, numbers, strict=True)):
             tree = trees[access.map]
+            row = whole_row(tree.shape.columns, elements)
             key, values = row[: len(tree.shape.keys)], row[len(tree.shape.keys) :]
             if access.is_write:
                 earlier = writes.get((access.map, key))

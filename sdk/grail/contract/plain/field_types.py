@@ -7,6 +7,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from grail.contract import values
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.plain import ids, numbers
@@ -55,6 +56,7 @@ def field_types(name_of: ids.NameOf) -> FieldTypes:
         values.Seal: of_id(ids.PlainSeal),
         Hash: of_id(ids.PlainHash),
         PublicKey: of_id(ids.PlainPublicKey),
+        Bytes32: of_id(ids.PlainBytes),
         Root: FieldType(int, int, int),  # a run without trees leaves these two as they are
         Size: FieldType(int, int, int),
     }
@@ -67,6 +69,7 @@ _OF_IDS: Mapping[type, type] = {
     ids.PlainSeal: values.Seal,
     ids.PlainHash: Hash,
     ids.PlainPublicKey: PublicKey,
+    ids.PlainBytes: Bytes32,
     ids.PlainText: values.Text,
 }
 
@@ -77,6 +80,8 @@ def class_of(value: object) -> type | None:
         return values.Condition
     if isinstance(value, int):
         return values.Signed if numbers.is_signed(value) else values.Number
+    if isinstance(value, bytes):
+        return Bytes32
     if isinstance(value, str):
         return values.Text
     return values.Owner if value is values.NOBODY else _OF_IDS.get(type(value))

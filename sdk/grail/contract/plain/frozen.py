@@ -31,6 +31,7 @@ from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
 from grail.contract.held import Pooled
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
+from grail.contract.language.text_length import length
 from grail.contract.plain.numbers import Member
 
 _LIBRARY = sysconfig.get_path("stdlib")
@@ -198,6 +199,8 @@ class Frozen:
         for name in _globals_of(old.__code__):
             if name in outer:
                 inner[name] = self._used(old.__module__, name, outer[name], names)
+        if "len" in names:
+            inner.setdefault("len", length)
         if not printing.LOOKS.isdisjoint(names):
             self._has_looks = True
             if printing.guard_of(old.__code__) is None:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, ClassVar, Self
 
 from grail.contract import values
+from grail.contract.bytes32.traced import constant_number, only_whole
 from grail.contract.maps.hashes import Digest
 from grail.contract.plain.numbers import NO, YES
 from grail.contract.plain.refusal import is_looking
@@ -122,6 +123,32 @@ class PlainHash(PlainId):
         if isinstance(value, Digest) or (type(value) is int and not value):
             return cls(int(value))
         return super().assigned(value)
+
+
+class PlainBytes(PlainId):
+    """A `Bytes32`. Its `number` has all 256 bits."""
+
+    __slots__ = ()
+    TYPE = "Bytes32"
+
+    @classmethod
+    def either(cls, is_true: bool, if_true: object, if_false: object) -> Self:
+        """Return `where` of two values."""
+        return (cls.assigned(if_false), cls.assigned(if_true))[is_true]
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """As for other ids; also a constant of 32 bytes."""
+        return value if isinstance(value, cls) else cls(constant_number(value))
+
+    def __bytes__(self) -> bytes:
+        return self.number.to_bytes(32)
+
+    def __eq__(self, other: object) -> Any:
+        return super().__eq__(self.assigned(other) if isinstance(other, bytes) else other)
+
+    __hash__ = PlainId.__hash__
+    __getitem__ = __add__ = __radd__ = only_whole
 
 
 class Known(dict[int, PlainId]):

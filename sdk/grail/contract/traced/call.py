@@ -9,14 +9,18 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Protocol, cast
 
+from grail.contract.bytes32.halves import high_field
+from grail.contract.bytes32.traced import Bytes32, read_argument
 from grail.contract.call import DEPLOY, STATE, Call, check_answer
 from grail.contract.escrow import Escrow, escrows_of
 from grail.contract.held import (
     CARRIER,
     FIELD_CLASSES,
     SATS,
+    FieldClass,
     Guarded,
     Held,
     Layout,
@@ -45,6 +49,7 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
+from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
@@ -180,7 +185,7 @@ class TracedCall(Call):
         token, outer = answering.set(self._decide), running.set(self)
         noting = signs.noting.set(self.signs)
         try:
-            with Outside(self._layout).unchanged(place(self._method(name))):
+            with Outside(self._layout).unchanged(place(self._method(name))), as_len(self._layout):
                 self._run(name)
             for each in maps_of(self._layout.app):
                 entries.finish(vars(self.pool)[each])
@@ -339,7 +344,7 @@ class TracedCall(Call):
         j = self.taken[kind]
         self.taken[kind] += 1
         for i, (name, type_) in enumerate(fields_of(held).items()):
-            value = type_.read(self.fact(Name.STATE, IN, kind, j, i).named(name))
+            value = self._field(type_, name, (IN, kind, j), i)
             if isinstance(value, Token) and not kind:
                 value.ref = self._layout.kinds[0].token(name)
             vars(coin)[name] = value
@@ -357,6 +362,14 @@ class TracedCall(Call):
         self.live.append(coin)
         self.ever.append(coin)
         return coin
+
+    def _field(self, type_: FieldClass, name: str, port: tuple[int, int, int], at: int) -> object:
+        """Read the field at this position of a coin. `port` has its side, kind and number."""
+        found = self.fact(Name.STATE, *port, at).named(name)
+        if type_ is not Bytes32:
+            return type_.read(found)
+        high = self._layout.kinds[port[1]].index(high_field(name))
+        return Bytes32.of(self.fact(Name.STATE, *port, high), found)
 
     def _what(self, ref: TokenRef, where: str) -> str:
         """Return the name for a token's units in a coin, for errors."""
@@ -436,8 +449,8 @@ class TracedCall(Call):
             if name in defaults_of(app):
                 set_field(pool, name, defaults_of(app)[name])
                 continue
-            value = type_.read(self.fact(Name.STATE, OUT, 0, 0, i).named(name))
-            if isinstance(value, Id) and not isinstance(value, Text):
+            value = self._field(type_, name, (OUT, 0, 0), i)
+            if isinstance(value, Id) and not isinstance(value, Text | Bytes32):
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
                 value.ref = self._layout.kinds[0].token(name)
@@ -461,7 +474,7 @@ class TracedCall(Call):
         length = self.lengths[name] = of.lengths[count - 1]
         self._answered(private(length_input(name)) - length, count)
         self._encoded += count
-        return of.made(of.input_names(name, length), lambda type_, at: type_.read(private(at)))
+        return of.made(of.input_names(name, length), partial(read_argument, private=private))
 
     def _argument(self, name: str, hint: type | ListType) -> object:
         if isinstance(hint, ListType):
@@ -479,7 +492,7 @@ class TracedCall(Call):
             brought = hint.given(self, part)
             self._brought.append(brought)
             return brought
-        return FIELD_CLASSES[hint].read(self._facts.private_field(name))
+        return read_argument(FIELD_CLASSES[hint], name, self._facts.private_field)
 
     def _decide(self, condition: Condition) -> bool:
         """Return a branch's result on this execution path, and constrain the condition to it."""

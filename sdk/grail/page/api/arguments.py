@@ -27,7 +27,7 @@ KINDS: Mapping[str, Kind] = {
     **dict.fromkeys(("Number", "int", "U64", "U128", "I64"), "number"),
     **dict.fromkeys(("Condition", "bool"), "boolean"),
     **dict.fromkeys(("Text", "str"), "text"),
-    **dict.fromkeys(("OracleKey", "Seal", "Hash", "PublicKey"), "hash"),
+    **dict.fromkeys(("OracleKey", "Seal", "Hash", "PublicKey", "Bytes32"), "hash"),
     "Note": "note",
     "Token": "token",
     "Owner": "owner",
@@ -122,6 +122,8 @@ def _value(parameter: Parameter, value: object) -> object:
         return {"true": True, "yes": True, "false": False, "no": False}.get(value.lower(), value)
     if kind == "escrow" and isinstance(value, str):
         return user_input.outpoint(value)
+    if parameter.type == "Bytes32":  # the app's reader takes its digits
+        return user_input.joined(value) if isinstance(value, str) else value
     if kind == "hash" and isinstance(value, str) and not value.lstrip().startswith("{"):
         text = user_input.joined(value)
         digits = re.fullmatch(r"(?:0x)?([0-9a-fA-F]{64})", text)

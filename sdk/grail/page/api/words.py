@@ -8,6 +8,7 @@ from typing import Any
 
 from grail.client.app_coins import CoinView
 from grail.client.maps.views import MapView, Published, Record, SetView
+from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
 from grail.errors import escaped
@@ -25,7 +26,7 @@ def shown(value: object) -> str:
     """A value as text. A hash is an `Id`, which the page shortens."""
     if isinstance(value, bool):
         return "yes" if value else "no"
-    if isinstance(value, Digest):
+    if isinstance(value, Digest | HexBytes):
         return Id(repr(value))
     if isinstance(value, Record):
         return listed(vars(value))

@@ -155,7 +155,7 @@ def test_a_difference_that_means_the_same_on_all_paths_keeps_the_id(line):
 
 @pytest.mark.parametrize(
     ("line", "advice"),
-    [("tx.require(len(name) > 0)", '!= ""'), ("(name == '') << 1 or go()", "where")],
+    [("tx.require(name.__len__() > 0)", "len(text)"), ("(name == '') << 1 or go()", "where")],
 )
 def test_what_python_cannot_ask_of_a_placeholder_is_refused_with_advice(line, advice):
     with pytest.raises(InvalidInput, match=r"\.py:5: ") as refusal:

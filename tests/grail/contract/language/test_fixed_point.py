@@ -4,6 +4,7 @@ from decimal import Decimal, localcontext
 from random import Random
 
 import pytest
+from forging import choices
 from two_meanings import HEAD, Compiled, Refused, circuit_says, simulation_says, some_state
 
 import grail
@@ -147,30 +148,6 @@ def test_a_circuit_gives_the_same_results_and_refusals(function, up):
         with pytest.raises(Unsatisfied) as refusal:
             circuit.solve(inputs)
         assert said in str(refusal.value), given
-
-
-def choices(constraints, given):
-    """Return the wires in which a prover may have a choice, at any inputs.
-
-    A wire has one value if it is a product of such wires, a bit of one in at most 253 bits, or
-    the answer y of a test for zero: x * v = 1 - y and x * y = 0. Nothing else may read v.
-    """
-    fixed, booleans, helpers = {0, *given}, set(), set()
-    for (a, b, c), following in zip(constraints, [*constraints[1:], None], strict=True):
-        in_a, in_b, in_c = ([wire for wire in part if wire not in fixed] for part in (a, b, c))
-        if len(in_a) == 1 and (a, b, c) == ({in_a[0]: 1}, {in_a[0]: 1, 0: MODULUS - 1}, {}):
-            booleans.update(in_a)
-        elif not in_a and not in_b and len(in_c) == 1:
-            fixed.update(in_c)
-        elif b == {0: 1} and not in_c and booleans.issuperset(in_a) and len(in_a) <= 253:
-            if [a[wire] for wire in in_a] == [1 << at for at in range(len(in_a))]:
-                fixed.update(in_a)
-        elif not in_a and len(in_b) == len(in_c) == 1:
-            [answer] = in_c
-            if c == {0: 1, answer: MODULUS - 1} and following == (a, {answer: 1}, {}):
-                fixed.add(answer)
-                helpers.update(in_b)
-    return {wire for each in constraints for part in each for wire in part} - fixed - helpers
 
 
 @pytest.mark.parametrize("up", [False, True])
