@@ -57,6 +57,14 @@ class Htlc(grail.PooledApp):
         return True
 
     @invariant
+    def a_lock_holds_its_sats_until_it_ends(self, step: Step) -> bool:
+        """A new lock has the stated sats. A claim or a refund ends its lock."""
+        locks = {each.serial: each.holds(SATS) for each in step.coins(self.Lock)}
+        if step.action in ("claim", "refund"):
+            return step.given.lock.serial not in locks
+        return step.action != "lock" or locks.get(self.opened) == step.given.sats
+
+    @invariant
     def a_claim_publishes_the_preimage(self, step: Step) -> bool:
         """The sender of a claimed lock can read the preimage from the chain."""
         if step.action != "claim":

@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.samples import NoSample, Sample, Samples
 from grail.contract.debug import of_python
@@ -137,6 +138,9 @@ def _by_circuit(
             private |= {f"{name}.{part}": number for part, number in given.items()}
         else:
             coins += [given] if isinstance(given, Coin) else given
+    coins = [
+        c._replace(fields=stored_fields(described.coins[c.kind].means, c.fields)) for c in coins
+    ]
     facts: dict[FactKey, int] = {Fact(Name.SELF, ()): 0, Fact(Name.NET, ()): 0}
     if method.name == DEPLOY:  # it takes no pool, and reads the open fields from the new one
         facts[Fact(Name.FRESH, ())] = 1

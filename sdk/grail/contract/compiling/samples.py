@@ -9,6 +9,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from grail.contract import source, values
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.call import DEPLOY
 from grail.contract.held import FIELD_CLASSES, coins_of
 from grail.contract.language.list_parameters import Items, ListType
@@ -126,6 +127,8 @@ class Samples:
             return key_number(_key(choice((0, 0, 0, 1))).public)
         if class_ in _IDS:
             return _FIRST_ID + choice((0, 0, 1))
+        if class_ is Bytes32:
+            return choice((0, 1, 1 << 255, 1 << 255))
         if class_ is Root or class_ is Size:
             return 0
         raise NoSample
