@@ -7,8 +7,8 @@ from inspect import Parameter, Signature
 
 from grail.contract.description import FailingPath, Method
 from grail.contract.language.list_parameters import described_list
-from grail.contract.signed.shape import described_message
 from grail.contract.language.text_length import NO_TEXT
+from grail.contract.signed.shape import described_message
 from grail.contract.traced.call import ANOTHER_WAY
 from grail.contract.values import Signed, loaded, text_of
 from grail.errors import escaped

@@ -70,6 +70,11 @@ def _no_number(*_: object) -> NoReturn:
     misused("a condition is not a number", "convert it with where(condition, 1, 0)")
 
 
+def _unsigned_below(value: Any, end: int, message: str) -> Number:
+    state_that((number := Number(value)) < end, message)
+    return number
+
+
 class Condition:
     """A boolean that is unknown when the app is compiled.
 
@@ -256,8 +261,8 @@ class Number:
     def __rdivmod__(self, other: object) -> tuple[Number, Number]:
         return divide(other, self)
 
-    __pow__, __lshift__, __rshift__ = powers.power, powers.shift_left, powers.shift_right
-    __rpow__, __rlshift__, __rrshift__ = powers.as_exponent, powers.left_by, powers.right_by
+    __pow__, __rpow__ = powers.power, powers.as_exponent
+    __lshift__, __rlshift__, __rshift__, __rrshift__ = powers.shifts(_unsigned_below)
 
     # ---- comparison
 

@@ -17,8 +17,8 @@ from typing import Any, cast
 from grail.contract import source
 from grail.contract.audit.messages import Message
 from grail.contract.audit.simulation import (
-    KEYS,
     HASH_CHAINS,
+    KEYS,
     OWNERS,
     STRANGER,
     Chain,

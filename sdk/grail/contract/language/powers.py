@@ -5,6 +5,7 @@ So they have one meaning in circuits and in plain Python, and need no constraint
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, NoReturn, TypeGuard
 
 from grail.errors import InvalidInput
@@ -15,6 +16,11 @@ MOST = 250
 
 SHIFT_BITS = 7
 """A shift that is unknown when the app is compiled is below 2 to this power."""
+
+Operator = Callable[[Any, Any], Any]
+
+Below = Callable[[Any, int, str], Any]
+"""Returns a number as unsigned. Refuses the call with a message unless it is below a limit."""
 
 
 def power(base: Any, exponent: object, modulus: object = None) -> Any:
@@ -28,31 +34,24 @@ def power(base: Any, exponent: object, modulus: object = None) -> Any:
     return result
 
 
-def shift_left(number: Any, bits: object) -> Any:
-    """`number << bits`."""
-    return number * _power_of_two(bits, "<<")
+def shifts(below: Below) -> tuple[Operator, Operator, Operator, Operator]:
+    """Return `<<` and `>>`, each followed by its reflected form."""
 
+    def left(number: Any, bits: object) -> Any:
+        return number * _power_of_two(bits, "<<", below)
 
-def shift_right(number: Any, bits: object) -> Any:
-    """`number >> bits`. Unlike the result of `//`, `tx.pay_in` never rounds it up."""
-    return number // _power_of_two(bits, ">>") + 0
+    def right(number: Any, bits: object) -> Any:
+        """Unlike the result of `//`, `tx.pay_in` never rounds this up."""
+        return number // _power_of_two(bits, ">>", below) + 0
 
-
-def left_by(bits: object, number: Any) -> Any:
-    """`number << bits`, where `number` is a constant."""
-    return shift_left(number, bits)
-
-
-def right_by(bits: object, number: Any) -> Any:
-    """`number >> bits`, where `number` is a constant."""
-    return shift_right(number, bits)
+    return left, lambda bits, n: left(n, bits), right, lambda bits, n: right(n, bits)
 
 
 def as_exponent(*_: object) -> NoReturn:
     """Refuse an app's number as an exponent, as in `3 ** n`."""
     _refuse(
         "an exponent must be known when the app is compiled",
-        "for a power of two, write 1 << n; or keep the power itself in a field",
+        "write 1 << n for 2 ** n; choose among constants: where(n == 1, 3, 9); or use fixed_pow",
     )
 
 
@@ -60,14 +59,11 @@ def _is_fixed(value: object) -> TypeGuard[int]:
     return isinstance(value, int) and not type(value).__module__.startswith("grail.contract.")
 
 
-def _power_of_two(bits: Any, operator: str) -> Any:
+def _power_of_two(bits: object, operator: str, below: Below) -> Any:
     """Return 2^bits. For a number of the app, it is a product with a factor for each bit."""
-    from grail.contract.values import Number, state_that  # that module imports this one
-
     if _is_fixed(bits) or isinstance(bits, float):
         return 1 << _constant(bits, operator)
-    rest: Any = Number(bits)
-    state_that(rest < 1 << SHIFT_BITS, f"the shift of `{operator}` is too large")
+    rest = below(bits, 1 << SHIFT_BITS, f"the shift of `{operator}` is too large")
     rest, result = rest % (1 << SHIFT_BITS), 1
     for at in range(SHIFT_BITS):
         rest, bit = divmod(rest, 2)

@@ -32,8 +32,8 @@ from grail.contract.held import (
     parameters,
     questions_of,
 )
-from grail.contract.signed.parameter import MessageType
 from grail.contract.language.text_length import length
+from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Id, Number, Text
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef

@@ -30,8 +30,8 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
 from grail.contract.held import Pooled
-from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
 from grail.contract.language.text_length import length
+from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
 from grail.contract.plain.numbers import Member
 
 _LIBRARY = sysconfig.get_path("stdlib")
