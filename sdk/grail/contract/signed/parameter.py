@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import reduce
 from typing import Any, Generic, Protocol, TypeVar
 
+from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.type_hints import type_hints
 from grail.contract.signed.keys import PublicKey, state_signed
 from grail.contract.signed.shape import MAX_FIELDS, MessageShape
@@ -151,11 +152,11 @@ def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> Mess
                 f"{what}: every signed message already has an attribute {name!r}",
                 hint="choose another name for the field",
             )
-        if hints[name] not in classes:
+        if classes.get(hints[name], Bytes32) is Bytes32:  # each field is signed as one element
             raise InvalidInput(
                 f"{what}: a message cannot hold {name}, a {getattr(hints[name], '__name__', '?')}",
                 hint="use U64, U128, I64, bool, str, Owner, Token, Hash or PublicKey; name a coin "
-                "by its serial number",
+                "by its serial number, and a Bytes32 by its grail.hash",
             )
     parts = tuple(classes[hints[name]] for name in names)
     fields = tuple((name, part.__name__) for name, part in zip(names, parts, strict=True))
