@@ -29,7 +29,7 @@ from grail.display.user_input import as_given, whole
 from grail.draft.escrow import DELAY, check_delay
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, script_fe
-from grail.simulation import old_handles
+from grail.simulation import exchanges, old_handles
 from grail.simulation.apps import (
     Running,
     SimulatedAction,
@@ -307,6 +307,8 @@ class SimulatedWallet(Renderable, Owned):
             return _carry_out(plan)
 
         return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
+
+    swap = exchanges.swap
 
     def together(
         self,

@@ -11,11 +11,10 @@ from dataclasses import dataclass, field
 
 import anyio
 
-from grail.apps.pool.quotes import Side, pool_port
+from grail.apps.pool.quotes import pool_port
 from grail.apps.zkbtc.peg_in import draft_peg_in
-from grail.client.app_arguments import Arguments
 from grail.client.deposits import PendingDeposit
-from grail.client.find_app import find_app
+from grail.client.exchanges.on_chain import call_of, find_exchange, market_of
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.payments.keys import files
@@ -51,10 +50,9 @@ def _purse(session: Session, account: Account) -> Purse:
 async def _swap(
     session: Session, account: Account, pool: Contract, give: App, amount: int
 ) -> Assembled:
-    app, port = await find_app(session, pool), pool_port(session, pool)
-    private = {"amount": amount, "a_to_b": int(port.side(give) is Side.A)}
-    method = app.description.method("swap")
-    planned = app.plan(method, Arguments((), private), _purse(session, account))
+    app = await find_exchange(session, pool)
+    call = call_of(app, market_of(app).side(give), give, amount)
+    planned = app.plan(*call, _purse(session, account))
     return await _proven(session, planned.built)
 
 
@@ -68,7 +66,8 @@ async def greedy_swap(
 ) -> Attack:
     """Return a swap that takes one unit too much, with the proof of an honest swap."""
     honest = await _swap(session, thief, pool, give, amount)
-    forged = transactions.greedy_swap(honest, pool, pool_port(session, pool).other(give))
+    bought = market_of(await find_exchange(session, pool)).other(give)
+    forged = transactions.greedy_swap(honest, pool, bought)
     request = await session.request(forged, thief)
     return Attack.voted("a swap that takes one unit too much", "ProofInvalid", request)
 

@@ -359,9 +359,9 @@ def test_C19_ledger_follows_a_reorg(net: Connection, alice: Wallet, bob: Wallet)
 
 
 def test_what_is_no_pool_and_no_transaction_is_said(net: Connection, alice: Wallet) -> None:
-    with pytest.raises(InvalidInput, match="is not a constant-product pool"):
+    with pytest.raises(InvalidInput, match="is not an exchange"):
         net.pool("zkBTC")
-    with pytest.raises(InvalidInput, match="is not a constant-product pool"):
+    with pytest.raises(InvalidInput, match="is not an exchange"):
         alice.swap(net.token("TOK").contract, net.zkbtc, 100)
     with pytest.raises(InvalidInput, match="no transaction 00"):
         net.spell("00" * 32)

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
-from fractions import Fraction
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from grail.apps.pool.paths import MAX_POOLS, hops_of
-from grail.apps.pool.quotes import PoolPort, pool_port, without_surplus
-from grail.client.together.routes import find_route
+from grail.apps.pool.quotes import PoolPort, pool_port
+from grail.client.exchanges.on_chain import find_exchange
+from grail.client.together.routes import MAX_POOLS, find_route, route_through
 from grail.display.user_input import SLIPPAGE
 from grail.errors import InvalidInput
 from grail.page.api.values import (
@@ -87,19 +86,13 @@ async def quote(call: Call, given: Wish) -> Quote:
     give, get = labels.token(given.give), labels.token(given.get)
     units = number(given.amount, "amount")
     if given.pool:
-        port = pool_port(session, contract_of(session, given.pool))
-        if port.other(give) != get:
-            raise InvalidInput(f"this pool gives {port.other(give)} for {give}, not {get}")
-        found = without_surplus(port.state, port.quote(give, units))
-        ports, paid, taken = [port], found.paid, found.taken
+        route = await route_through(session, [contract_of(session, given.pool)], give, units)
+        if route.tokens[-1] != get:
+            raise InvalidInput(f"this pool gives {route.tokens[-1]} for {give}, not {get}")
     else:
         route = await find_route(session, give, get, units)
-        ports, paid, taken = [pool_port(session, p) for p in route.pools], route.paid, route.taken
-    worth = Fraction(paid)
-    for hop in hops_of(ports, give):
-        reserve_in, reserve_out = hop.port.state.reserves(hop.port.side(hop.give))
-        worth *= Fraction(reserve_out, reserve_in)
-    cost = float(1 - taken / worth)
+    ports = [await find_exchange(session, each) for each in route.pools]
+    paid, taken, cost = route.paid, route.taken, route.cost
     return Quote(
         labels.show(give),
         labels.show(get),

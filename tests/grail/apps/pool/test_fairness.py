@@ -11,12 +11,24 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import grail
-from grail.apps.pool.fairness import check_deposit, check_removal, check_swap
-from grail.apps.pool.quotes import PoolState, Side, quote_add, quote_remove, quote_swap
+from grail.apps.pool.fairness import check_deposit, check_removal
+from grail.apps.pool.quotes import PoolPort, PoolState, Side, quote_add, quote_remove, quote_swap
+from grail.client.exchanges.on_chain import by_formula
+from grail.client.exchanges.paths import hops_of, quote_path
+from grail.client.together.routes import Order
 from grail.errors import InsufficientFunds, InvalidInput, Refused
+from grail.protocol.charms.app import App
 
 NAMES = ("USD", "EUR")
 MILLION = 10**6
+TOKENS = [App("t", bytes([n]) * 32, bytes(32)) for n in range(2)]
+
+
+def check_swap(state, quote, names) -> None:
+    port = PoolPort(TOKENS[0].contract, None, state, *TOKENS)
+    give = TOKENS[quote.side is Side.B]
+    path = quote_path(hops_of([by_formula(port, "POOL", names)], give), quote.paid)
+    Order([], give, quote.paid, False, None).check_price(path.hops, path, names)
 
 
 def pool(a: int, b: int, lp: int) -> PoolState:

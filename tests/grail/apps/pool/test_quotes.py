@@ -23,7 +23,6 @@ from grail.apps.pool.quotes import (
     quote_add,
     quote_remove,
     quote_swap,
-    without_surplus,
 )
 from grail.apps.pool.rules import LOCKED, SCALE, Pool
 from grail.errors import InvalidInput, SpellIncorrect, Unsatisfied
@@ -91,19 +90,6 @@ def test_L2_the_most_that_a_swap_may_take(state: PoolState, paid: int, side: Sid
     assert left(state, "swap", amount=paid, a_to_b=int(side is Side.A)) == quote.after
     after_in, after_out = quote.after.reserves(side)
     assert (after_in - Fraction(paid * state.fee, SCALE)) * after_out >= state.a * state.b
-
-
-@EXAMPLES
-@given(state=pools, paid=amounts, side=sides)
-def test_units_that_buy_nothing_more_are_not_paid(state: PoolState, paid: int, side: Side) -> None:
-    possible(lambda: quote_swap(state, paid, side))
-    quote = quote_swap(state, paid, side)
-    enough = without_surplus(state, quote)
-    assert enough.taken == quote.taken
-    assert enough.paid <= quote.paid
-    if enough != quote:
-        possible(lambda: quote_swap(state, enough.paid - 1, side))
-        assert quote_swap(state, enough.paid - 1, side).taken < quote.taken
 
 
 @pytest.mark.parametrize("paid", [1, 2, 3, 10, 33, 34, 100, 333, 334, 999, 1_000])

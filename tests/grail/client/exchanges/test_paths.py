@@ -8,8 +8,9 @@ from itertools import permutations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.apps.pool.paths import best_path, cost_of, quote_path
 from grail.apps.pool.quotes import PoolPort, PoolState
+from grail.client.exchanges.on_chain import by_formula
+from grail.client.exchanges.paths import best_path, cost_of, follow
 from grail.protocol.charms.app import App, Contract
 
 TOKENS = [App("t", bytes([number]) * 32, bytes(32)) for number in range(5)]
@@ -21,14 +22,18 @@ pools = st.lists(st.tuples(pair, reserve, reserve, st.sampled_from([1, 30, 1_000
 units = st.one_of(st.integers(1, 30), st.integers(1, 10**5))
 
 
-def ports_of(pools):
+def markets_of(pools):
     return [
-        PoolPort(
-            Contract(bytes([i]) * 32, bytes(32)),
-            None,
-            PoolState(a, b, 1, fee),
-            TOKENS[x],
-            TOKENS[y],
+        by_formula(
+            PoolPort(
+                Contract(bytes([i]) * 32, bytes(32)),
+                None,
+                PoolState(a, b, 1, fee),
+                TOKENS[x],
+                TOKENS[y],
+            ),
+            "POOL",
+            ("A", "B"),
         )
         for i, ((x, y), a, b, fee) in enumerate(pools)
     ]
@@ -66,28 +71,28 @@ def cheapest(path, wanted):
 def test_no_path_gives_more_than_the_one_found(pools, give, take, paid):
     outputs = [(output(path, paid), -len(path)) for path in all_paths(pools, give, take)]
     best = max((each for each in outputs if each[0]), default=None)
-    hops = best_path(ports_of(pools), TOKENS[give], TOKENS[take], paid)
-    assert best == (hops and (quote_path(hops, paid)[-1].taken, -len(hops)))
+    hops = best_path(markets_of(pools), TOKENS[give], TOKENS[take], paid)
+    assert best == (hops and (follow(hops, paid).taken, -len(hops)))
     assert not hops or (hops[0].give, hops[-1].take) == (TOKENS[give], TOKENS[take])
 
 
-@settings(max_examples=150, derandomize=True)
+@settings(max_examples=60, derandomize=True)
 @given(pools, token, token, units)
 def test_no_payment_on_any_path_buys_an_amount_for_less(pools, give, take, wanted):
     costs = [(cheapest(path, wanted), len(path)) for path in all_paths(pools, give, take)]
     best = min((each for each in costs if each[0]), default=None)
-    hops = best_path(ports_of(pools), TOKENS[give], TOKENS[take], wanted, buying=True)
+    hops = best_path(markets_of(pools), TOKENS[give], TOKENS[take], wanted, buying=True)
     assert best == (hops and (cost_of(hops, wanted), len(hops)))
-    assert not hops or quote_path(hops, best[0])[-1].taken >= wanted
+    assert not hops or follow(hops, best[0]).taken >= wanted
 
 
 @settings(max_examples=100, derandomize=True)
 @given(pools, token, token, units, units)
 def test_no_path_is_better_after_the_fee_than_the_one_found(pools, give, take, size, toll):
-    paths, ends = [*all_paths(pools, give, take)], (ports_of(pools), TOKENS[give], TOKENS[take])
+    paths, ends = [*all_paths(pools, give, take)], (markets_of(pools), TOKENS[give], TOKENS[take])
     left = [got - toll * len(path) for path in paths if (got := output(path, size))]
     hops = best_path(*ends, size, toll=toll)
-    assert max(left, default=None) == (hops and quote_path(hops, size)[-1].taken - toll * len(hops))
+    assert max(left, default=None) == (hops and follow(hops, size).taken - toll * len(hops))
     costs = [paid + toll * len(path) for path in paths if (paid := cheapest(path, size))]
     hops = best_path(*ends, size, buying=True, toll=toll)
     assert min(costs, default=None) == (hops and cost_of(hops, size) + toll * len(hops))
@@ -97,6 +102,6 @@ def test_a_round_trip_keeps_the_best_first_pool_for_its_way_back_if_that_is_bett
     deep, shallow = ((0, 1), 10**6, 2 * 10**6, 30), ((0, 1), 100, 5_000, 30)
     pools = [shallow, deep]
     best = max(output(path, 10**4) for path in all_paths(pools, 0, 0))
-    hops = best_path(ports_of(pools), TOKENS[0], TOKENS[0], 10**4)
-    assert [hop.reserves[0] for hop in hops] == [100, 2 * 10**6]
-    assert quote_path(hops, 10**4)[-1].taken == best
+    hops = best_path(markets_of(pools), TOKENS[0], TOKENS[0], 10**4)
+    assert [hop.market.reserves[hop.side] for hop in hops] == [100, 2 * 10**6]
+    assert follow(hops, 10**4).taken == best

@@ -1,0 +1,316 @@
+"""`Market`: an exchange in one state. Its quotes, prices and fee come from running its action.
+
+Nothing here knows a formula of a curve, or believes what an app says about itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from math import ceil, inf, sqrt
+from typing import Any, NamedTuple, NoReturn
+
+from grail.apps.pool.quotes import MAX_AMOUNT
+from grail.apps.pool.rules import SCALE
+from grail.contract.description import Description
+from grail.contract.language.sales import Sale, sales
+from grail.contract.language.trades import EXAMPLE
+from grail.display import amount
+from grail.errors import GrailError, InvalidInput
+from grail.protocol.charms.app import App, Contract
+
+PRECISE = 1 << 19
+"""A trial trade of so many units of both tokens is large enough to show a price."""
+
+NOISE = 4
+"""The units by which an app's roundings may change what a trade gives."""
+
+KEPT = 256
+"""Maximum number of trades that a market remembers."""
+
+
+class Run(NamedTuple):
+    """What one call of an exchange's action does.
+
+    - `gets`: the units of its two tokens that the sender gets; negative if the sender pays them.
+    - `sats`: the sats that the sender pays. `carriers` of them may carry the call's new outputs.
+    - `takes_more`: whether the sender also pays a third token.
+    """
+
+    gets: tuple[int, int]
+    reserves: tuple[int, int]
+    then: Callable[[], Market]
+    sats: int = 0
+    carriers: int = 0
+    takes_more: bool = False
+
+
+class Fill(NamedTuple):
+    """A trade. The exchange may take less than the amount that it was `offered`."""
+
+    offered: int
+    paid: int
+    taken: int
+    run: Run
+
+
+def sales_of(description: Description, name: str) -> tuple[Sale, Sale]:
+    """Return how to sell each token of the app `name`. Raises `InvalidInput` for no exchange."""
+    if description.trades is None:
+        raise not_an_exchange(name)
+    return sales(description, description.trades)
+
+
+def not_an_exchange(name: str) -> InvalidInput:
+    """Return the error for a token, or an app without a declaration."""
+    return InvalidInput(
+        f"{name} is not an exchange",
+        hint=f"give a pool, or an app whose class has a line such as {EXAMPLE}",
+    )
+
+
+@dataclass(frozen=True)
+class Market:
+    """An exchange in one state. A *side* is the place in `pair` of the token that is paid.
+
+    `run` runs the action for a side and an amount, and raises a `GrailError` if the app refuses.
+    """
+
+    contract: Contract
+    name: str = field(compare=False)
+    pair: tuple[App, App]
+    names: tuple[str, str] = field(compare=False)
+    reserves: tuple[int, int]
+    shares: int
+    run: Callable[[int, int], Run] = field(compare=False, repr=False)
+    _fills: dict[tuple[int, int], Fill] = field(
+        default_factory=dict, init=False, compare=False, repr=False
+    )
+    _rates: dict[int, tuple[Fraction, int]] = field(
+        default_factory=dict, init=False, compare=False, repr=False
+    )
+
+    def __getstate__(self) -> dict[str, Any]:
+        """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
+        rates = {side: self._measured(side) for side in (0, 1)}
+        return {**vars(self), "run": _unpickled, "_fills": {}, "_rates": rates}
+
+    def __deepcopy__(self, _memo: object) -> Market:
+        return replace(self)
+
+    def side(self, give: App) -> int:
+        """The side of a token. Raises `InvalidInput` for any other token."""
+        if give not in self.pair:
+            raise InvalidInput(
+                f"{self.name} does not hold {give.name or give}: it trades {self.names[0]} for "
+                f"{self.names[1]}"
+            )
+        return self.pair.index(give)
+
+    def other(self, give: App) -> App:
+        """The token that `give` buys. Raises the same error as `side`."""
+        return self.pair[1 - self.side(give)]
+
+    # ---- trades
+
+    def sell(self, side: int, units: int) -> Fill:
+        """The trade for an offer of `units`.
+
+        Raises `InvalidInput` if the app refuses or gives nothing, or if the call would cost the
+        sender anything but at most these units.
+        """
+        if (known := self._fills.get((side, units))) is not None:
+            return known
+        if not 1 <= units <= MAX_AMOUNT:
+            raise InvalidInput(f"{self.name}: got {units:,} units, expected 1 to {MAX_AMOUNT:,}")
+        try:
+            run = self.run(side, units)
+        except GrailError as exc:
+            said = f"{self.name} refuses {amount(units, self.names[side])}: {exc.args[0]}"
+            raise InvalidInput(said, hint=exc.hint or "try another amount") from exc
+        paid, taken = -run.gets[side], run.gets[1 - side]
+        if paid > units or taken < 0 or run.takes_more or run.sats > run.carriers:
+            raise InvalidInput(
+                f"{self.name} would take more than the {amount(units, self.names[side])} offered",
+                hint="its action is no plain trade: app.preview(..) shows what it does",
+            )
+        if paid < 1 or taken < 1:
+            said = f"{amount(units, self.names[side])} buys nothing at {self.name}"
+            raise InvalidInput(said, hint="pay in more" if paid > 0 else "try another exchange")
+        if len(self._fills) >= KEPT:
+            self._fills.clear()
+        fill = self._fills[side, units] = Fill(units, paid, taken, run)
+        return fill
+
+    def tried(self, side: int, units: int) -> Fill | None:
+        """As `sell`, but None in place of an error."""
+        try:
+            return self.sell(side, units)
+        except InvalidInput:
+            return None
+
+    def buy(self, side: int, wanted: int) -> Fill:
+        """The trade with the smallest offer that gives at least `wanted`. Raises `InvalidInput`."""
+        rate, accepted = self._measured(side)
+        if rate and 1 <= wanted <= MAX_AMOUNT:
+            guess = min(ceil(wanted / rate), MAX_AMOUNT)
+            for _ in range(4):  # each step leaves only the price impact's part of the error
+                if (near := self.tried(side, guess)) is not None:
+                    guess = min(max(near.paid * wanted // near.taken, 1), MAX_AMOUNT)
+            if (found := self._smallest(side, wanted, guess, accepted)) is not None:
+                return found
+        raise InvalidInput(
+            f"no payment buys {amount(wanted, self.names[1 - side])} at {self.name}, which holds "
+            f"{self.reserves[1 - side]:,}",
+            hint="buy less",
+        )
+
+    def _smallest(self, side: int, wanted: int, guess: int, accepted: int) -> Fill | None:
+        """Search around a guess. A refused offer is too large if it is above an `accepted` one."""
+
+        def is_high(units: int) -> bool:
+            fill = self.tried(side, units)
+            return units > accepted if fill is None else fill.taken >= wanted
+
+        low, high, step = guess, guess, max(guess // wanted, 1)
+        while low and is_high(low):
+            low, high, step = max(low - step, 0), low, 4 * step
+        while not is_high(high):
+            low, high, step = high, high + step, 4 * step
+        while high - low > 1:
+            middle = (low + high) // 2
+            low, high = (low, middle) if is_high(middle) else (middle, high)
+        found = self.tried(side, high)
+        return found if found is not None and found.taken >= wanted else None
+
+    # ---- prices
+
+    def rate(self, side: int) -> Fraction:
+        """The units that one unit buys in a tiny trade, after the fee. 0 if nothing is bought."""
+        return self._measured(side)[0]
+
+    @property
+    def price(self) -> float | None:
+        """Units of the second token for one of the first, midway between buying and selling.
+
+        If the exchange trades in one direction only, it is the price of that direction.
+        """
+        there, back = float(self.rate(0)), float(self.rate(1))
+        if there and back:
+            return sqrt(self.rate(0) / self.rate(1))
+        return there or (1 / back if back else None)
+
+    @property
+    def fee(self) -> float | None:
+        """The part that a tiny trade loses against `price`; None unless both directions trade."""
+        both = self.rate(0) * self.rate(1)
+        return round(1 - sqrt(both), 5) + 0.0 if both else None
+
+    def _measured(self, side: int) -> tuple[Fraction, int]:
+        """The rate, and an offer that the app accepts."""
+        if side not in self._rates:
+            self._rates[side] = self._measure(side)
+        return self._rates[side]
+
+    def _measure(self, side: int) -> tuple[Fraction, int]:
+        """Extrapolate the prices of two trial trades to a trade of size 0.
+
+        Small trades suffer from rounding, and large ones from the curve's bend. So the trials grow
+        until they are precise, or until they contradict the smaller ones.
+        """
+        trials, low, high = list[Fill](), 0.0, inf
+        for fill in self._trials(side):
+            if trials:
+                cost, error = _cost_at_zero(trials[-1], fill), _error(trials[-1])
+                low, high = max(low, cost * (1 - error)), min(high, cost * (1 + error))
+                if low > high:
+                    break
+            trials.append(fill)
+            if len(trials) > 1 and _error(trials[-2]) <= NOISE / PRECISE:
+                break
+        if not trials:
+            return Fraction(0), 0
+        small, large = (self._unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
+        held_in, held_out = self.reserves[side], self.reserves[1 - side]
+        if small.paid < large.paid:
+            rate = 1 / _cost_at_zero(small, large)
+        else:  # one trial cannot show the bend: take that of a constant product
+            rate = small.taken / small.paid / max(1 - small.taken / max(held_out, 1), 0.25)
+        # Most exchanges have the price of their reserves, and a round fee. Then this is exact.
+        if held_in and held_out:
+            exact = Fraction(round(rate * held_in / held_out * SCALE) * held_out, held_in * SCALE)
+            if exact and abs(float(exact) / rate - 1) <= _error(small):
+                return exact, small.offered
+        return Fraction(rate), small.offered
+
+    def _trials(self, side: int) -> Iterator[Fill]:
+        """Yield growing trades, from about a thousandth of the reserve or less."""
+        held = self.reserves[side]
+        first = max(held >> 20, min(held >> 10, 2 * PRECISE), 1)
+        upwards = (first << shift for shift in range(0, 65 - first.bit_length(), 2))
+        downwards = (first >> shift for shift in range(4, first.bit_length(), 4))
+        offers = (units for each in (upwards, downwards) for units in each)
+        fill = next(filter(None, (self.tried(side, units) for units in offers)), None)
+        while fill is not None and 64 * fill.taken > self.reserves[1 - side]:  # nearly sold out
+            if (smaller := self.tried(side, min(fill.offered, 4 * fill.paid) // 16)) is None:
+                break
+            fill = smaller
+        while fill is not None:
+            yield fill
+            last, fill = fill, self.tried(side, 4 * fill.offered)
+            if 2 * last.taken > self.reserves[1 - side] or (fill and fill.paid <= last.paid):
+                return
+
+    def _unrounded(self, side: int, fill: Fill) -> Fill:
+        """The smallest trade that gives as much, if the output's rounding hides the price."""
+        if fill.taken >= min(PRECISE, fill.paid):
+            return fill
+        return self._smallest(side, fill.taken, fill.offered, fill.offered) or fill
+
+    # ---- the curve
+
+    def curve(self, points: int, spread: float) -> list[tuple[int, int]]:
+        """The reserves to which trades lead, from the largest sale of the second token on.
+
+        The largest trades pay `spread - 1` times a reserve. Where the app refuses a trade, or takes
+        only a part, the curve goes on from the trade before.
+        """
+        left, right = (self._branch(side, max(points // 2, 1), spread) for side in (1, 0))
+        return [*reversed(left), self.reserves, *right]
+
+    def _branch(self, side: int, count: int, spread: float) -> list[tuple[int, int]]:
+        if not (rate := self.rate(side)):
+            return []
+        size = max(self.reserves[side], float(self.reserves[1 - side] / rate))
+        market, before, found = self, 0, list[tuple[int, int]]()
+        last: Fill | None = None
+        for step in range(1, count + 1):
+            units = int(min(size * (spread ** (step / count) - 1), MAX_AMOUNT))
+            fill = market.tried(side, units - before)
+            if last is not None and (fill is None or fill.paid <= last.paid < last.offered):
+                market, before = last.run.then(), before + last.paid
+                fill = market.tried(side, units - before)
+            if (last := fill) is not None:
+                found.append(last.run.reserves)
+        return found
+
+
+def fee_of(paid: int, fee: float | None) -> int:
+    """The units of a payment that a fee takes, rounded up."""
+    return max(-(-paid * round((fee or 0) * 10**5) // 10**5), 0)
+
+
+def _error(fill: Fill) -> float:
+    return NOISE / min(fill.paid, fill.taken)
+
+
+def _cost_at_zero(small: Fill, large: Fill) -> float:
+    """The units paid for each unit got, extended in a line. A constant product is such a line."""
+    near, far = small.paid / small.taken, large.paid / large.taken
+    cost = near - (far - near) * small.paid / (large.paid - small.paid)
+    return min(max(cost, near / 2), near, far)
+
+
+def _unpickled(_side: int, _units: int) -> NoReturn:
+    raise InvalidInput("this is a pickled copy, which lacks the app", hint="call net.pool(..)")

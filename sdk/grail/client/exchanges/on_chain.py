@@ -1,0 +1,160 @@
+"""The exchanges of a real network, as markets that run their descriptions."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from grail.apps.pool.quotes import PoolPort, Side, quote_swap
+from grail.client.app_arguments import Arguments
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.market import Market, Run, not_an_exchange, sales_of
+from grail.client.find_app import find_app
+from grail.contract.description import Description, Method, Outcome
+from grail.contract.language.sales import Sale
+from grail.contract.maps.tree import Tree
+from grail.draft.app_call import NO_COIN, AppOnChain, Asked
+from grail.draft.draft import CARRIER
+from grail.errors import GrailError, InvalidInput
+from grail.payments.keys.acceptance import check_app
+from grail.payments.session import Session
+from grail.protocol.charms.app import App, Contract, Data, script_fe
+
+
+async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedApp:
+    """Open an exchange. Raises `InvalidInput` for anything else, and the errors of `find_app`."""
+    await session.refresh()
+    bundle = session.ledger.bundles.get(contract.vk)
+    if bundle is not None and bundle.about is None and contract.vk not in session.apps.pools:
+        raise not_an_exchange(session.labels.show(contract.token))
+    app = await find_app(session, contract)
+    sales_of(app.description, app.name)
+    return app
+
+
+async def exchanges(session: Session) -> list[AsyncDeployedApp]:
+    """The exchanges whose descriptions are available, and whose keys the network accepts."""
+    await session.refresh()
+    found, known = [], dict[bytes, Description | None]()
+    for contract in sorted(session.ledger.contracts(), key=bytes):
+        if contract.vk not in known and _names_two_tokens(session, contract):
+            known[contract.vk] = None
+            with suppress(GrailError):
+                description = (await find_exchange(session, contract)).description
+                check_app(session, description.compiled)
+                known[contract.vk] = description
+        if (described := known.get(contract.vk)) is not None:
+            found.append(AsyncDeployedApp(session, described, contract))
+    return found
+
+
+def _names_two_tokens(session: Session, contract: Contract) -> bool:
+    """Whether an app could be an exchange. This saves fetching the descriptions of most others."""
+    ledger = session.ledger
+    states = (coin.charms[contract.nft] for coin in ledger.holders(contract.nft, 0))
+    ids = {int.from_bytes(each) for state in states for each in state if isinstance(each, bytes)}
+    return sum(ledger.token(each) is not None for each in ids) >= 2
+
+
+async def markets(session: Session) -> list[Market]:
+    """The present state of each of `exchanges`."""
+    found = []
+    for app in await exchanges(session):
+        with suppress(GrailError):
+            found.append(market_of(app))
+    return found
+
+
+def market_of(app: AsyncDeployedApp, sender: bytes = b"") -> Market:
+    """An exchange at the last refresh, as it treats this sender. Raises `InvalidInput`."""
+    return market_at(app, app.now(), sender)
+
+
+def detached(app: AsyncDeployedApp) -> Market:
+    """As `market_of`, with its own copy of the app's maps: another thread may use it, and later."""
+    chain = app.now()
+    trees = [Tree(tree.shape, tree.save()) for tree in chain.trees_at(chain.pool)]
+
+    def trees_at(_: object) -> Sequence[Tree]:
+        for tree in trees:
+            tree.rewind(0)
+        return trees
+
+    return market_at(app, replace(chain, trees_at=trees_at))
+
+
+def market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"") -> Market:
+    """An exchange in the state `chain`. Raises `InvalidInput`."""
+    ways, pool = sales_of(app.description, app.name), chain.pool
+    assert pool is not None
+    first, second = (chain.tokens.get(chain.pool_fields[way.field]) for way in ways)
+    if first is None or second is None or first == second:
+        raise InvalidInput(f"{app.name} does not name two different tokens of this network")
+    pair, names = (first, second), (chain.shown(first), chain.shown(second))
+    fields = [name for name, _ in app.description.coins[0].fields]
+    shares = chain.pool_fields[fields.index("shares")] if "shares" in fields else 0
+    reserves = pool.units(first), pool.units(second)
+    run = partial(_run, app, chain, sender, ways, pair)
+    return Market(app.contract, app.name, pair, names, reserves, shares, run)
+
+
+def call_of(app: AsyncDeployedApp, side: int, give: App, units: int) -> tuple[Method, Arguments]:
+    """The action and the arguments that offer units of a token to an exchange."""
+    way = sales_of(app.description, app.name)[side]
+    return way.method, Arguments((), way.arguments(give.fe, units))
+
+
+def _run(  # noqa: PLR0917 -- all but the last two are bound
+    app: AsyncDeployedApp,
+    chain: AppOnChain,
+    sender: bytes,
+    ways: tuple[Sale, Sale],
+    pair: tuple[App, App],
+    side: int,
+    units: int,
+) -> Run:
+    way, pool = ways[side], chain.pool
+    assert pool is not None
+    outcome = chain.ask(Asked(way.method, private=way.arguments(pair[side].fe, units)), sender)
+    coins, own = outcome.way.coins, script_fe(sender)
+    others = [each for each in outcome.way.payments if outcome.value(each.to) != own]
+    held = [chain.units(outcome, each.units, chain.pool_fields) for each in coins]
+    paid = [chain.units(outcome, each.units, chain.pool_fields) for each in others]
+    gets = Counter(
+        {token: pool.units(token) for token in (*chain.known_tokens(), app.contract.token)}
+    )
+    gets[app.contract.token] += outcome.minted
+    for each in (*held, *paid):
+        gets.subtract(each)
+    sats = sum(outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in others])
+    return Run(
+        (gets[pair[0]], gets[pair[1]]),
+        (held[0].get(pair[0], 0), held[0].get(pair[1], 0)),
+        lambda: market_at(app, _after(chain, outcome, held[0]), sender),
+        sats=max(sats - pool.sats, 0),
+        carriers=CARRIER * (len(coins) - 1 + len(others)),
+        takes_more=any(n < 0 for token, n in gets.items() if token not in pair),
+    )
+
+
+def _after(chain: AppOnChain, outcome: Outcome, held: dict[App, int]) -> AppOnChain:
+    pool, left = chain.pool, outcome.way.coins[0]
+    assert pool is not None
+    charms: dict[App, Data] = {chain.contract.nft: chain.state(outcome, 0, left.fields), **held}
+    output = replace(pool.output, sats=outcome.value(left.sats))
+    return chain.after(outcome, replace(pool, outpoint=NO_COIN, output=output, charms=charms))
+
+
+def by_formula(port: PoolPort, name: str, names: tuple[str, str]) -> Market:
+    """A constant-product pool without a description to run, such as one of the first release."""
+    state, pair = port.state, (port.asset_a, port.asset_b)
+
+    def run(side: int, units: int) -> Run:
+        after = quote_swap(state, units, (Side.A, Side.B)[side]).after
+        then = partial(by_formula, replace(port, state=after), name, names)
+        return Run((state.a - after.a, state.b - after.b), (after.a, after.b), then)
+
+    return Market(port.contract, name, pair, names, (state.a, state.b), state.lp, run)

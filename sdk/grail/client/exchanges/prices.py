@@ -1,0 +1,137 @@
+"""The price of an exchange after each of its actions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from anyio.lowlevel import checkpoint
+
+from grail.client.app_history import AT_EACH_END, MAX_ROWS, AppEvent, history
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.on_chain import market_at, market_of
+from grail.display import Cell, Html, Table, picture, tag
+from grail.display.frames import frame_of_columns, plot
+from grail.display.user_input import whole
+from grail.errors import GrailError, InvalidInput
+from grail.payments.block_state import charms_at
+from grail.payments.session import Session
+from grail.protocol.charms.state import kind_of
+from grail.runtime.lru import Bounded
+
+WIDTH, HEIGHT, MARGIN = 640, 160, 20
+
+
+class PricePoint(NamedTuple):
+    """An action, and the price after it: None if the exchange then traded nothing.
+
+    `height` is None while the action is unconfirmed.
+    """
+
+    height: int | None
+    action: str
+    price: float | None
+
+
+def price_text(price: float | None) -> str:
+    """A price with six significant digits, or all its whole units."""
+    if price is None:
+        return "none"
+    return f"{price:,.0f}" if price >= 10**5 else f"{price:,.6g}"
+
+
+class Prices(Table, list[PricePoint]):
+    """An exchange's prices, the oldest first: units of its second token for one of its first."""
+
+    def __init__(self, points: Iterable[PricePoint] = (), names: Sequence[str] = ("", "")) -> None:
+        super().__init__(points)
+        self.names = names
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON."""
+        return {"tokens": [*self.names], "prices": [each._asdict() for each in self]}
+
+    def to_frame(self) -> Any:
+        """A pandas DataFrame with `height`, `action` and `price`. Raises `Unavailable`."""
+        columns = {name: [each[at] for each in self] for at, name in enumerate(PricePoint._fields)}
+        return frame_of_columns(columns, labels=["height"])
+
+    def plot(self, **style: Any) -> Any:
+        """Plot the price over the actions, or with `x="height"`. Returns matplotlib's axes."""
+        return plot(self.to_frame().rename_axis("action"), ["price"], **style)
+
+    def _title(self) -> str:
+        ends = (
+            f"\nthe first and the last {AT_EACH_END} of {len(self):,} actions; to_frame() has all"
+        )
+        return f"the price of {self.names[0]} in {self.names[1]}" + ends * (len(self) > MAX_ROWS)
+
+    def _head(self) -> Sequence[str]:
+        return PricePoint._fields
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        shown = self if len(self) <= MAX_ROWS else [*self[:AT_EACH_END], *self[-AT_EACH_END:]]
+        return [(each.height, each.action, price_text(each.price)) for each in shown]
+
+    def _picture(self) -> Html:
+        prices = [each.price for each in self if each.price is not None]
+        if len(set(prices)) < 2:
+            return Html("")
+        low, high, every = min(prices), max(prices), -(-len(prices) // WIDTH)
+        prices = [*prices[:-1:every], prices[-1]]
+        line = " ".join(
+            f"{WIDTH * at / (len(prices) - 1):.1f},"
+            f"{MARGIN + (HEIGHT - 2 * MARGIN) * (high - price) / (high - low):.1f}"
+            for at, price in enumerate(prices)
+        )
+        return picture(
+            WIDTH,
+            HEIGHT,
+            "the price after each action",
+            tag("path", d=f"M{line}", fill="none", stroke="var(--blue)", stroke_width=2),
+            tag("text", price_text(high), x=0, y=MARGIN - 6, fill="currentColor"),
+            tag("text", price_text(low), x=0, y=HEIGHT - 4, fill="currentColor"),
+        )
+
+
+def read_last(last: object) -> int | None:
+    """The number of actions that a user asks for. Raises `InvalidInput`."""
+    count = None if last is None else whole(last, "actions")
+    if count is not None and count < 1:
+        raise InvalidInput(f"got last={count:,}, expected at least 1")
+    return count
+
+
+_known: WeakKeyDictionary[Session, Bounded[object, tuple[float | None]]] = WeakKeyDictionary()
+
+
+async def price_history(app: AsyncDeployedApp, most: int | None = None) -> Prices:
+    """A point for each row of `history(app, most)`. Raises `InvalidInput` for no exchange."""
+    past, found = await history(app, most), []
+    names, known = market_of(app).names, _known.setdefault(app.session, Bounded(10_000))
+    for event in past:
+        key = app.contract, event.txid, event.height or -app.session.ledger.height
+        if (price := known.get(key)) is None:
+            known.put(key, price := (_price_after(app, event),))
+            await checkpoint()
+        found.append(PricePoint(event.height, event.action, *price))
+    return Prices(found, names)
+
+
+def _price_after(app: AsyncDeployedApp, event: AppEvent) -> float | None:
+    session, chain, nft = app.session, app.now(), app.contract.nft
+    assert chain.pool is not None
+    if event.height is not None:
+        chain = replace(chain, context=replace(chain.context, height=event.height + 1))
+    tx = session.ledger.ever_seen(event.txid)
+    for at, output in enumerate(tx.outputs if tx else ()):
+        assert tx is not None
+        if kind_of((charms := charms_at(session, tx.outpoint(at))).get(nft)) == 0:
+            assert chain.pool is not None
+            pool = replace(chain.pool, outpoint=tx.outpoint(at), output=output, charms=charms)
+            with suppress(GrailError):
+                return market_at(app, replace(chain, pool=pool)).price
+    return None

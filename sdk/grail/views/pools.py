@@ -1,0 +1,254 @@
+"""The printable results of `net.pool()`: an exchange of any class, and its quotes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from copy import copy
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from typing import Any
+
+from grail.apps.pool.quotes import PoolPort, PoolState, Side, SwapQuote, fee_text
+from grail.apps.pool.rules import SCALE
+from grail.client.exchanges.market import Fill, Market, fee_of
+from grail.client.exchanges.on_chain import by_formula
+from grail.client.exchanges.paths import Hop, PathQuote
+from grail.client.exchanges.prices import price_text
+from grail.client.together.routes import HasRoute, Route, read_size, route_of
+from grail.display import Cell, Html, Renderable, Table, amount, unit
+from grail.display.user_input import whole
+from grail.protocol.charms.app import App, Contract
+from grail.views import pool_curve
+from grail.wallet.names import Labels, Token
+
+
+@dataclass(frozen=True, repr=False)
+class PoolView(Table):
+    """An exchange at one moment. Its numbers come from running the app's action, when first read.
+
+    `labels` has the names of its tokens on this machine. `port` is the output of a pool that
+    `create_pool` has made, and None for any other exchange.
+    """
+
+    port: PoolPort | None
+    labels: Mapping[App, str]
+    tokens: Labels = field(compare=False)
+    runs: Market | None = field(default=None, kw_only=True)
+
+    @classmethod
+    def of(cls, market: Market, tokens: Labels, port: PoolPort | None = None) -> PoolView:
+        """The view of a market."""
+        labels = dict(zip(market.pair, market.names, strict=True))
+        labels[market.contract.token] = tokens.show(market.contract.token)
+        return cls(port, labels, tokens, runs=market)
+
+    def __getstate__(self) -> dict[str, Any]:
+        runs = None if self.port else self.runs  # the formula gives the same quotes
+        return {"port": self.port, "labels": self.labels, "tokens": self.tokens, "runs": runs}
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, PoolView):
+            return NotImplemented
+        same = (self.port, self.labels) == (other.port, other.labels)
+        return same and (self.port is not None or self.runs == other.runs)
+
+    __hash__ = None  # type: ignore[assignment]
+
+    @cached_property
+    def _market(self) -> Market:
+        if self.runs is not None:
+            return self.runs
+        port, labels = self.port, self.labels
+        assert port is not None  # a view has one of the two
+        names = labels[port.asset_a], labels[port.asset_b]
+        return by_formula(port, labels[port.contract.token], names)
+
+    @property
+    def contract(self) -> Contract:
+        """The exchange's contract."""
+        return self._market.contract
+
+    @property
+    def pair(self) -> tuple[App, App]:
+        """The exchange's first and second token."""
+        return self._market.pair
+
+    @property
+    def names(self) -> tuple[str, str]:
+        """The names of the two tokens on this machine."""
+        return self._market.names
+
+    @property
+    def reserves(self) -> dict[App, int]:
+        """The units of each token in the pool."""
+        return dict(zip(self.pair, self._market.reserves, strict=True))
+
+    @property
+    def price(self) -> float | None:
+        """Units of the second token for one of the first, without the fee; None if none trade."""
+        return self._market.price
+
+    @property
+    def fee(self) -> float | None:
+        """The fee of a tiny trade, such as 0.003; None unless both directions trade."""
+        return self._market.fee if self.port is None else self.port.state.fee / SCALE
+
+    def rate(self, give: Token) -> float:
+        """The units that one unit of `give` buys in a tiny trade, after the fee; 0 if none."""
+        return float(self._market.rate(self._market.side(self.tokens.token(give))))
+
+    def quote(self, give: Token, amount: int | None = None, *, buy: int | None = None) -> Quote:
+        """What `amount` units of `give` would buy, or the least of `give` that buys `buy` units.
+
+        `give` may be the name of a token: `pool.quote("TOK", 5_000)`. `wallet.swap(quote)` makes
+        the trade. Raises `InvalidInput` if the app refuses it.
+        """
+        token, market = self.tokens.token(give), self._market
+        amount = None if amount is None else whole(amount, unit(token.name))
+        size, buying = read_size(amount, buy, 'quote("A", 1_000), or buy=1_000 for the amount')
+        side = market.side(token)
+        fill = market.buy(side, size) if buying else market.sell(side, size)
+        return Quote(self, Hop(market, side), fill, size if buying else None)
+
+    def curve(self, points: int = 100, spread: float = 2.0) -> list[tuple[float, float]]:
+        """About so many reserves (a, b) that trades lead to, until one has grown `spread` times."""
+        if self.port is not None:
+            return pool_curve.points(self.port.state, points, spread)
+        return [(float(a), float(b)) for a, b in self._market.curve(points, spread)]
+
+    @property
+    def _state(self) -> PoolState:
+        if self.port is not None:
+            return self.port.state
+        return PoolState(
+            *self._market.reserves, self._market.shares, round((self.fee or 0) * SCALE)
+        )
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON."""
+        coin = self.port and self.port.coin
+        return {
+            "contract": str(self.contract),
+            **({"outpoint": str(coin.outpoint)} if coin else {}),
+            "reserves": {str(app): units for app, units in self.reserves.items()},
+            "shares": self._state.lp,
+            "price": self.price,
+            "fee_basis_points": None if self.fee is None else self._state.fee,
+            **({"sats": coin.sats} if coin else {}),
+            "names": {str(app): label for app, label in self.labels.items()},
+        }
+
+    def _title(self) -> str:
+        name = self.labels[self.contract.token] if self._id() else self.contract
+        return f"pool {name}" + ("" if self.fee is None else f", fee {100 * self.fee:.2f} %")
+
+    def _id(self) -> str:
+        named = self.labels[self.contract.token] != str(self.contract.token)
+        return str(self.contract) if named else ""  # without a name, the contract is in the title
+
+    def _head(self) -> Sequence[str]:
+        return ("what", "amount")
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [
+            *((unit(self.labels[app]), units) for app, units in self.reserves.items()),
+            ("shares", self._state.lp),
+        ]
+
+    def _told(self) -> Sequence[Sequence[Cell]]:
+        return [(f"price in {self.names[1]}", price_text(self.price))]
+
+    def _picture(self) -> Html:
+        return pool_curve.draw(self._market)
+
+
+class Quote(Renderable, HasRoute, SwapQuote):
+    """A quote for a swap. Its picture shows the trade on the pool's curve.
+
+    - `paid`, `taken`: the units that the trade pays and gets. An app may take less than is offered.
+    - `price_impact`, `cost`, `least`: as those of a `Route`.
+    - `then`: the exchange after this trade, for further quotes.
+    """
+
+    pool: PoolView
+    _path: PathQuote
+    _buy: int | None
+
+    def __init__(self, pool: PoolView, hop: Hop, fill: Fill, buy: int | None) -> None:
+        vars(self).update(pool=pool, _path=PathQuote([hop], [fill]), _buy=buy)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        [hop], [fill] = self._path.hops, self._path.fills
+        kept = fill._replace(run=fill.run._replace(then=partial(copy, fill.run.then())))
+        return Quote, (self.pool, hop, kept, self._buy)
+
+    @property
+    def side(self) -> Side:
+        """Which token is paid."""
+        return (Side.A, Side.B)[self._path.hops[0].side]
+
+    @property
+    def paid(self) -> int:
+        """The units that the trade pays."""
+        return self._path.paid
+
+    @property
+    def taken(self) -> int:
+        """The units that the trade gets."""
+        return self._path.taken
+
+    @property
+    def fee(self) -> int:
+        """The fee in the token that is paid, rounded up."""
+        return fee_of(self.paid, self.pool.fee)
+
+    @property
+    def after(self) -> PoolState:
+        """The reserves after the trade."""
+        a, b = self._path.fills[0].run.reserves
+        return replace(self.pool._state, a=a, b=b)  # noqa: SLF001 -- a class of this module
+
+    @property
+    def then(self) -> PoolView:
+        """The exchange as this trade would leave it."""
+        port = self.pool.port and replace(self.pool.port, state=self.after)
+        return replace(self.pool, port=port, runs=self._path.fills[0].run.then())
+
+    @property
+    def route(self) -> Route:
+        """The trade as a route through one exchange."""
+        return route_of(self._path, self._buy, self.pool.tokens)
+
+    @property
+    def price_impact(self) -> float:
+        """The part of the output that is lost because the trade moves the price."""
+        return self._path.price_impact
+
+    @property
+    def cost(self) -> float:
+        """The part that is lost against the present price, by the price impact and the fee."""
+        return self._path.cost
+
+    @property
+    def least(self) -> int:
+        """The minimum to which `wallet.swap(quote)` holds the trade."""
+        return self.route.least
+
+    def _title(self) -> str:
+        give, take = self._path.names
+        return f"{amount(self.paid, give)} would buy {amount(self.taken, take)}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        rows = [
+            ("fee", f"{fee_text(self.fee, self._path.names[0])}, of what is paid in"),
+            ("you get", f"{100 * self.cost:,.2f} % less than at the present price, fee included"),
+        ]
+        [hop], [fill] = self._path.hops, self._path.fills
+        before, after = hop.market.rate(hop.side), fill.run.then().rate(hop.side)
+        if before and after:
+            moved = float(before / after) - 1
+            rows.append(("the next pays", f"{100 * moved:,.2f} % more than the present price"))
+        return rows
+
+    def _picture(self) -> Html:
+        return pool_curve.draw(self._path.hops[0].market, self._path.fills[0].run.reserves)
