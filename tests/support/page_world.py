@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import httpx
 
-from grail import U64, Call, Guarded, Map, Owner, PooledApp, Token, action
+from grail import U64, Call, Guarded, Map, Owner, PooledApp, Token, action, isqrt
 from grail.page.views import ACTIONS, VIEWS
 from grail.web.server import Page
 
@@ -40,6 +40,55 @@ class Fund(PooledApp):
     def missing(self) -> U64:
         """What the fund still needs."""
         return self.goal - self.raised
+
+
+class Amm(PooledApp):
+    """An exchange of `token0` and `token1`, as a user writes one."""
+
+    token0: Token
+    token1: Token
+
+    def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
+        tx.pay_in(self.token0, amount0)
+        tx.pay_in(self.token1, amount1)
+        tx.mint(isqrt(amount0 * amount1))
+
+    @action
+    def sell(self, tx: Call, token: Token, paid: U64) -> None:
+        """Sell exactly `paid` units, for a fee of 1 %."""
+        other = self.token1 if token == self.token0 else self.token0
+        x, y = self.holds(token), self.holds(other)
+        tx.pay_in(token, paid)
+        tx.pay_out(other, paid * 99 * y // (x * 100 + paid * 99))
+
+    @action
+    def buy(self, tx: Call, token: Token, amount: U64) -> None:
+        """Buy exactly `amount` units."""
+        other = self.token1 if token == self.token0 else self.token0
+        x, y = self.holds(other), self.holds(token)
+        tx.pay_in(other, x * amount * 100 // ((y - amount) * 99))
+        tx.pay_out(token, amount)
+
+    @action
+    def add(self, tx: Call, most0: U64, most1: U64) -> None:
+        x, y, total = self.holds(self.token0), self.holds(self.token1), self.shares
+        shares = min(most0 * total // x, most1 * total // y)
+        tx.pay_in(self.token0, shares * x // total)
+        tx.pay_in(self.token1, shares * y // total)
+        tx.mint(shares)
+
+    @action
+    def remove(self, tx: Call, part: U64) -> None:
+        for token in (self.token0, self.token1):
+            tx.pay_out(token, part * self.holds(token) // self.shares)
+        tx.burn(part)
+
+
+def with_amm(net):
+    """Alice also has the exchange AMM of TOK and GOLD. Its two reserves are equal."""
+    terms = {"token0": "TOK", "token1": "GOLD", "amount0": 2_000_000, "amount1": 2_000_000}
+    net.wallet("alice").deploy(Amm, name="AMM", **terms)
+    net.mine()
 
 
 def furnish(net):

@@ -6,27 +6,42 @@ import json
 from collections.abc import Iterator, Sequence
 from urllib.parse import quote
 
+from grail.client.app_escrows import LIMIT
 from grail.client.async_app import AsyncDeployedApp
 from grail.display import Html, amount, tag, unit
 from grail.page.api.apps import App, Coin, Method
-from grail.page.api.arguments import Parameter
+from grail.page.api.arguments import KINDS, Parameter
+from grail.page.api.units import own_tokens
 from grail.page.api.words import shown
-from grail.page.forms import amount_field, choice, form, hidden, labelled, payee_field
+from grail.page.forms import (
+    amount_field,
+    choice,
+    form,
+    hidden,
+    labelled,
+    payee_field,
+    prose,
+    slippage_field,
+)
 from grail.page.names import short
 from grail.web.site import section
 
 OPEN = 3
-"""If an app has at most this many forms of a kind, they are all open at first."""
+"""If an app has at most this many forms of a kind, they are all open. Otherwise the first is."""
+
+FOR_THE_FILLER = 1_500
+"""The sats that the form puts into an order by default. They pay for its part of a clearing."""
 
 
 def action_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin], *first: Html) -> Html:
     """A section with the forms `first`, and a form with a preview for each action."""
-    found, tokens = [*first], app.labels.names
+    found, tokens = [*first], _tokens(app)
     for method in about.actions:
-        fields = (_field(each, coins, tokens) for each in method.parameters)
+        fields = [_field(each, coins, tokens) for each in method.parameters]
+        fields.append(slippage_field(is_shown=False))
         use, preview = (_path(about.id, step, method.name) for step in ("use", "preview"))
         made = form(f"use-{method.name}", use, "Preview", *fields, preview=preview, as_chosen=True)
-        is_open = not first and len(about.actions) <= OPEN
+        is_open = not found or (not first and len(about.actions) <= OPEN)
         found.append(_folded(method, made, is_open=is_open))
     return section("actions", *found, *_escrow_forms(app, about, coins), title="Actions")
 
@@ -35,7 +50,7 @@ def question_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> 
     """A section with a form for each question, if the app has any."""
     found = []
     for method in about.questions:
-        fields = (_field(each, coins, app.labels.names) for each in method.parameters)
+        fields = (_field(each, coins, _tokens(app)) for each in method.parameters)
         path = _path(about.id, "ask", method.name)
         own = any(each.kind == "note" for each in method.parameters)
         made = form(f"ask-{method.name}", path, "Ask", *fields, answer="answer", as_chosen=own)
@@ -55,6 +70,7 @@ def swap_form(pool: str, names: tuple[str, str]) -> Html:
         choice("way", "Give", ways, data_fields=""),
         amount_field("amount", "Amount to give"),
         hidden("pool", pool),
+        slippage_field(),
     )
     made = form("swap", "swap", "Get a quote", *fields, preview="quote", as_chosen=True)
     return _folded(Method("swap", "Give one token for the other.", []), made, is_open=True)
@@ -71,11 +87,13 @@ def _escrow_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> I
     escrow = app.description.escrow
     if escrow is None:
         return
-    tokens = sorted(map(app.labels.show, app.now().known_tokens()))
+    is_order = LIMIT in dict(escrow.fields)
+    tip = ("for whoever fills it", f"{FOR_THE_FILLER:,}") if is_order else ("beside the token", "0")
     fields = (
-        choice("token", "Token", ((each, short(each)) for each in tokens)),
+        choice("token", "Token", ((each, short(each)) for each in own_tokens(app))),
         amount_field("amount", "Amount"),
         *(amount_field(f"fields.{name}", name) for name, _ in escrow.fields[1:]),
+        amount_field("sats", "Sats", tip[0], value=tip[1]),
     )
     made = form("place", _path(about.id, "place"), "Place", *fields, as_chosen=True)
     said = "Leave tokens for the app. One of its actions settles them later."
@@ -86,12 +104,17 @@ def _escrow_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> I
     yield _folded(Method(f"Take back: {escrow.name}", said, []), made, is_open=False)
 
 
+def _tokens(app: AsyncDeployedApp) -> list[str]:
+    """All tokens with a name. The app's come first."""
+    return [*dict.fromkeys([*own_tokens(app), *app.labels.names])]
+
+
 def _path(app: str, *parts: str) -> str:
     return "/".join(["apps", *(quote(part, safe=":") for part in (app, *parts))])
 
 
 def _folded(method: Method, made: Html, *, is_open: bool) -> Html:
-    summary = tag("summary", tag("b", method.name), " ", tag("small", method.about))
+    summary = tag("summary", tag("b", method.name), " ", tag("small", prose(method.about)))
     return tag("details", summary, made, class_="card", **({"open": ""} if is_open else {}))
 
 
@@ -110,9 +133,10 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
     if kind in ("coin", "escrow"):
         several = {"multiple": ""} if parameter.list else {}
         return choice(name, label, _offered(coins, parameter.type), required="", **several)
+    if parameter.length:
+        return _list_field(name, parameter)
     if parameter.list:
-        each = f"; each item as {parameter.type}" * (":" in parameter.type)
-        return labelled(label, tag("input", name=name), f"a list, with commas{each}")
+        return labelled(label, tag("input", name=name), "a list, with commas")
     if kind == "number":
         return amount_field(name, label, parameter.unit and unit(short(parameter.unit)), **default)
     if kind == "boolean":
@@ -125,7 +149,7 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
     if kind == "owner":
         return payee_field(name, label)
     if kind == "token":
-        return choice(name, label, ((each, each) for each in tokens))
+        return choice(name, label, ((each, short(each)) for each in parameter.choices or tokens))
     if parameter.type.startswith("Signed["):
         return labelled(label, tag("input", name=name, required=""), "paste the signed message")
     if kind == "text":
@@ -133,6 +157,25 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
     note = PASTED.get(parameter.type, "paste dict(oracle.sign(..))")
     return labelled(label, tag("input", name=name, required="", spellcheck="false"), note)
 
+
+def _list_field(name: str, parameter: Parameter) -> Html:
+    """A box with one item on each line, so that a comma can separate thousands."""
+    types = parameter.type.split(":")
+    kinds = [KINDS.get(each, each) for each in types]
+    example = ": ".join(ITEMS.get(kind, kind) for kind in kinds)
+    control = tag(
+        "textarea",
+        name=name,
+        rows=3,
+        placeholder=example,
+        spellcheck="false",
+        data_items=" ".join(kinds),
+    )
+    return labelled(parameter.name, control, f"{parameter.length}, one on each line")
+
+
+ITEMS = {"owner": "wallet or address", "boolean": "yes or no"}
+"""How an empty list's box describes a part of an item, if not by its kind."""
 
 PASTED = {
     "Hash": "paste grail.hash(..)",

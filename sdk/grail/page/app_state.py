@@ -187,6 +187,7 @@ def chart_section(
             "a",
             name,
             href=f"{quote(visit.path[1:])}?chart={quote(name)}#chart",
+            data_in_place="",
             **({"aria_current": "true"} if name == chosen else {}),
         )
         for name in series

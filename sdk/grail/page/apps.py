@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from grail.apps.pool.quotes import pool_port
 from grail.apps.pool.rules import LOCKED
 from grail.bitcoin.tx import Tx
+from grail.client.app_results import spent_coins
 from grail.client.find_app import find_app
 from grail.client.rosters import books
 from grail.display import Html, amount, html_table, inside, tag
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
 from grail.page.api.apps import coin_of, described, kind_of, steps
+from grail.page.api.units import own_tokens
 from grail.page.api.values import app_id, contract_of, name_of
 from grail.page.api.words import held
+from grail.page.forms import prose
 from grail.page.names import short, view_of
 from grail.page.transactions import cards, coin_table
 from grail.payments.flow import Outputs, named
@@ -144,7 +148,8 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
         more = [section("curve", tag("details", tag("summary", "The pool's curve"), curve))]
     else:
         shown = app_state.state_section(state, positions, about.id)
-    left = tag("div", shown, *app_state.chart_section(visit, state, past, pair), *more, id="left")
+    tokens = json.dumps([*own_tokens(found), session.labels.show(contract.token)])
+    left = tag("div", shown, id="left", data_tokens=tokens)
     right = tag(
         "div",
         app_forms.action_forms(found, about, coins, *first),
@@ -154,6 +159,8 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
     )
     below = tag(
         "div",
+        *app_state.chart_section(visit, state, past, pair),
+        *more,
         *app_state.map_sections(state),
         *app_state.coin_sections(positions),
         *app_state.event_sections(past),
@@ -161,7 +168,7 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
         id="below",
     )
     said = about.about or f"An app of the class {about.class_name}."
-    first_part, *rest = (" ".join(part.split()) for part in said.split("\n\n"))
+    first_part, *rest = (prose(" ".join(part.split())) for part in said.split("\n\n"))
     longer = tag("details", tag("summary", "More about it"), *(tag("p", each) for each in rest))
     return [
         section("about", tag("p", first_part), longer if rest else ""),
@@ -170,6 +177,19 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
 
 
 def _uses(session: Session, tx: Tx, contract: Contract) -> bool:
-    """Whether the transaction names the contract's token or state."""
+    """Whether the contract acts in the transaction, or its token changes hands.
+
+    Units that only return to their owner, in a coin that he has spent for another token, do not
+    count.
+    """
     found = spell.readable(tx) if session.ledger.verdict(tx.txid) else None
-    return found is not None and any(each.contract == contract for each in found.apps)
+    if found is None or contract not in found.contracts:
+        return False
+    if contract.nft in found.apps:
+        return True
+    gains = Counter[bytes]()
+    for coin in spent_coins(session, tx).values():
+        gains[coin.output.script] -= coin.units(contract.token)
+    for output, charms in zip(tx.outputs, found.outs, strict=False):
+        gains[output.script] += units(charms, contract.token)
+    return any(gains.values())

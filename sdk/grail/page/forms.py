@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Literal
 
 from grail.display import Html, tag
+from grail.display.user_input import SLIPPAGE
+from grail.markup import markup
 from grail.payments.session import Session
 from grail.wallet.payee import wallet_names
 from grail.web.site import link, section
@@ -61,6 +64,20 @@ def amount_field(name: str, label: str, unit: str = "", **attributes: str) -> Ht
     """A field for a whole number. It may be typed with separators, as in 20,000."""
     control = tag("input", name=name, required="", data_number="", **attributes)
     return labelled(label, control, unit)
+
+
+def slippage_field(*, is_shown: bool = True) -> Html:
+    """A field for the slippage in percent. If it is hidden, a preview with a limit reveals it."""
+    value = f"{SLIPPAGE / 100:g}"
+    control = tag("input", name="slippage", value=value, inputmode="decimal", data_percent="")
+    label, look = tag("span", "Slippage ", tag("small", "%")), "" if is_shown else " unneeded"
+    return tag("label", label, control, class_=f"slippage{look}", data_own="")
+
+
+def prose(text: str) -> Html:
+    """The text of a docstring. What stands between backticks is shown as code."""
+    parts = re.split(r"``?([^`]+)``?", text)
+    return Html("".join(tag("code", p) if at % 2 else markup(p) for at, p in enumerate(parts)))
 
 
 def payee_field(name: str, label: str) -> Html:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
 from grail.client.tracing.from_chain import actions_in
 from grail.display import Html, amount, html_table, tag
 from grail.errors import InvalidInput
-from grail.page.names import view_of
+from grail.page.api import words
+from grail.page.api.effects import effects_of
+from grail.page.api.values import name_of
+from grail.page.names import short, view_of
 from grail.page.requests import answers_of
 from grail.payments.flow import VAULT, Flow, Part, flow_of, named
 from grail.payments.session import Session
@@ -136,10 +139,21 @@ async def transaction(visit: PageRequest) -> PageResponse:
         [
             section("drawing", drawn),
             section("about", about),
+            *[each async for each in _effects(session, tx)],
             *answers_of(session, str(txid)),
             section("coins", _coins(session, flow), title="Coins"),
         ],
     )
+
+
+async def _effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
+    """A section for each app that acts: the changed fields, the writes to maps, and the events."""
+    for at, (contract, action) in enumerate(actions_in(session, tx)):
+        if found := await effects_of(session, contract, tx):
+            rows = words.change_rows(found.before, found.after, found.published)
+            if rows := rows + words.event_rows(found.published):
+                title = f"What {action} did in {short(name_of(session, contract))}"
+                yield section(f"effects-{at}", facts(*rows), title=title)
 
 
 def checked(verdict: Validated | None) -> str:

@@ -23,6 +23,7 @@ from grail.page.forms import (
     labelled,
     mine_button,
     payee_field,
+    slippage_field,
     toolbar,
 )
 from grail.page.names import short
@@ -105,7 +106,9 @@ def _forms(session: Session, held: Wallet) -> Iterator[Html]:
     if offered:
         pair = choice("give", "Of", offered), choice("get", "For", [*offered[1:], offered[0]])
         much = amount_field("amount", "Give")
-        made = form("swap", "swap", "Get a quote", own, much, *pair, preview="quote")
+        made = form(
+            "swap", "swap", "Get a quote", own, much, *pair, slippage_field(), preview="quote"
+        )
         yield card("Swap", made, about="On the best route through the network's pools.")
 
 

@@ -30,9 +30,11 @@ from grail.errors import (
     Refused,
     RuleBroken,
     Unavailable,
+    Unsatisfied,
 )
 from grail.payments.joined import fit_hint
 from grail.payments.session import Session
+from grail.web.hints import api_hint
 from grail.web.site import Network
 
 T = TypeVar("T")
@@ -40,6 +42,9 @@ T = TypeVar("T")
 PREFIX: Final = "/api/"
 
 KEY: Final = "Idempotency-Key"
+
+SOURCE: Final = "source"
+"""The attribute of an error that has the line of an app's code."""
 
 MOST_SENT = 100_000
 """Maximum number of bytes of a form, or of a script's request."""
@@ -67,6 +72,9 @@ class Problem(msgspec.Struct, omit_defaults=True):
     paid: Annotated[
         list[str], msgspec.Meta(description="The txids that the call has sent before it failed.")
     ] = []
+    source: Annotated[
+        str, msgspec.Meta(description="The line that refused, if this machine deployed the app.")
+    ] = ""
 
 
 class NotFound(InvalidInput):
@@ -313,7 +321,8 @@ def status_of(error: GrailError) -> int:
 def problem_of(error: GrailError) -> Problem:
     """An error as the API reports it."""
     rule = error.rule if isinstance(error, Refused | RuleBroken) else ""
-    return Problem(type(error).__name__, str(error), error.hint, rule)
+    source = getattr(error, SOURCE, "") if isinstance(error, Unsatisfied) else ""
+    return Problem(type(error).__name__, str(error), api_hint(error.hint), rule, source=source)
 
 
 def refusal(status: int, message: str, hint: str = "", **headers: str) -> Response:

@@ -99,16 +99,19 @@ const REFUSALS = {
   QuorumNotReached: "Not signed by enough operators",
 };
 
-function problem(said) {
+// Advice that the page's own buttons and fields make shorter.
+const HINTS = {
+  LimitMissed: "preview it again, or allow more slippage",
+  WarningNotAccepted: "preview it again, and read the warning",
+};
+
+function problem(said, hint = HINTS[said.error] ?? said.hint) {
   const rule = said.error === "LimitMissed" ? "" : said.rule;
   const prefix = `${rule || said.error}: `;
   const message = said.message.startsWith(prefix) ? said.message.slice(prefix.length) : said.message;
-  // The SDK's hints name Python calls. The page has buttons for the common ones.
-  let hint = said.hint?.includes("net.mine(") ? "press “Mine a block”, then try again" : said.hint;
-  if (said.error === "LimitMissed") hint = "look at the new result, and send that";
-  if (said.error === "WarningNotAccepted") hint = "preview it again, and read the warning";
   const title = said.paid ? "Paid, but the answer failed" : (REFUSALS[said.error] ?? "Not done");
-  return [headline(title), element("p", {}, message), facts([["rule", rule], ["what to do", hint]])];
+  const rows = [["rule", rule], ["line", said.source && element("code", {}, said.source)], ["what to do", hint]];
+  return [element("b", { class: "bad" }, title), element("p", {}, message), facts(rows)];
 }
 
 // A call without an answer may have paid. Only sending it again, with its key, can tell.
@@ -140,6 +143,39 @@ function show(output, look, parts) {
   output.replaceChildren(...parts.filter((each) => each));
 }
 
+function digits(text) {
+  return GROUPED.test(text.trim()) ? text.replace(/[^\d-]/g, "") : text.trim();
+}
+
+// A percentage in hundredths of a percent.
+function hundredths(text) {
+  const [, number] = /^\s*(\d*[.,]?\d{1,2}|\d+)\s*%?\s*$/.exec(text) ?? [];
+  const found = Math.round(100 * Number(number?.replace(",", ".")));
+  if (found <= 10_000) return found;
+  throw { message: `The slippage is “${text}”.`, hint: "give a percentage from 0 to 100 with at most two decimals, such as 0.5" };
+}
+
+// A list with one item on each line. `kinds` has the kind of each part of an item.
+function items(text, kinds) {
+  return text.split("\n").map((line) => line.trim()).filter((line) => line).map((line) => {
+    const splits = [/\t/, /:/, /;/, /,\s/, /\s+/, /,/].map((between) => line.split(between));
+    const words = splits[4]; // in "bob 2 000", the last part has spaces of its own
+    splits.push([...words.slice(0, kinds.length - 1), words.slice(kinds.length - 1).join(" ")].filter((each) => each));
+    const parts = (kinds.length > 1 && splits.find((each) => each.length === kinds.length)) || [line];
+    const read = parts.map((part, at) => (kinds[at] === "number" ? digits(part) : part.trim()));
+    return kinds.length > 1 ? read : read[0];
+  });
+}
+
+// Empties a form, so that a second press of a key cannot send it again. The choices of a token or a
+// direction stay: otherwise the next amount would go the other way.
+function empty(form) {
+  const stay = [...form.querySelectorAll("select:not([required]), [type=checkbox], [data-percent]")];
+  const chosen = stay.map((field) => [field, field.value, field.checked]);
+  form.reset();
+  for (const [field, value, checked] of chosen) Object.assign(field, { value, checked });
+}
+
 // The form's fields as the API takes them. A name such as `arguments.amount` is nested.
 function fieldsOf(form) {
   const found = {};
@@ -147,7 +183,9 @@ function fieldsOf(form) {
     if (!field.name) continue;
     let given = field.type === "checkbox" ? field.checked : field.value;
     if (field.multiple) given = [...field.selectedOptions].map((each) => each.value);
-    if ("number" in field.dataset) given = GROUPED.test(given.trim()) ? given.replace(/[^\d-]/g, "") : given.trim();
+    if ("number" in field.dataset) given = digits(given);
+    if ("percent" in field.dataset) given = hundredths(given);
+    if ("items" in field.dataset) given = items(given, field.dataset.items.split(" "));
     if ("count" in field.dataset) given = Number(given);
     if (given === "" && "optional" in field.dataset) continue;
     if ("fields" in field.dataset) {
@@ -174,26 +212,32 @@ function attemptOf(form, fields) {
   return attempts.get(form);
 }
 
-async function look(form, fields, attempt, output) {
+function showSlippage(form) {
+  form.querySelector(".slippage")?.classList.remove("unneeded");
+}
+
+// Shows a preview or a quote with a button to send it. `above` is shown before it.
+async function look(form, fields, attempt, output, above = []) {
   const path = form.dataset.preview;
   const confirm = element("button", { class: "main", "data-confirm": "" }, `Send as ${fields.wallet}`);
   if (path === "quote") {
     const { wallet, ...asked } = fields;
     const said = await call(`quote?${new URLSearchParams(asked)}`);
     attempt.shown = { wallet, give: fields.give, amount: fields.amount, pools: said.pools, least: said.least };
-    show(output, "offer", [...quote(said), confirm]);
+    show(output, "offer", [...above, ...quote(said), confirm]);
   } else {
     const said = await call(path, fields);
     attempt.shown = { ...fields, preview: said.id };
-    show(output, "offer", [...preview(said), confirm]);
+    if (Object.keys(said.limits).length) showSlippage(form);
+    show(output, "offer", [...above, ...preview(said), confirm]);
   }
 }
 
 async function submit(form, button) {
   const output = outputOf(form);
-  let sent;
+  let sent, fields;
   try {
-    const fields = fieldsOf(form);
+    fields = fieldsOf(form);
     const attempt = attemptOf(form, fields);
     if (form.dataset.preview && !(attempt.shown && button?.hasAttribute("data-confirm"))) {
       if (attempt.unanswered) show(output, "failed", unanswered(form));
@@ -205,13 +249,16 @@ async function submit(form, button) {
     if (form.dataset.answer !== "nothing") show(output, "offer", ["Working…"]);
     const said = await call(form.dataset.post, attempt.shown ?? fields, attempt.key);
     attempts.delete(form);
-    // an emptied form cannot be sent again by a second press of a key
-    if (form.dataset.answer === "receipt") form.reset();
+    if (form.dataset.answer === "receipt") empty(form);
     show(output, form.dataset.answer === "theft" ? "failed" : "done", ANSWERS[form.dataset.answer](said));
     document.dispatchEvent(new Event("acted"));
   } catch (error) {
     if (sent) sent.unanswered = error === NO_ANSWER;
-    show(output, "failed", sent?.unanswered ? unanswered(form) : problem(error));
+    if (sent && form.dataset.preview && error.error === "LimitMissed" && !error.paid) {
+      showSlippage(form);
+      const missed = problem(error, "send the new result below, or allow more slippage");
+      await look(form, fields, sent, output, missed).catch((next) => show(output, "failed", [...problem(error, ""), ...problem(next)]));
+    } else show(output, "failed", sent?.unanswered ? unanswered(form) : problem(error));
   }
 }
 
@@ -260,11 +307,13 @@ async function showWallet() {
   if (!name) return;
   const said = await call(`wallets/${encodeURIComponent(name)}`).catch(() => null);
   if (!said || name !== chosenWallet()) return;
-  // The tokens that this view is about come first.
-  const about = [...document.querySelectorAll("#title, #state")].map((part) => part.textContent).join();
+  // The tokens that this view is about come first, and none of them is left out.
+  const listed = document.querySelector("[data-tokens]")?.dataset.tokens;
+  const about = listed ? JSON.parse(listed) : [document.getElementById("title").textContent];
   const tokens = said.tokens.toSorted((a, b) => about.includes(b.name) - about.includes(a.name));
-  const held = [amount(said.sats, "sats"), ...tokens.map((each) => amount(each.amount, each.name))];
-  holds.textContent = held.slice(0, 3).map((each) => each.replace(" ", "\u00a0")).join(", ") + (held.length > 3 ? ", …" : "");
+  const shown = tokens.filter((each, at) => at < 3 || about.includes(each.name));
+  const held = [amount(said.sats, "sats"), ...shown.map((each) => amount(each.amount, each.name))];
+  holds.textContent = held.map((each) => each.replace(" ", "\u00a0")).join(", ") + (tokens.length > shown.length ? ", …" : "");
   document.getElementById("opener")?.setAttribute("href", `wallets/${encodeURIComponent(name)}`);
 }
 

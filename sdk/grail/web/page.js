@@ -66,6 +66,18 @@ function listen() {
   };
 }
 
+// A link to another part of the same view, such as another chart, keeps the forms as they are.
+document.addEventListener("click", (event) => {
+  const link = event.target.closest("a[data-in-place]");
+  if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  const to = new URL(location.href);
+  for (const [name, value] of new URL(link.href).searchParams) to.searchParams.set(name, value);
+  history.pushState(null, "", to);
+  if (link.dataset.inPlace === "top") link.closest("section").scrollIntoView();
+  listen();
+});
+window.addEventListener("popstate", listen);
 document.addEventListener("visibilitychange", listen);
 document.addEventListener("acted", listen); // a new stream begins with the present state
 listen();

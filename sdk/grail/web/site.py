@@ -112,7 +112,7 @@ def paged(visit: PageRequest, found: Iterable[T], most: int) -> tuple[list[T], H
     beside = [("Newer", at - 1)] if at > 1 else []
     beside += [("Older", at + 1)] if len(some) > most else []
     here = visit.path[1:]
-    links = [tag("a", text, href=f"{here}?page={to}") for text, to in beside]
+    links = [tag("a", text, href=f"{here}?page={to}", data_in_place="top") for text, to in beside]
     return some[:most], tag("nav", *links, class_="pages") if links else Html("")
 
 

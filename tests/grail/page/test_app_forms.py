@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from fractions import Fraction
+from typing import Annotated
 
 import pytest
 from map_apps import PrivatePool
@@ -10,7 +11,7 @@ from page_world import Served, furnish
 from tabs import expect
 
 import grail
-from grail import I64, U128, Owner, PooledApp, Token, action
+from grail import I64, U64, U128, Owner, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
 from grail.page.api.apps import Coin
@@ -40,6 +41,12 @@ class Kinds(PooledApp):
     def gift(self, tx, token: Token, to: Owner):
         tx.pay_in(token, 3)
         tx.pay_out(token, 3, to=to)
+
+    @action
+    def split(self, tx, parts: Annotated[list[tuple[Owner, U64]], grail.Length(3)]):
+        for to, units in parts:
+            tx.pay_in(self.held, units)
+            tx.pay_out(self.held, units, to=to)
 
 
 @pytest.fixture(scope="module")
@@ -94,6 +101,8 @@ def test_D5_texts_stay_text_and_wide_numbers_stay_exact(served, tab):
     assert tab.locator("main img, main script, main i:has-text('zero')").count() == 0
     sent(previewed(tab, "gift", token="TOK", to="bob"))
     assert served.units("bob", "TOK") == 3
+    sent(previewed(tab, "split", parts="bob: 1,000\n\n bob 20 000\nbob\t300\n"))
+    assert served.units("bob", "TOK") == 21_303
 
 
 @pytest.mark.nightly

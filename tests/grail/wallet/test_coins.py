@@ -108,7 +108,7 @@ def test_missing_units_that_only_wait_for_a_block_are_told_of() -> None:
     have, later = [coin(1_000, {ZKBTC: 5}, 1)], [coin(1_000, {ZKBTC: 7, TOKEN: 9}, 2)]
     with pytest.raises(InsufficientFunds) as caught:
         select_units(have, ZKBTC, 12, later)
-    assert str(caught.value) == f"got 5 units of {ZKBTC}, expected 12; 7 more wait for a block"
+    assert f"has 5 units of {ZKBTC}, but needs 12; 7 more wait for a block" in str(caught.value)
     assert caught.value.hint == WAIT
     with pytest.raises(InsufficientFunds, match="7 more wait for a block") as caught:
         select_units(have, ZKBTC, 13, later)

@@ -3,26 +3,30 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import Annotated, Any, Literal
+from typing import Any, Literal
 from weakref import WeakKeyDictionary
 
-from msgspec import Meta, Struct
+from msgspec import Struct
 
-from grail.calls.user_warnings import handled_by
+from grail.calls.user_warnings import PrivacyWarning, handled_by
 from grail.client import async_app
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import with_fee_rate
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.trade_limits import Quoted
 from grail.contract.call import DEPLOY
+from grail.contract.held import SATS
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE, outpoint
 from grail.draft.app_call import Planned
+from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
 from grail.page.api import words
 from grail.page.api.apps import Changed, Coin, changes, coin_of, opened
 from grail.page.api.arguments import read
+from grail.page.api.refusals import explained
 from grail.page.api.values import (
     Amount,
     Change,
@@ -31,6 +35,7 @@ from grail.page.api.values import (
     Paying,
     Receipt,
     Rows,
+    Slippage,
     Value,
     WalletName,
     contract_of,
@@ -57,10 +62,14 @@ class WarningNotAccepted(GrailError):
 
 
 class Trial(Paying):
-    """An action's arguments by name, and the wallet that would send it."""
+    """An action's arguments by name, and the wallet that would send it.
+
+    The default `slippage` is that of the action's preview, or else half a percent.
+    """
 
     wallet: WalletName
     arguments: dict[str, Any] = {}  # noqa: RUF012 -- msgspec copies it
+    slippage: Slippage | None = None
 
 
 class Use(Trial):
@@ -71,9 +80,6 @@ class Use(Trial):
     """
 
     preview: str | None = None
-    slippage: Annotated[
-        int, Meta(ge=0, le=10_000, description="How much worse the result may be; 100 is 1 %.")
-    ] = SLIPPAGE
     accept_warnings: bool = False
 
 
@@ -82,6 +88,7 @@ class Preview(Struct):
 
     `gets` is what the wallet receives, and `paid` what others receive, by token. `coins` are opened
     or changed, and `ended` are closed. `fee` is for the miners. Show users the `warnings`.
+    `limits` has the worst `gets` that `use` accepts, for the amounts that no argument fixes.
     """
 
     id: str
@@ -97,15 +104,20 @@ class Preview(Struct):
     events: list[Event]
     warnings: list[str]
     rows: Rows
+    limits: dict[str, Change]
 
 
 class Escrow(Paying):
-    """Units of a token to leave for an app, such as an order, and the escrow's fields."""
+    """Units of a token to leave for an app, such as an order, and the escrow's fields.
+
+    The escrow also holds `sats`. In an order, they pay the fee of the wallet that fills it.
+    """
 
     wallet: WalletName
     token: str
     amount: Amount
     fields: dict[str, Amount] = {}  # noqa: RUF012 -- msgspec copies it
+    sats: Amount = "0"
 
 
 class OfEscrow(Paying):
@@ -148,6 +160,7 @@ class _Shown:
     quoted: Quoted | None = None
     warnings: tuple[str, ...] = ()
     fee_rate: int | None = None
+    slippage: int = SLIPPAGE
 
 
 _SHOWN: WeakKeyDictionary[Session, dict[str, _Shown]] = WeakKeyDictionary()
@@ -178,13 +191,16 @@ async def preview(call: Call, given: Trial) -> Preview:
     async def plan() -> Planned:
         return app.plan(method, checked, call.session.purse(wallet.script, fee_rate=given.fee_rate))
 
-    planned = await waiting_for_coins(call.session, wallet.script, plan)
+    with explained(app):
+        planned = await waiting_for_coins(call.session, wallet.script, plan)
     found, warned = app.previewed(checked, planned), list[str]()
     with handled_by(lambda warning: warned.append(str(warning))):
         app.warn_of_leaks(checked, planned)
     shown, id_ = _SHOWN.setdefault(call.session, {}), secrets.token_hex(8)
     made_for = wallet.script, app.contract, name, arguments
-    shown[id_] = _Shown(made_for, found.quoted, tuple(warned), given.fee_rate)
+    slippage = SLIPPAGE if given.slippage is None else given.slippage
+    limits = _limits(found.gets, checked.private.values(), slippage)
+    shown[id_] = _Shown(made_for, found.quoted, tuple(warned), given.fee_rate, slippage)
     if len(shown) > PREVIEWS:
         del shown[next(iter(shown))]
     return Preview(
@@ -200,11 +216,20 @@ async def preview(call: Call, given: Trial) -> Preview:
         plain(found.wrote),
         events_of(found),
         warned,
-        _in_words(given.wallet, before, found),
+        _in_words(given.wallet, before, found, limits),
+        plain(limits),
     )
 
 
-def _in_words(who: str, before: CoinView, found: async_app.Preview) -> list[tuple[str, str]]:
+def _limits(gets: Mapping[str, int], given: Collection[int], slippage: int) -> dict[str, int]:
+    """The worst amounts within the slippage, except for typed amounts and coins' carrier sats."""
+    fixed = {t for t, n in gets.items() if abs(n) in given or (t == "sats" and n % CARRIER == 0)}
+    return {t: n - abs(n) * slippage // 10_000 for t, n in gets.items() if t not in fixed}
+
+
+def _in_words(
+    who: str, before: CoinView, found: async_app.Preview, limits: Mapping[str, int]
+) -> list[tuple[str, str]]:
     def told(coin: CoinView) -> str:
         fields = words.listed({k: v for k, v in coin.fields.items() if k != "serial"})
         holds = f"holds {words.held(coin.holds)}" if coin.holds else ""
@@ -214,6 +239,9 @@ def _in_words(who: str, before: CoinView, found: async_app.Preview) -> list[tupl
         (f"{who} {'gets' if n > 0 else 'pays'}", amount(abs(n), short(token)))
         for token, n in found.gets.items()
     ]
+    for name, sign in (("minimum", 1), ("maximum", -1)):
+        if bound := {t: abs(n) for t, n in limits.items() if found.gets[t] * sign > 0}:
+            rows.append((name, f"{words.held(bound)}, or the action is refused"))
     rows += [(f"{other} gets", words.held(gets)) for other, gets in found.paid.items() if gets]
     rows += words.change_rows(before, found.state, found)
     rows += [(f"{coin.what} {coin.serial}", told(coin)) for coin in found.coins]
@@ -237,7 +265,8 @@ async def use(call: Call, given: Use) -> Receipt:
 
     def check(warning: Warning) -> None:
         # A warning in the answer would come too late, so the client must have accepted it before.
-        if not given.accept_warnings and str(warning) not in seen.warnings:
+        is_accepted = given.accept_warnings or str(warning) in seen.warnings
+        if isinstance(warning, PrivacyWarning) and not is_accepted:
             raise WarningNotAccepted(
                 str(warning),
                 hint='nothing was sent. To send it anyway, add "accept_warnings": true, or give '
@@ -245,14 +274,14 @@ async def use(call: Call, given: Use) -> Receipt:
             )
         warned.append(str(warning))
 
-    with handled_by(check):
+    with handled_by(check), explained(app):
         # not `wallet.use`: an app's parameter may have the same name as an option of the wallet
         sent = await app.use(
             wallet,
             name,
             app.reader.read(app.description.method(name), (), arguments),
             fee_limit=None,
-            slippage=given.slippage,
+            slippage=seen.slippage if given.slippage is None else given.slippage,
             quoted=seen.quoted,
             once=call.once,
             fee_rate=seen.fee_rate if given.fee_rate is None else given.fee_rate,
@@ -270,10 +299,14 @@ async def place(call: Call, given: Escrow) -> Receipt:
     if escrow and given.fields.keys() != {*known}:
         raise InvalidInput(f"{escrow.name} has other fields", hint=f"give {', '.join(known)}")
     numbers: dict[str, Any] = {name: number(given.fields[name], name) for name in known}
-    holding = {given.token: number(given.amount, "amount")}
-    numbers = with_fee_rate(app, numbers, given.fee_rate)
-    sent = await wallet.place(app, holding, once=call.once, **numbers)  # type: ignore[arg-type]
-    return await receipt_of(wallet, sent)
+    holding: dict[Any, int] = {given.token: number(given.amount, "amount")}
+    holding |= {SATS: sats} if (sats := number(given.sats, "sats")) else {}
+    numbers, warned = with_fee_rate(app, numbers, given.fee_rate), list[str]()
+    with handled_by(lambda warning: warned.append(str(warning))):
+        sent = await wallet.place(app, holding, once=call.once, **numbers)
+    answer = await receipt_of(wallet, sent)
+    answer.warnings += dict.fromkeys(warned)
+    return answer
 
 
 async def take_back(call: Call, given: OfEscrow) -> Receipt:

@@ -9,16 +9,17 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
-from grail.bitcoin.addresses import from_address
 from grail.client.app_coins import CoinView
 from grail.client.app_history import AppEvent, history
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
-from grail.client.maps.views import MapView
+from grail.client.maps.views import MapView, shown_key
 from grail.contract.call import DEPLOY, STATE
+from grail.contract.maps.journal import Column
 from grail.errors import InvalidInput
 from grail.page.api import words
-from grail.page.api.arguments import Parameter, parameters, read
+from grail.page.api.arguments import KINDS, Parameter, parameters, read
+from grail.page.api.refusals import explained
 from grail.page.api.swaps import pools
 from grail.page.api.values import (
     Amount,
@@ -30,6 +31,7 @@ from grail.page.api.values import (
     contract_of,
     events_of,
     name_of,
+    number,
     own_wallet,
     plain,
 )
@@ -266,27 +268,30 @@ async def get_map(call: Call, given: Part) -> Entries:
     if name not in maps:
         hint = f"it has: {', '.join(maps) or 'none'}"
         raise NotFound(f"{app.name} has no map {name[:80]!r}", hint=hint)
-    found = entries(maps[name])
-    if given.key:
-        found = (each for each in found if _is_key(call.session, each[0], given.key))
+    found = _entry(app, maps[name], name, given.key) if given.key else entries(maps[name])
     some = islice(found, given.offset, given.offset + given.limit)
     return Entries(len(maps[name]), [Entry(plain(key), plain(value)) for key, value in some])
 
 
-def _is_key(session: Session, key: object, text: str) -> bool:
-    """Whether a text stands for a key. A wallet's address also stands for the wallet's name."""
-    parts = plain(key) if isinstance(key, tuple) else [plain(key)]
-    typed = [part.strip() for part in text.split(",")] if len(parts) > 1 else [text]
+def _entry(app: AsyncDeployedApp, view: Any, name: str, text: str) -> Iterator[tuple[Any, Any]]:
+    """The entry whose key a text stands for, if there is one. It is looked up as Python does."""
+    [shape] = (each for each in app.description.maps if each.name == name)
+    parts = [part.strip() for part in text.split(",")] if len(shape.keys) > 1 else [text]
+    if len(parts) != len(shape.keys):
+        return
+    with suppress(InvalidInput):  # no key is written like this
+        key = tuple(map(_key_part, shape.keys, parts))
+        if key in view:
+            numbers = view._key(key)  # noqa: SLF001 -- private so that a view has only a mapping's names
+            value = view[key] if isinstance(view, MapView) else True
+            yield shown_key(shape, numbers, app.views(app.now()).part), value
 
-    def matches(part: object, given: str) -> bool:
-        if isinstance(part, bool):
-            return given == str(part).lower()
-        with suppress(InvalidInput):
-            script = from_address(given, session.network.chain.hrp)
-            return part in (given, session.labels.owners.get(script))
-        return part == given
 
-    return len(parts) == len(typed) and all(map(matches, parts, typed))
+def _key_part(column: Column, text: str) -> object:
+    if column.type == "bool":
+        return {"true": True, "false": False}.get(text.lower(), text)
+    is_number = KINDS.get(column.means) == "number"
+    return number(text, "key", signed=True) if is_number else text
 
 
 async def get_events(call: Call, given: NewestEvents) -> list[Emitted]:
@@ -327,5 +332,6 @@ async def ask(call: Call, given: Question) -> Answer:
         raise NotFound(f"{app.name} has no question {name[:80]!r}", hint=hint)
     wallet = None if given.wallet is None else own_wallet(call.session, given.wallet)
     arguments = read(app, app.description.method(name), given.arguments, wallet)
-    answer = await app.ask(name, (), arguments)
+    with explained(app):
+        answer = await app.ask(name, (), arguments)
     return Answer(plain(answer), words.shown(answer))

@@ -11,12 +11,13 @@ from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
-from grail.contract.description import SATS, Method
+from grail.contract.description import Method
 from grail.contract.language.list_parameters import described_list
 from grail.contract.signed.shape import described_message
 from grail.contract.values import Signed, loaded, text_of
 from grail.display import user_input
 from grail.errors import InvalidInput
+from grail.page.api.units import own_tokens, takes_only_own_tokens, units
 from grail.page.api.values import Value, number
 
 Kind = Literal[
@@ -49,11 +50,15 @@ class Parameter(Struct):
     list: bool
     unit: Annotated[str, Meta(description="The token that a number counts, if that is known.")]
     default: Value = None
+    choices: Annotated[
+        tuple[str, ...], Meta(description="The only tokens that the app accepts here, if known.")
+    ] = ()
+    length: Annotated[str, Meta(description="The length of a list, such as `1 to 8 items`.")] = ""
 
 
 def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
     """The parameters of a method, in order."""
-    description, chain, found = app.description, app.now(), []
+    description, counted, found = app.description, units(app, method), []
     for name, written in method.parameters.items():
         listed = re.fullmatch(r"list\[(\w+).*", written)
         type_ = listed[1] if listed else written.partition(",")[0]
@@ -66,11 +71,11 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
             kind = "coin"
         elif description.escrow is not None and description.escrow.name == type_:
             kind = "escrow"
-        ref = method.counts.get(name)
-        token = None if ref is None or ref == SATS else chain.token(ref)
-        unit = SATS if ref == SATS else "" if token is None else app.labels.show(token)
         default = _default(type_, method.defaults[name]) if name in method.defaults else None
-        found.append(Parameter(name, kind, type_, bool(listed) or "," in written, unit, default))
+        is_list, unit = bool(listed) or "," in written, counted.get(name, "")
+        choices = own_tokens(app) if kind == "token" and takes_only_own_tokens(method, name) else ()
+        length = of.expected if of else ""
+        found.append(Parameter(name, kind, type_, is_list, unit, default, (*choices,), length))
     return found
 
 

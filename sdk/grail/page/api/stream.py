@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from msgspec import Struct
 
 from grail.bitcoin.tx import Tx
-from grail.client.find_app import find_app
-from grail.client.maps.views import Published
-from grail.errors import GrailError
+from grail.page.api.effects import effects_of
 from grail.page.api.values import Event, events_of, name_of
-from grail.payments.block_state import charms_at
 from grail.payments.flow import flow_of
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract
-from grail.protocol.charms.state import kind_of
 from grail.types import BlockHash, Txid
-from grail.wallet.coins import Coin
 from grail.web.api import Call
 
 DEPTH = 100
@@ -82,14 +75,8 @@ class Watch:
 
 async def _events(session: Session, contract: Contract, tx: Tx) -> list[Event]:
     """The events that a valid transaction has put into an app's state."""
-    with suppress(GrailError):  # a token has no description
-        app = await find_app(session, contract)
-        for vout, output in enumerate(tx.outputs):
-            charms = charms_at(session, tx.outpoint(vout))
-            if contract.nft in charms and kind_of(charms[contract.nft]) == 0:
-                coin = Coin(tx.outpoint(vout), output, charms)
-                return events_of(Published(**app.views(app.now()).published(coin)))
-    return []
+    found = await effects_of(session, contract, tx)
+    return [] if found is None else events_of(found.published)
 
 
 async def _told(session: Session, txid: Txid, height: int | None) -> Transaction:

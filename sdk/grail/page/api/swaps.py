@@ -18,6 +18,7 @@ from grail.page.api.values import (
     Input,
     Paying,
     Receipt,
+    Slippage,
     TokenName,
     WalletName,
     contract_of,
@@ -40,6 +41,7 @@ class Wish(Input):
     get: TokenName
     amount: Amount
     pool: Annotated[str, Meta(description="The pool to use. By default, the best route.")] = ""
+    slippage: Slippage = SLIPPAGE
 
 
 class Swap(Paying):
@@ -56,7 +58,7 @@ class Swap(Paying):
 
 
 class Quote(Struct):
-    """What `amount` buys now, through `pools`. `least` is half a percent below `gets`.
+    """What `amount` buys now, through `pools`. `least` is `gets` less the slippage.
 
     `cost_percent` is what the pools' fees and the price impact cost, against the present prices.
     """
@@ -98,7 +100,7 @@ async def quote(call: Call, given: Wish) -> Quote:
         labels.show(get),
         str(paid),
         str(taken),
-        str(taken - taken * SLIPPAGE // 10_000),
+        str(max(1, taken - taken * given.slippage // 10_000)),
         [name_of(session, port.contract) for port in ports],
         f"{100 * cost:.2f}",
         f"This swap loses {100 * cost:.0f} % against the present price." if cost > COSTLY else "",

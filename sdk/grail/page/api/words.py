@@ -82,6 +82,7 @@ def change_rows(before: CoinView | None, after: CoinView, did: Published) -> lis
     rows = []
     for name, old, new in changes(before, after):
         called = "units issued" if name == "shares" else " ".join(map(short, name.split(" ")))
+        called = f"app {called}" if name.startswith("holds ") else called
         rows.append((called, f"{in_line(old)} {ARROW} {in_line(new)}"))
     wrote = did.wrote.items()
     return rows + [(_cut(escaped(name)), f"{ARROW} {in_line(value)}") for name, value in wrote]

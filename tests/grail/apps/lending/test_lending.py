@@ -202,7 +202,7 @@ def test_nobody_gets_collateral_for_nothing_by_a_price_of_0(w: SimpleNamespace) 
         ((1 << 64,), "expected 0 to 2^64 - 1"),
         ((), "supply: amount is missing"),
         ((1, 2), "supply: price is given twice"),
-        ((10**15,), "LEND supply: got 899,999,000 USD, expected 1,000,000,000,000,000"),
+        ((10**15,), "has 899,999,000 USD, but needs 1,000,000,000,000,000"),
     ],
 )
 def test_bad_amounts_end_before_anything_is_built(

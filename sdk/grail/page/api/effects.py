@@ -1,0 +1,48 @@
+"""Reads what a transaction did to an app: its state before and after, its writes and its events."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from grail.bitcoin.tx import Tx
+from grail.client.app_coins import CoinView
+from grail.client.app_results import spent_coins
+from grail.client.find_app import find_app
+from grail.client.maps.views import Published
+from grail.errors import GrailError
+from grail.payments.block_state import charms_at
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.state import kind_of
+from grail.wallet.coins import Coin
+
+
+@dataclass(frozen=True)
+class Effects:
+    """The effects of one action. `before` is None for a deployment."""
+
+    before: CoinView | None
+    after: CoinView
+    published: Published
+
+
+async def effects_of(session: Session, contract: Contract, tx: Tx) -> Effects | None:
+    """What a valid transaction did to an app. None if it did nothing, or for a token."""
+
+    def pool(coins: Iterable[Coin]) -> Coin | None:
+        states = ((coin, coin.charms.get(contract.nft)) for coin in coins)
+        return next((coin for coin, state in states if state and kind_of(state) == 0), None)
+
+    outputs = ((tx.outpoint(vout), output) for vout, output in enumerate(tx.outputs))
+    after = pool(Coin(at, output, charms_at(session, at)) for at, output in outputs)
+    if after is None:
+        return None
+    try:
+        app = await find_app(session, contract)
+        views = app.views(app.now())
+    except GrailError:  # it has no description
+        return None
+    before = pool(spent_coins(session, tx).values())
+    shown = None if before is None else views.of(before)
+    return Effects(shown, views.of(after), Published(**views.published(after)))

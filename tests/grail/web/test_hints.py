@@ -1,0 +1,41 @@
+"""The API's hints give advice that its clients can follow."""
+
+from __future__ import annotations
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+import grail
+from grail.payments.hints import ROOM_HINT
+from grail.web.hints import api_hint
+
+
+@pytest.mark.parametrize(
+    ("hint", "said"),
+    [
+        (ROOM_HINT, "wait for a block; on a devnet: mine a block"),
+        ("on a devnet: net.mine(5), or `grail devnet mine 5`", "on a devnet: mine 5 blocks"),
+        ("wait, or allow it: fee_limit=7, or --fee-limit", "wait"),
+        ("again; or allow slippage=70 or --slippage 70", 'again; or allow "slippage": 70'),
+        ("accept it with least=5, or --least", 'accept it with "least": "5"'),
+        ("use wallet.recover(deposit), or `grail recover`", "use `grail recover`"),
+        ("pay to it: alice.pay(1, address). Then it works", "pay to it. Then it works"),
+        ("paste what Python prints for dict(secret)", "paste what Python prints for dict(secret)"),
+        ("it has: sell, buy or add", "it has: sell, buy or add"),
+    ],
+)
+def test_a_hint_keeps_the_advice_that_a_client_can_follow(hint, said):
+    assert api_hint(hint) == said
+
+
+def test_no_hint_of_a_payment_reaches_a_client_with_a_python_call():
+    files = (Path(grail.__file__).parent / "payments").glob("*.py")
+    nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text())))
+    texts = [n.value for n in nodes if isinstance(n, ast.Constant) and isinstance(n.value, str)]
+    call = re.compile(r"\b(wallet|net|app)\.\w+\(")
+    hints = [text for text in texts if call.search(text) and "Python" not in text]
+    assert len(hints) > 5
+    assert [hint for hint in hints if call.search(api_hint(hint))] == []
