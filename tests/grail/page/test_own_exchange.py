@@ -117,6 +117,14 @@ def test_a_preview_has_the_limit_that_sending_keeps(served):
     assert (quote["gets"], quote["least"]) == ("1974", "1777")
 
 
+def test_a_large_trade_has_a_warning_in_its_preview_and_is_not_refused_for_it(served):
+    assert previewed(served, "sell", token="TOK", paid="100000")["warnings"] == []
+    sale = {"token": "TOK", "paid": "2000000"}
+    [warning] = previewed(served, "sell", **sale)["warnings"]
+    assert "994,974 GOLD" in warning
+    assert served.post("apps/AMM/use/sell", wallet="alice", arguments=sale)["warnings"] == [warning]
+
+
 def test_a_refusal_speaks_to_the_user_of_the_page(served):
     too_many = previewed(served, "buy", 409, token="GOLD", amount="2000001")
     assert "2,000,000 GOLD" in too_many["hint"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal
 from weakref import WeakKeyDictionary
 
@@ -20,7 +20,6 @@ from grail.contract.call import DEPLOY
 from grail.contract.held import SATS
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE, outpoint
-from grail.draft.app_call import Planned
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
 from grail.page.api import words
@@ -48,7 +47,6 @@ from grail.page.api.values import (
 )
 from grail.page.names import short
 from grail.payments.recovery import has_paid
-from grail.payments.send import waiting_for_coins
 from grail.payments.session import Session
 from grail.thefts import attempt, gates
 from grail.web.api import Call, NotFound
@@ -184,22 +182,16 @@ async def preview(call: Call, given: Trial) -> Preview:
     """What an action would do now. Nothing is sent."""
     wallet = own_wallet(call.session, given.wallet)
     app, name, arguments = await _wanted(call, given)
-    before = await app.state()
-    method = app.description.method(name)
-    checked = app.reader.read(method, (), arguments)
-
-    async def plan() -> Planned:
-        return app.plan(method, checked, call.session.purse(wallet.script, fee_rate=given.fee_rate))
-
-    with explained(app):
-        planned = await waiting_for_coins(call.session, wallet.script, plan)
-    found, warned = app.previewed(checked, planned), list[str]()
-    with handled_by(lambda warning: warned.append(str(warning))):
-        app.warn_of_leaks(checked, planned)
+    before, warned = await app.state(), list[str]()
+    with handled_by(lambda warning: warned.append(str(warning))), explained(app):
+        found = await app.preview(wallet, name, (), arguments, given.fee_rate)
+    warned += [found.warning] if found.warning else []
+    # `found.gets` calls an unnamed app's token by its class, but the API has its id
+    found = replace(found, gets={t: n for (who, t), n in found.quoted.own.items() if not who})
     shown, id_ = _SHOWN.setdefault(call.session, {}), secrets.token_hex(8)
     made_for = wallet.script, app.contract, name, arguments
     slippage = SLIPPAGE if given.slippage is None else given.slippage
-    limits = _limits(found.gets, checked.private.values(), slippage)
+    limits = _limits(found.gets, found.arguments.private.values(), slippage)
     shown[id_] = _Shown(made_for, found.quoted, tuple(warned), given.fee_rate, slippage)
     if len(shown) > PREVIEWS:
         del shown[next(iter(shown))]
