@@ -3,7 +3,7 @@
 `make check` runs mypy on it, which fails for a needless comment. test_typed.py runs pyright.
 """
 
-from typing import assert_type
+from typing import NamedTuple, assert_type
 
 import grail
 from grail import U64, Call, Guarded, Owner, PooledApp, Token, action
@@ -39,6 +39,10 @@ class Lockers(PooledApp):
         tx.pay_in(amount, self.token)  # type: ignore[arg-type]
 
 
+class Coupon(NamedTuple):
+    units: U64
+
+
 class Stall(PooledApp):
     goods: Token
     oracle: grail.OracleKey
@@ -50,6 +54,21 @@ class Stall(PooledApp):
     def buy(self, tx: Call, price: grail.Price) -> None:
         price.require_signed(self.oracle, within=6)
         tx.pay_in(grail.SATS, price.of(1))
+
+
+class Coupons(PooledApp):
+    key: grail.PublicKey
+
+    @action
+    def redeem(self, tx: Call, coupon: grail.Signed[Coupon]) -> None:
+        coupon.require_signed(self.key)
+        coupon.require_signed()  # type: ignore[call-arg]
+        tx.mint(coupon.units)
+
+
+def coupons(alice: grail.Wallet) -> None:
+    app = alice.deploy(Coupons(key=alice.public_key(Coupons)))
+    alice.use(app.redeem(alice.sign(app, Coupon(5))))
 
 
 def right(net: grail.Connection, alice: grail.Wallet, oracle: grail.Oracle) -> None:
