@@ -60,6 +60,7 @@ class Everything(NamedTuple):
     text: str
     owner: Owner
     token: Token
+    lock: grail.Bytes32
     digest: Hash
     key: PublicKey
 
@@ -89,4 +90,5 @@ class Cheques(PooledApp):
         *_, digest, key = message
         fits = message[3] & (message.text == "café") & (message.owner == owner)
         fits &= (message.token == self.token) & (digest == grail.hash(7)) & (key == self.signer)
+        fits &= message.lock == b"\xff" * 31 + b"\1"
         return grail.where(fits, message.total(), 0)

@@ -21,7 +21,6 @@ from grail.contract.plain.coins import Coin, Kind
 from grail.contract.signed.keys import PublicKey, key_number, storable_key
 from grail.contract.signed.parameter import MessageType
 from grail.crypto.babyjub import SigningKey
-from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 
 _NUMBERS = (0, 0, 1, 1, 2, 3, 7, 100, 1_000, 12_345, 10**6, 10**9)
@@ -88,7 +87,7 @@ class Samples:
             return Items(tuple(self._row(hint.parts) for _ in range(length)))
         if isinstance(hint, MessageType):  # signed for the app 0 on the network 0
             key, fields = _key(0), self._row(hint.parts)
-            made = key.sign(poseidon(hint.shape.hashed((0, 0), fields)))
+            made = key.sign(hint.shape.digest((0, 0), fields))
             numbers = *fields, key.public.x, key.public.y, made.r8.x, made.r8.y, made.s
             return dict(zip(hint.shape.inputs, numbers, strict=True))
         if several := coins_of(hint):

@@ -37,7 +37,7 @@ class PlainSigned(Signed[Any]):
         *fields, x, y, rx, ry, s = map(self._inputs.__getitem__, self._shape.inputs)
         if poseidon([x, y]) != key:
             raise Refusal(ANOTHER_KEY)
-        digest = poseidon(self._shape.hashed(in_python.get().scope, fields))
+        digest = self._shape.digest(in_python.get().scope, fields)
         if not satisfies(digest, x, y, rx, ry, s):
             raise Refusal(ELSEWHERE)
 

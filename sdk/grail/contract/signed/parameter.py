@@ -12,7 +12,7 @@ from typing import Any, Generic, Protocol, TypeVar
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.type_hints import type_hints
 from grail.contract.signed.keys import PublicKey, state_signed
-from grail.contract.signed.shape import MAX_FIELDS, MessageShape
+from grail.contract.signed.shape import MAX_FIELDS, SIGNATURE, MessageShape
 from grail.contract.values import misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import Name
@@ -104,16 +104,27 @@ class MessageType:
 
     def given(self, call: Tracing, private: Callable[[str], Field]) -> Signed[Any]:
         """Read the message from the caller's private inputs."""
-        return _Traced(self, call, [*map(private, self.shape.inputs)])
+        inputs: list[Field] = []
+
+        def noted(name: str) -> Field:
+            inputs.append(private(name))
+            return inputs[-1]
+
+        message = self.record._make(
+            Bytes32.argument(name, noted) if type_ is Bytes32 else type_.read(noted(name))
+            for name, type_ in zip(self.shape.names, self.parts, strict=True)
+        )
+        return _Traced(message, self.shape, call, [*inputs, *map(private, SIGNATURE)])
 
 
 class _Traced(Signed[Any]):
     __slots__ = ("_call", "_inputs", "_is_checked", "_shape")
 
-    def __init__(self, of: MessageType, call: Tracing, inputs: Sequence[Field]) -> None:
-        fields = zip(of.parts, inputs, strict=False)
-        super().__init__(of.record._make(type_.read(field) for type_, field in fields))
-        self._shape, self._call, self._inputs, self._is_checked = of.shape, call, inputs, False
+    def __init__(
+        self, message: object, of: MessageShape, call: Tracing, inputs: Sequence[Field]
+    ) -> None:
+        super().__init__(message)
+        self._shape, self._call, self._inputs, self._is_checked = of, call, inputs, False
 
     def require_signed(self, key: Any) -> None:
         self._is_checked, call = True, self._call
@@ -141,9 +152,11 @@ def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> Mess
     [record] = typing.get_args(hint) or (None,)
     names = getattr(record, "_fields", ()) if isinstance(record, type) else ()
     hints = type_hints(record) if names else {}
-    if not 0 < len(names) <= MAX_FIELDS or not hints.keys() >= {*names}:
+    width = len(names) + sum(hints.get(name) is Bytes32 for name in names)
+    if not 0 < width <= MAX_FIELDS or not hints.keys() >= {*names}:
         raise InvalidInput(
-            f"{what}: expected Signed[..] of a NamedTuple with 1 to {MAX_FIELDS} typed fields",
+            f"{what}: expected Signed[..] of a NamedTuple with 1 to {MAX_FIELDS} typed fields, "
+            "of which a Bytes32 counts twice",
             hint="write `class Voucher(NamedTuple): total: U64`, and then Signed[Voucher]",
         )
     for name in names:
@@ -152,11 +165,11 @@ def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> Mess
                 f"{what}: every signed message already has an attribute {name!r}",
                 hint="choose another name for the field",
             )
-        if classes.get(hints[name], Bytes32) is Bytes32:  # each field is signed as one element
+        if hints[name] not in classes:
             raise InvalidInput(
                 f"{what}: a message cannot hold {name}, a {getattr(hints[name], '__name__', '?')}",
-                hint="use U64, U128, I64, bool, str, Owner, Token, Hash or PublicKey; name a coin "
-                "by its serial number, and a Bytes32 by its grail.hash",
+                hint="use U64, U128, I64, bool, str, Owner, Token, Hash, Bytes32 or PublicKey; "
+                "name a coin by its serial number",
             )
     parts = tuple(classes[hints[name]] for name in names)
     fields = tuple((name, part.__name__) for name, part in zip(names, parts, strict=True))

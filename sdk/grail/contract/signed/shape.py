@@ -8,13 +8,14 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TypeVar
 
-from grail.crypto.poseidon import MAX_INPUTS
+from grail.contract.bytes32.halves import BYTES32, halves
+from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
 
 T = TypeVar("T")
 
 MAX_FIELDS = MAX_INPUTS - 3
-"""Maximum number of fields in a message. Its hash also covers the type, the app and the network."""
+"""Maximum number of fields in a message. A `Bytes32` counts twice."""
 
 SIGNATURE = ("key x", "key y", "signature x", "signature y", "signature s")
 """The names of the private inputs beside the fields. No field can have such a name."""
@@ -44,9 +45,15 @@ class MessageShape:
         """The names of all private inputs: the fields, then the key and the signature."""
         return (*self.names, *SIGNATURE)
 
-    def hashed(self, scope: Sequence[T], fields: Sequence[T]) -> list[T | int]:
+    def hashed(self, scope: Sequence[T], elements: Sequence[T]) -> list[T | int]:
         """Return the inputs of the hash that is signed. `scope` has the app and the network."""
-        return [fe(b"message" + self.described.encode()), *scope, *fields]
+        return [fe(b"message" + self.described.encode()), *scope, *elements]
+
+    def digest(self, scope: Sequence[int], fields: Sequence[int]) -> int:
+        """Return the hash that is signed, given the stored number of each field."""
+        typed = zip(self.fields, fields, strict=True)
+        parts = (halves(n) if type_ == BYTES32 else (n,) for (_, type_), n in typed)
+        return poseidon(self.hashed(scope, [each for part in parts for each in part]))
 
     def __str__(self) -> str:
         return f"{self.name}({', '.join(self.names)})"

@@ -14,7 +14,6 @@ from grail.contract.signed.keys import key_number
 from grail.contract.signed.shape import MessageShape, described_message
 from grail.contract.values import NUMBERS, loaded, text_of
 from grail.crypto import babyjub
-from grail.crypto.poseidon import poseidon
 from grail.display.user_input import joined
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.app import script_fe
@@ -25,7 +24,7 @@ MAX_TEXT = 10_000
 """Maximum number of characters of a message. One with two numbers has about 300."""
 
 _PARTS = re.compile(r"[\w.-]+", re.ASCII)
-_BITS = {"Number": 64, "I64": 64, "U128": 128, "Condition": 1}
+_BITS = {"Number": 64, "I64": 64, "U128": 128, "Condition": 1, "Bytes32": 256}
 
 
 class Content(NamedTuple):
@@ -65,7 +64,7 @@ def sign(
 ) -> SignedMessage:
     """Sign a message for an app and a network. A value is a stored number, or an owner's script."""
     cells = [n if isinstance(n, bytes) else n.to_bytes(-(-n.bit_length() // 8)) for n in values]
-    signature = key.sign(poseidon(shape.hashed(scope, _numbers(shape, cells))))
+    signature = key.sign(shape.digest(scope, _numbers(shape, cells)))
     end = b"".join([*(n.to_bytes(32) for n in scope), key.public.pack(), signature.pack()])
     parts = (urlsafe_b64encode(each) for each in (shape.described.encode(), *cells, end))
     return SignedMessage(PREFIX + b".".join(parts).decode().replace("=", ""))
@@ -98,7 +97,7 @@ def _verified(word: str) -> Content:
         raise ValueError
     numbers, scope = _numbers(shape, cells), (int.from_bytes(end[:32]), int.from_bytes(end[32:64]))
     public, signature = babyjub.Point.unpack(end[64:96]), babyjub.Signature.unpack(end[96:])
-    babyjub.verify(public, poseidon(shape.hashed(scope, numbers)), signature)
+    babyjub.verify(public, shape.digest(scope, numbers), signature)
     inputs = (*numbers, public.x, public.y, signature.r8.x, signature.r8.y, signature.s)
     owners = (
         cell for (_, type_), cell in zip(shape.fields, cells, strict=True) if type_ == "Owner"

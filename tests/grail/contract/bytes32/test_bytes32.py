@@ -153,16 +153,6 @@ def test_a_misuse_is_refused_with_its_line_in_both_ways(line):
         alice.use(alice.deploy(app_of(source_of(line))).go(A))
 
 
-def test_a_signed_message_cannot_lose_half_of_its_bytes():
-    class Signing(PooledApp):
-        @action
-        def go(self, tx, entry: grail.Signed[Entry]):
-            tx.require(entry.word == A)
-
-    with pytest.raises(InvalidInput, match="word, a Bytes32"):
-        grail.simulate().wallet("alice").deploy(Signing)
-
-
 def test_an_unused_parameter_is_named():
     with pytest.raises(InvalidInput, match=r"does not use a\b(?!#)"):
         describe(app_of(source_of("self.w = bytes(32)")))

@@ -73,8 +73,8 @@ def test_anybody_brings_a_message_as_text(net):
 
 def test_each_type_of_field_arrives_as_it_was_signed(net):
     app, alice, bob, _ = people(net)
-    fields = 2**64 - 1, 2**100, -5, True, "café", bob, "GOLD", grail.hash(7), alice.public_key(app)
-    message = Everything(*fields)
+    fields = 2**64 - 1, 2**100, -5, True, "café", bob, "GOLD", b"\xff" * 31 + b"\1", grail.hash(7)
+    message = Everything(*fields, alice.public_key(app))
     assert app.total(alice.sign(app, message), bob) == 2**64 + 2**100 - 6
     assert app.total(alice.sign(app, message._replace(owner=grail.NOBODY)), bob) == 0
 
@@ -216,6 +216,7 @@ CHECKED = "m.require_signed(self.key); "
         (("a: float", CHECKED), "cannot hold a"),
         (("require_signed: U64", CHECKED), "require_signed"),
         (("; ".join(f"a{n}: U64" for n in range(14)), CHECKED), "1 to 13"),
+        (("; ".join(f"a{n}: grail.Bytes32" for n in range(7)), CHECKED), "1 to 13"),
         (("a: U64", CHECKED, "Signed"), "NamedTuple"),
         (("a: U64", CHECKED, "Signed[U64]"), "NamedTuple"),
     ],

@@ -35,6 +35,11 @@ def test_an_edited_text_is_refused_or_means_the_same(at, cut, more):
         assert text.parse(SIGNED[:at] + more + SIGNED[at + cut :]) == text.parse(SIGNED)
 
 
+def test_a_signature_covers_both_halves_of_32_bytes():
+    shape = MessageShape("Lock", (("digest", "Bytes32"),))
+    assert len({shape.digest((1, 2), [n]) for n in (0, 1, 1 << 128, 1 << 255)}) == 4
+
+
 def test_each_cut_is_refused():
     for end in range(len(SIGNED)):
         with pytest.raises(InvalidInput):
