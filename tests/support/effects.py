@@ -169,6 +169,25 @@ class Words(PooledApp):
         return grail.hash(self.calls)
 
 
+class Offers(PooledApp):
+    """Has coins of any token."""
+
+    class Offer(Guarded):
+        maker: Owner
+        sells: Token
+        wants: Token
+
+    @action
+    def offer(self, tx, sells: Token, wants: Token):
+        tx.open(self.Offer(maker=tx.sender, sells=sells, wants=wants), {sells: 30})
+
+    @action
+    def take(self, tx, offer: Offer):
+        tx.pay_in(offer.wants, 70)
+        tx.pay_out(offer.wants, 70, to=offer.maker)
+        tx.pay_out(offer.sells, 10, out_of=offer)
+
+
 class Other(PooledApp):
     """A second step for `together`, which moves nothing."""
 
@@ -259,6 +278,8 @@ EFFECTS = [
     Effect("returns owner", "W", "owner"),
     Effect("returns token", "W", "asset"),
     Effect("returns hash", "W", "digest"),
+    Effect("open any token", "A", "offer", {"sells": "GOLD", "wants": "EUR"}, {"GOLD": -30}, -1),
+    Effect("pay any token", "A", "take", {"offer": 1}, {"EUR": 10, "GOLD": -70}, closes=-1),
     Effect("fill an order", "X", "clear", {"orders": OrderOf("bob")}, {"sats": 3_000}),
     Effect(
         "fill own order", "X", "clear", {"orders": OrderOf("alice")}, {"EUR": 996, "sats": 4_000}
@@ -273,7 +294,7 @@ EFFECTS = [
     Effect("signed message", "W", "cash", {"key": ByBob(), "cheque": ByBob(900)}, {"sats": 900}),
 ]
 
-TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O")
+TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A")
 
 
 @dataclass
@@ -295,7 +316,9 @@ class Stage:
         words = bob.deploy(Words(token=gold), name="W")
         market = bob.deploy(Exchange(asset_a=usd, asset_b=eur, fee=30), a=10**7, b=10**7, name="X")
         bob.deploy(Other, name="O")
+        offers = bob.deploy(Offers, name="A")
         net.mine()
+        bob.use(offers.offer(eur, gold))
         for call in money.open(0), money.open(5_000), money.mint():
             alice.use(call)
         alice.use(words.hide(alice.note(words, 0)))

@@ -17,6 +17,7 @@ from grail.contract.action_spec import FieldType
 from grail.contract.language import powers, signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
+from grail.contract.language.running import any_tokens
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
 from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
 from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
@@ -515,6 +516,9 @@ NOBODY = Owner(Field.constant(0).named("NOBODY"))
 
 class Token(Id):
     """A token, such as zkBTC or an app's own token."""
+
+    def __hash__(self) -> int:
+        return super().__hash__() if (tokens := any_tokens.get()) is None else int(tokens.hash())
 
 
 class OracleKey(Id):

@@ -2,7 +2,8 @@
 
 A row of the log has the height at which the call ran, the action, the sender and the journal; then
 the pool's fields and holdings after the call; then what the sender got; then the arguments. The
-journal is None, or has the writes to each map, the events and the answer.
+journal is None, or has the writes to each map, the events, the answer, and what the sender got of
+tokens that the pool does not name.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import Any, NamedTuple
 from grail.client.app_coins import beside
 from grail.client.app_history import AppEvent, event_cells
 from grail.client.maps.views import Published, plain
+from grail.contract.any_token.amounts import widened
 from grail.contract.plain.coins import Coin
 from grail.display.frames import Columns, columns_of
 from grail.simulation.lacking import NoTransaction
@@ -24,7 +26,7 @@ FIRST_FIELD = 4
 
 
 class Logged(NamedTuple):
-    """A row of an app's log."""
+    """A row of an app's log. `gets` is in the order of `tokens`."""
 
     height: int
     action: str
@@ -35,6 +37,7 @@ class Logged(NamedTuple):
     pool: Coin
     gets: Sequence[int]
     arguments: Sequence[Any]
+    tokens: Sequence[int]
 
 
 def logged(state: AppState, at: int) -> Logged:
@@ -43,9 +46,10 @@ def logged(state: AppState, at: int) -> Logged:
     fields, tokens = len(state.pool.fields), len(state.tokens)
     pool = Coin(0, tuple(rest[:fields]), tuple(rest[fields : fields + tokens]))
     gets, arguments = rest[fields + tokens : fields + 2 * tokens], rest[fields + 2 * tokens :]
-    writes, events, answer = journal or ([{}] * len(state.maps), (), None)
+    writes, events, answer, others = journal or ([{}] * len(state.maps), (), None, {})
     count = len(state.app.plain.methods[action].types)
-    return Logged(height, action, sender, writes, events, answer, pool, gets, arguments[:count])
+    got, of = widened(gets, others.values()), widened(state.tokens, others)
+    return Logged(height, action, sender, writes, events, answer, pool, got, arguments[:count], of)
 
 
 class SimulatedEvent(NoTransaction, AppEvent):
@@ -86,7 +90,7 @@ class LoggedRows:
             action=row.action,
             state=views.coin(row.pool),
             sender=views.value("Owner", row.sender),
-            gets=views.units(row.gets, by_name=True),
+            gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             events=views.events(row.events),
         )
@@ -102,8 +106,14 @@ class LoggedRows:
         columns = beside(
             first | published, self._fields(), {n: c for n, c in held.items() if any(c)}
         )
-        for i, name in enumerate(tokens, at + len(tokens)):
-            if any(gets := log.column(i)):
+        flows = {name: log.column(i) for i, name in enumerate(tokens, at + len(tokens))}
+        for row, journal in enumerate(log.column(3)):
+            for token, units in journal[3].items() if journal else ():
+                if (name := self._views.shown(token)) not in flows:
+                    flows[name] = [0] * len(log)
+                flows[name][row] = units
+        for name, gets in flows.items():
+            if any(gets):
                 columns[f"paid {name}"] = [-n if n < 0 else 0 for n in gets]
                 columns[f"got {name}"] = [max(0, n) for n in gets]
         return columns | events
@@ -129,7 +139,7 @@ class LoggedRows:
 
     def _journal(self, journals: list[Any]) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the columns `wrote` and `events`, and those with the values of events."""
-        if not any(journals):
+        if not any(journal and any(journal[:3]) for journal in journals):
             return {}, {}
         views = self._views.remembering()
         published, counts, cells = list[Any](), list[Any](), list[Any]()

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from grail.contract.any_token.amounts import widened
 from grail.contract.call import STATE
 from grail.contract.held import CARRIER
 from grail.contract.plain.brought import PlainPrice
@@ -24,7 +25,7 @@ from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
 
 Payment = tuple[int, Sequence[int]]
-"""An owner, and what he gets in the order of `Coin.holds`, without the sats that carry it."""
+"""An owner, and what he gets in the order of `Plan.tokens`, without the sats that carry it."""
 
 _NUMBER = frozenset({int})
 
@@ -32,7 +33,8 @@ _NUMBER = frozenset({int})
 class Plan:
     """A call that its app accepts. Nothing has changed yet.
 
-    - `gets`: what the sender gets, in the order of `Coin.holds`; negative for what he pays.
+    - `tokens`: those of `Coin.holds`, and before the sats any others that the call has.
+    - `gets`: what the sender gets, in the order of `tokens`; negative for what he pays.
     - `carrier`: the sats in `gets` that only carry one coin, which a receipt leaves out.
     - `others`: the payments to other owners, those for their escrows first.
     - `orders`: the escrows that the call settles.
@@ -88,6 +90,7 @@ class Plan:
             raise error from None
         self.tx: PlainCall = tx
         self.gets = tx.gets()
+        self.tokens = state.tokens if tx.moved is None else widened(state.tokens, tx.moved.tokens)
         if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys:  # noqa: SLF001
             self._add_other_coins()
 
@@ -141,7 +144,7 @@ class Plan:
         closed = len(tx.before) - tx._deploys - len(tx.after)  # noqa: SLF001
         closed += sum(owner == self.sender for owner, _ in payments)
         gets[-1] += CARRIER * closed
-        for owner, place, units in tx.paid:
+        for owner, place, units in tx.paid if tx.moved is None else tx.moved.paid(tx.paid):
             if not owner:
                 raise InvalidInput(
                     f"{self.app_name} would pay NOBODY, who has no address",
@@ -167,7 +170,7 @@ class Plan:
 
     def flows(self) -> list[Flow]:
         """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
-        tokens, sender = self.state.tokens, self.sender
+        tokens, sender = self.tokens, self.sender
         flows = [(sender, token, n) for token, n in zip(tokens, self.gets, strict=True) if n]
         for owner, holds in self.others:
             flows += [(owner, token, n) for token, n in zip(tokens, holds, strict=True) if n]
@@ -179,7 +182,7 @@ class Plan:
         """Return the balances after this call alone. Raises `InsufficientFunds`."""
         held, found = self.world.balances.get(self.sender), []
         if held is not None and not self.others:  # the commonest case, without sums
-            for token, units in zip(self.state.tokens, self.gets):  # noqa: B905 -- faster
+            for token, units in zip(self.tokens, self.gets):  # noqa: B905 -- faster
                 if units:
                     if (after := held.get(token, 0) + units) < 0:
                         break
@@ -191,14 +194,18 @@ class Plan:
     def effect(self) -> Effect:
         """Return the change of the app's state."""
         tx, state, arguments = self.tx, self.state, self.arguments
-        pool, journal = tx.after[0], None
-        if tx.maps or tx.events or tx.answer is not None:
+        pool, journal, gets, others = tx.after[0], None, self.gets, {}
+        if tx.moved is not None:  # the log has columns only for the pool's tokens
+            more = slice(len(state.tokens) - 1, -1)
+            others = dict(zip(self.tokens[more], gets[more], strict=True))
+            gets = [*gets[: more.start], gets[-1]]
+        if tx.maps or tx.events or tx.answer is not None or others:
             answer = None if tx.answer is None else state.app.plain.answer_of(tx)
-            journal = [*map(writes_of, tx.maps)], tx.events, answer
+            journal = [*map(writes_of, tx.maps)], tx.events, answer, others
         if not self._are_numbers:
             arguments = [*map(self._logged, arguments, tx.arguments.values())]
         first = self.height, self.name, self.sender, journal
-        row = (*first, *pool.fields, *pool.holds, *self.gets, *arguments)
+        row = (*first, *pool.fields, *pool.holds, *gets, *arguments)
         return self._apply, (state.actions, row)
 
     def _logged(self, given: Any, seen: Any) -> Any:

@@ -79,12 +79,12 @@ class _Result(NoTransaction, Renderable):
     def gets(self) -> Mapping[str, int]:
         """What the sender gets, in units by token; negative for what the sender pays."""
         *units, sats = self.plan.gets
-        return self._views.units([*units, sats - self.plan.carrier], by_name=True)
+        return self._views.units([*units, sats - self.plan.carrier], self.plan.tokens, by_name=True)
 
     @cached_property
     def paid(self) -> Mapping[str, Mapping[str, int]]:
         """What other people get, by their names."""
-        return self._views.paid(self.plan.others)
+        return self._views.paid(self.plan.others, self.plan.tokens)
 
     @cached_property
     def wrote(self) -> Mapping[str, Any]:
@@ -230,9 +230,11 @@ def quoted(plan: Plan) -> Quoted:
     """Return a call's result in the form that limits on slippage compare."""
     views, tx = Views(plan.world, plan.state), plan.tx
     own = {("", token): units for token, units in SimulatedReceipt(plan).gets.items()}
-    paid = views.paid(plan.others[sum(o.owner != plan.sender for o in plan.orders.values()) :])
+    paid = views.paid(
+        plan.others[sum(o.owner != plan.sender for o in plan.orders.values()) :], plan.tokens
+    )
     others = {(who, token): units for who, gets in paid.items() for token, units in gets.items()}
-    before = {(coin.kind, coin.fields[0]): views.units(coin.holds) for coin in tx.before[1:]}
+    before = {(coin.kind, coin.fields[0]): views.coin(coin).holds for coin in tx.before[1:]}
     fields, new = dict[tuple[str, str], Any](), 0
     for key, position in plan.coins.items():
         coin, held = views.coin(position.coin), before.get(key)

@@ -382,14 +382,14 @@ class _Sender:
                 self._compare(
                     what,
                     "what the sender gets",
-                    self._units(state, row.gets),
-                    self._real_units(state, real.gets),
+                    self._units(row.gets, row.tokens),
+                    self._real_units(real.gets, row.tokens),
                 )
                 self._compare(
                     what,
                     "what the pool holds",
-                    self._units(state, row.pool.holds),
-                    self._real_units(state, real.state.holds),
+                    self._units(row.pool.holds, state.tokens),
+                    self._real_units(real.state.holds, state.tokens),
                 )
                 for name, value in pool.fields.items():
                     self._compare(what, name, value, real.state.fields[name])
@@ -415,7 +415,8 @@ class _Sender:
                 part = f"{coin.what} {coin.serial} of {views.name}"
                 self._compare(what, f"that {part} exists", True, (coin.what, coin.serial) in there)
                 other = there[coin.what, coin.serial]
-                held = self._units(state, each.coin.holds), self._real_units(state, other.holds)
+                holds, tokens = views.held(each.coin)
+                held = self._units(holds, tokens), self._real_units(other.holds, tokens)
                 self._compare(what, f"what {part} holds", *held)
                 for name, value in coin.fields.items():
                     self._compare(what, f"{name} of {part}", value, other.fields[name])
@@ -433,12 +434,12 @@ class _Sender:
             )
             self._compare(what, f"what it writes to {name}", *written)
 
-    def _units(self, state: AppState, holds: Sequence[int]) -> dict[str, int]:
-        return {self._world.shown(t): n for t, n in zip(state.tokens, holds, strict=True) if n}
+    def _units(self, holds: Sequence[int], tokens: Sequence[int]) -> dict[str, int]:
+        return {self._world.shown(t): n for t, n in zip(tokens, holds, strict=True) if n}
 
-    def _real_units(self, state: AppState, units: Mapping[Any, int]) -> dict[str, int]:
-        names = [self._net.labels.show(self._tokens[token]) for token in state.tokens[:-1]]
-        return self._units(state, [units.get(name, 0) for name in (*names, "sats")])
+    def _real_units(self, units: Mapping[Any, int], tokens: Sequence[int]) -> dict[str, int]:
+        names = [self._net.labels.show(self._tokens[token]) for token in tokens[:-1]]
+        return self._units([units.get(name, 0) for name in (*names, "sats")], tokens)
 
     def _compare(self, what: str, part: str, simulated: Any, real: Any) -> None:
         if not self._is_same(simulated, real):

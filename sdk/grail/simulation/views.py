@@ -12,6 +12,7 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_value
+from grail.contract.any_token.amounts import widened
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.held import CARRIER
 from grail.contract.maps.hashes import Digest
@@ -47,9 +48,10 @@ class Views:
     @property
     def token_names(self) -> list[str]:
         """The names of the tokens that `Coin.holds` counts."""
-        return [*map(self._shown, self._state.tokens)]
+        return [*map(self.shown, self._state.tokens)]
 
-    def _shown(self, token: int) -> str:
+    def shown(self, token: int) -> str:
+        """Return a token's name."""
         return self.name if token == self._state.tokens[0] else self._world.shown(token)
 
     def remembering(self) -> Views:
@@ -65,7 +67,7 @@ class Views:
         if type_ == "Owner":
             return owner_name(self._world, number)
         if type_ == "Token" and number in self._world.directory.tokens:
-            return TokenName(self._shown(number), self._world.directory.tokens[number])
+            return TokenName(self.shown(number), self._world.directory.tokens[number])
         match type_:
             case "I64":
                 return number - BIAS
@@ -85,27 +87,36 @@ class Views:
         """Return what a method has returned, given as by `PlainApp.answer_of`."""
         return None if answer is None else self.value(answer[0].__name__, answer[1])
 
-    def units(self, holds: Sequence[int], *, by_name: bool = False) -> Gets:
+    def units(
+        self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False
+    ) -> Gets:
         """Return amounts by the names of their tokens, without zeros. Sats come last."""
-        shown, tokens = self._shown, self._state.tokens
+        shown, tokens = self.shown, tokens or self._state.tokens
         found = [(shown(token), n) for token, n in zip(tokens, holds, strict=True) if n]
         if by_name:
             found.sort(key=lambda each: (each[0] == "sats", each[0]))
         return self.named(dict(found))
+
+    def held(self, coin: Coin) -> tuple[Sequence[int], Sequence[int]]:
+        """Return what a coin holds, and the token of each amount."""
+        moved = self._plain.amounts.moved([coin])
+        return moved.holds(coin), widened(self._state.tokens, moved.tokens)
 
     def named(self, units: Mapping[str, int]) -> Gets:
         """Return amounts in which the app's own token is found by its id too, if it has no name."""
         labels, own = self._world.labels, self._world.shown(self._state.tokens[0])
         return Renamed(units, own, self.name, labels) if "/" in own else Gets(units, labels)
 
-    def paid(self, payments: Iterable[tuple[int, Sequence[int]]]) -> Mapping[str, Gets]:
+    def paid(
+        self, payments: Iterable[tuple[int, Sequence[int]]], tokens: Sequence[int]
+    ) -> Mapping[str, Gets]:
         """Return what other owners get. Sats count in full where they carry no token."""
         total: dict[int, list[int]] = {}
         for owner, holds in payments:
             *units, sats = holds
             more = [*units, sats + CARRIER * (not any(units))]
             total[owner] = [*map(sum, zip(total.get(owner, [0] * len(more)), more, strict=True))]
-        return ByOwner({self.value("Owner", o): self.units(n) for o, n in total.items()})
+        return ByOwner({self.value("Owner", o): self.units(n, tokens) for o, n in total.items()})
 
     def fields(self, kind: int, numbers: Sequence[int]) -> dict[str, Any]:
         """Return a coin's fields by name. The items of a list are one list."""
@@ -124,7 +135,7 @@ class Views:
         serial = coin.fields[0] if coin.kind else 0
         handle = CoinHandle(coin.kind, serial, self._state.app.contract, cast(Any, seen))
         what = self._outline.coins[coin.kind].name if coin.kind else self.name
-        return CoinView(what, fields, self.units(coin.holds), handle)
+        return CoinView(what, fields, self.units(*self.held(coin)), handle)
 
     def pool(self, pool: Coin, maps: Sequence[Content]) -> CoinView:
         """Return the view of the pool, with the app's maps as fields."""

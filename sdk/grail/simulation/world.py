@@ -77,6 +77,7 @@ class Deployed(Immutable):
         self.contract, self.directory = contract, directory
         self.key = contract.identity
         self.plain = PlainApp(app, directory.name_of)
+        self.plain.own_token = contract.token.fe
         self.outline = outline(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)
         self.as_deployed = DeployedClass(self.plain.rules.app)

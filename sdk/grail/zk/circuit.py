@@ -453,6 +453,10 @@ class Circuit:
         """
         return _NESTED if self._open is not None else _Stating(self, message, operands)
 
+    def statement_at(self, line: tuple[str, int], message: str) -> AbstractContextManager[None]:
+        """As `statement`, for a rule that is added after the file and line that caused it."""
+        return _Stating(self, message, {}, line)
+
     def typing(self) -> _Typing:
         """Return a context for constraints that only check an input's type, such as its range."""
         return _Typing(self)
@@ -703,17 +707,24 @@ class Circuit:
 
 
 class _Stating:
-    __slots__ = ("_circuit", "_message", "_operands", "_outer")
+    __slots__ = ("_circuit", "_line", "_message", "_operands", "_outer")
 
-    def __init__(self, circuit: Circuit, message: str, operands: Mapping[str, Field]) -> None:
+    def __init__(
+        self,
+        circuit: Circuit,
+        message: str,
+        operands: Mapping[str, Field],
+        line: tuple[str, int] | None = None,
+    ) -> None:
         self._circuit = circuit
+        self._line = line
         self._message = message
         self._operands = operands
 
     def __enter__(self) -> None:
         self._outer = self._circuit._open  # noqa: SLF001, a part of the circuit
         if self._outer is None:
-            file, line = app_line()
+            file, line = self._line or app_line()
             operands = tuple(self._operands.items())
             self._circuit._open = Statement(file, line, self._message, operands)  # noqa: SLF001
 

@@ -105,13 +105,13 @@ def test_a_history_has_the_frame_of_a_real_network(stages):
 
 def test_orders_notes_and_coins_replay():
     stage = Stage.begun(grail.simulate())
-    for name in ("close", "note out", "fill an order", "emit"):
+    for name in ("close", "note out", "fill an order", "emit", "pay any token"):
         [effect] = [each for each in EFFECTS if each.name == name]
         in_a_together(stage, stage.call(effect))
     stage.net.travel(1_008)
     market = stage.net.app("X")
     stage.alice.take_back(market, market.positions[0])
     with grail.local(1, 1, proofs=False, automine=True) as net:
-        assert len(stage.net.replay(net).receipts) == 8
+        assert len(stage.net.replay(net).receipts) == 10
         assert net.app("X").positions == []
         assert net.wallet("alice").balance().units("USD") == stage.alice.balance().units("USD")

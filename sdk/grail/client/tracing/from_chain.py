@@ -9,6 +9,7 @@ from grail.client.app_results import spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.maps.index import trees_at
+from grail.contract.any_token.amounts import Other, Place
 from grail.contract.bytes32.halves import whole_fields
 from grail.contract.debug.of_circuit import ESCROW
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded
@@ -16,7 +17,7 @@ from grail.contract.maps.journal import EventShape, MapShape, Numbers
 from grail.draft.draft import CARRIER
 from grail.payments.session import Session
 from grail.protocol.charms import spell
-from grail.protocol.charms.app import Contract, script_fe
+from grail.protocol.charms.app import TOKEN, Contract, script_fe
 from grail.protocol.charms.fact_list import OWN
 from grail.protocol.charms.state import element
 from grail.types import Txid
@@ -70,6 +71,16 @@ def _call(app: AsyncDeployedApp, name: str, tx: Tx, acted: spell.Spell) -> Recor
     def holds(coin: Coin) -> Numbers:
         return *(coin.units(token) if token else 0 for token in tokens), coin.sats - CARRIER
 
+    def others(coin: Coin) -> dict[int, int]:
+        return {t.fe: coin.units(t) for t in coin.charms if t.tag == TOKEN and t not in tokens}
+
+    def guarded(coin: Coin) -> CoinNumbers:
+        kind, fields = state(coin)
+        return kind, fields, description.amounts.holding((kind, fields, holds(coin)), others(coin))
+
+    def paid(coin: Coin) -> list[tuple[Place, int]]:
+        return [*enumerate(holds(coin)), *((Other(t), n) for t, n in others(coin).items())]
+
     def escrow(terms: Numbers, coin: Coin) -> CoinNumbers:
         return ESCROW, terms, holds(coin)
 
@@ -81,13 +92,13 @@ def _call(app: AsyncDeployedApp, name: str, tx: Tx, acted: spell.Spell) -> Recor
     trees = trees_at(session, description, contract, taken[0].outpoint if taken else None)
     own = [sum(coin.units(contract.token) for coin in coins.values()) for coins in (spent, made)]
     effects = Effects(
-        [(*state(coin), holds(coin)) for coin in taken],
-        [(*state(coin), holds(coin)) for coin in left],
+        [*map(guarded, taken)],
+        [*map(guarded, left)],
         [(escrow(r.terms, spent[r.input]), escrow(r.terms, made[r.output])) for r in given.rows],
         [
             (script_fe(made[at].output.script), place, units)
             for at in given.pays
-            for place, units in enumerate(holds(made[at]))
+            for place, units in paid(made[at])
             if units
         ],
         own[1] - own[0],

@@ -93,12 +93,15 @@ class Circuits:
         for at, (kind, fields, (*units, sats)) in enumerate(taken):
             coin = side, kind, sum(each.kind == kind for each in taken[:at])
             facts |= {Fact(Name.STATE, (*coin, i)): int(n) for i, n in enumerate(fields)}
-            for ref, n in zip(self._layout.refs, units, strict=True):
+            for ref, n in zip(self._layout.refs, units, strict=False):
                 facts[Fact(Name.UNITS, (*coin, ref))] = n
+            held = dict(zip(map(int, self._chain.tokens), units[1:], strict=True))
+            own = self._chain.plain.amounts.facts(*coin[1:], fields)
+            facts |= {fact: held.get(token, 0) for fact, token in own.items()}
             facts[Fact(Name.SATS, coin)] = CARRIER + sats
         rows = [len(escrows(deed))]
         for left in escrows(deed):
-            _, *units, sats = left.holds
+            units, sats = [*left.holds[1 : len(self._layout.refs)]], left.holds[-1]
             rows += [1, CARRIER + sats, 0, *(n for each in units for n in (each, 0)), *left.numbers]
         return facts | {(Fact(Name.ROWS, self._layout.tokens), i): n for i, n in enumerate(rows)}
 
@@ -108,7 +111,9 @@ class Circuits:
 
         def holds(coin: Any) -> tuple[int, ...]:
             units = {ref: value(terms) for ref, terms in coin.units}
-            return (*(units.get(ref, 0) for ref in self._layout.refs), value(coin.sats) - CARRIER)
+            units |= outcome.chosen(coin.units)
+            refs = (*self._layout.refs, *chain.plain.more_tokens)
+            return (*(units.get(ref, 0) for ref in refs), value(coin.sats) - CARRIER)
 
         coins = [Coin(c.kind, tuple(map(value, c.fields)), holds(c)) for c in way.coins]
         if self._own(coins) != self._own([*map(self._stored, (done.state.pool, *done.left))]):

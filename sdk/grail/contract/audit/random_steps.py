@@ -390,7 +390,9 @@ class Players:
         random, owner = self.random, self.random.choice((by, *OWNERS))
         holds = [0] * len(self.chain.units)
         for _ in range(random.choice((1, 1, 1, 1, 2))):
-            holds[random.randrange(1, len(holds) - 1)] = self._number(owner, state, ())
+            holds[random.randrange(1, self.chain.plain.amounts.width - 1)] = self._number(
+                owner, state, ()
+            )
         holds[-1] = random.choice((0, 0, 700))
         wants = (random.choice((0, 1, self._number(owner, state, ()))) for _ in range(numbers))
         return Left(owner, tuple(holds), (owner, *wants))

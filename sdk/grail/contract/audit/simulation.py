@@ -28,7 +28,7 @@ from grail.contract.plain import refusal
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
-from grail.contract.plain.coins import ESCROW, Places
+from grail.contract.plain.coins import ESCROW
 from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports it
 from grail.contract.plain.maps import Content, reads_of, writes_of
 from grail.contract.plain.messages import was_used
@@ -56,6 +56,9 @@ from grail.zk import location
 
 PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""
+
+OTHER_TOKENS = ("GOLD", "SALT", "IRON")
+"""The tokens that users bring to an app with coins of any token."""
 
 STRANGER = 99
 """The key of an oracle or a signer that the simulated app does not trust."""
@@ -370,14 +373,17 @@ class Chain:
         self.types = [fields_of(each) for each in self.layout.classes]
         self.names = [list(each) for each in self.types]
         own = [name for name, type_ in self.types[0].items() if type_ is Token]
+        count = len(own)
+        own += [name for name in OTHER_TOKENS if self.layout.any_token]
         self.tokens = tuple(Named(201 + i, name) for i, name in enumerate(own))
+        self.plain.more_tokens = tuple(map(int, self.tokens[count:]))
         self.units = ("shares", *own, "sats")
         """What each number of `Coin.holds` counts."""
         keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
         self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
         ids = {Owner: OWNERS, Token: self.tokens, OracleKey: self.keys, PublicKey: KEYS}
         self.id_types: Mapping[int, type] = {each: type_ for type_ in ids for each in ids[type_]}
-        self.places = Places([*map(self.plain.types[Token].read, map(int, self.tokens))])
+        self.places = self.plain.places_of([*map(int, self.tokens[:count])])
         self.nothing = (0,) * len(self.units)
         self.asked = 0
         """How often invariants have run the app's own code: a question, or an action."""

@@ -54,7 +54,7 @@ def check(app: type[Pooled], described: Description) -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # the app's own warnings would tell of made-up calls
         plain = PlainApp(app)
-        samples = Samples(plain)
+        samples = Samples(plain, any_token=described.any_token)
         methods = [each for each in described.methods.values() if each.name in plain.methods]
         ran = {each.name: [*_ordered(plain, each, samples)] for each in methods}
     # These circuits may have been compared with these very results before.
@@ -147,17 +147,22 @@ def _by_circuit(
         facts |= {Fact(Name.STATE, (OUT, 0, 0, i)): n for i, n in enumerate(coins.pop(0).fields)}
     facts |= {Fact(Name.HEIGHT, ()): sample.height, Fact(Name.SIGNER, (0,)): sample.sender}
     seen = Counter[int]()
-    for kind, fields, (*units, sats) in coins:
+    for coin in coins:
+        kind, fields, (*units, sats) = coin
         at = IN, kind, seen[kind]
         seen[kind] += 1
         facts |= {Fact(Name.STATE, (*at, i)): number for i, number in enumerate(fields)}
-        refs = zip((OWN, *described.tokens), units, strict=True)
+        refs = zip((OWN, *described.tokens), units, strict=False)
+        held = plain.amounts.others(coin)
+        facts |= {f: held.get(t, 0) for f, t in plain.amounts.facts(*at[1:], fields).items()}
         facts |= {Fact(Name.UNITS, (*at, ref)): number for ref, number in refs}
         facts[Fact(Name.SATS, at)] = CARRIER + sats
     try:
         outcome = method.follow(facts, private, trees=trees)
         call = CircuitCall(described, method, facts, private, trees, app=None).accepted(outcome)
     except (Unsatisfied, AmountTooLarge):
+        return {REFUSED: True}, None
+    if outcome.uncounted(0):
         return {REFUSED: True}, None
     assert call.effects is not None
     return _ending(plain, method, call.effects), outcome.way.answers

@@ -50,7 +50,7 @@ class Sample(NamedTuple):
 class Samples:
     """Makes up calls. It draws from few values, so that comparisons come out both ways."""
 
-    def __init__(self, app: PlainApp) -> None:
+    def __init__(self, app: PlainApp, *, any_token: bool = False) -> None:
         self._app, self._random = app, Random(0)  # noqa: S311 -- no secret
         codes = (code for each in app.code.functions for code in source.codes(each.__code__))
         written = [each for code in codes for each in code.co_consts]
@@ -60,6 +60,7 @@ class Samples:
             with suppress(InvalidInput):
                 self._texts.append(values.text_number(text))
         self._tokens = [_FIRST_TOKEN + at for at, _ in enumerate(app.token_fields)]
+        self._others = [_FIRST_TOKEN - 1, _FIRST_TOKEN - 2] if any_token else []
 
     def call(self, name: str) -> Sample:
         """Return the next sample of a method. Raises `NoSample`."""
@@ -104,7 +105,9 @@ class Samples:
             at = kind.names.index("last_block")
             fields[at] = min(fields[at], height)
         holds = (0, *self._row([values.Number] * (len(self._tokens) + 1)))
-        return Coin(kind.number, tuple(fields), holds)
+        others = {token: self._value(values.Number) for token in self._others}
+        coin = Coin(kind.number, tuple(fields), holds)
+        return coin._replace(holds=self._app.amounts.holding(coin, others))
 
     def _row(self, classes: Any) -> Numbers:
         return tuple(map(self._value, classes))
@@ -121,7 +124,7 @@ class Samples:
         if class_ is values.Text:
             return choice(self._texts)
         if class_ is values.Token:
-            return choice(self._tokens or [_FIRST_TOKEN])
+            return choice(self._tokens + self._others or [_FIRST_TOKEN])
         if class_ is PublicKey:
             return key_number(_key(choice((0, 0, 0, 1))).public)
         if class_ in _IDS:

@@ -6,10 +6,11 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from grail.contract.any_token.amounts import Other
 from grail.contract.bytes32.halves import whole_fields, whole_row
 from grail.contract.call import DEPLOY
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
-from grail.contract.description import Description, FactKey, Method, Outcome, Terms
+from grail.contract.description import Description, FactKey, Method, Outcome, Terms, Units
 from grail.contract.held import CARRIER
 from grail.contract.language.list_parameters import described_list
 from grail.contract.maps.journal import EventShape, Numbers
@@ -59,6 +60,9 @@ class CircuitCall:
             )
             for c in way.coins
         ]
+        pool = after[0][1]
+        for at, coin in enumerate(way.coins):
+            after[at] = self._holding(after[at], outcome.chosen(coin.units), pool)
         payouts = [self._held(outcome, each.units, each.sats) for each in way.payouts]
         payments = [self._held(outcome, each.units, each.sats) for each in way.payments]
         for *units, sats in (*(holds for _, _, holds in after), *payouts, *payments):
@@ -82,7 +86,7 @@ class CircuitCall:
             [
                 (outcome.value(payment.to), place, units)
                 for payment, holds in zip(way.payments, payments, strict=True)
-                for place, units in enumerate(holds)
+                for place, units in (*enumerate(holds), *self._paid(outcome, payment.units, pool))
                 if units
             ],
             outcome.minted,
@@ -108,10 +112,21 @@ class CircuitCall:
         error.call = call
         return error
 
-    def _held(self, outcome: Outcome, units: Sequence[tuple[AppRef, Terms]], sats: Terms) -> Any:
+    def _held(self, outcome: Outcome, units: Units, sats: Terms) -> Any:
         found = dict(units)
         amounts = (outcome.value(found.get(ref, ())) for ref in self._refs)
         return (*amounts, outcome.value(sats) - CARRIER)
+
+    def _others(self, units: Mapping[int, int], pool: Numbers) -> dict[int, int]:
+        """Leave out the tokens that the pool names."""
+        named = {pool[at] for at in self._description.amounts.token_fields[0]}
+        return {token: n for token, n in units.items() if token not in named}
+
+    def _holding(self, coin: CoinNumbers, units: Mapping[int, int], pool: Numbers) -> CoinNumbers:
+        return coin[0], coin[1], self._description.amounts.holding(coin, self._others(units, pool))
+
+    def _paid(self, outcome: Outcome, units: Units, pool: Numbers) -> list[tuple[Other, int]]:
+        return [(Other(t), n) for t, n in self._others(outcome.chosen(units), pool).items()]
 
     def _recorded(self, maps: Sequence[Mapping[Numbers, Numbers]]) -> Recorded:
         description, facts, name = self._description, self._facts, self._method.name
@@ -154,6 +169,9 @@ class CircuitCall:
         fields = self._whole(kind, (facts.get(Fact(Name.STATE, (*at, i)), 0) for i in range(count)))
         units = (facts.get(Fact(Name.UNITS, (*at, ref)), 0) for ref in self._refs)
         self._taken.append((kind, fields, (*units, facts.get(Fact(Name.SATS, at), 0) - CARRIER)))
+        named = self._description.amounts.facts(*at[1:], fields)
+        own = {token: facts.get(fact, 0) for fact, token in named.items()}
+        self._taken[-1] = self._holding(self._taken[-1], own, self._taken[0][1])
         return self._taken[-1]
 
     def _rows(self, terms: int) -> list[CoinNumbers]:

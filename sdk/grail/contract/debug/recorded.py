@@ -37,7 +37,7 @@ class Effects(NamedTuple):
     before: Sequence[CoinNumbers]
     after: Sequence[CoinNumbers]
     escrows: Sequence[tuple[CoinNumbers, CoinNumbers]]
-    paid: Sequence[tuple[int, int, int]]
+    paid: Sequence[tuple[int, Any, int]]
     minted: int
     reads: Sequence[Mapping[Numbers, Numbers | None]]
     writes: Sequence[Content]

@@ -3,6 +3,7 @@
 An app holds only the tokens that the fields of its pool name. The circuit compares a chosen token
 with each of them, and refuses the call if none is equal. A deploy proves that those tokens differ,
 so exactly one is equal. The circuit then reads or changes the units of that token, with no branch.
+`grail.contract.any_token` extends this to apps whose coins name tokens of their own.
 """
 
 from __future__ import annotations
@@ -36,14 +37,27 @@ class Chosen:
         enforce_zero(count - 1, f"{token.field.name or 'this'} is none of the app's tokens")
         return cls(frozenset(token.field.terms.items()), among)
 
+    def otherwise(self, units: Units) -> UInt:  # noqa: ARG002 -- `AnyToken` reads them
+        """Return the token's units, if it is none of the pool's tokens."""
+        return UInt.constant(0)
+
+    def keep(self, units: Units, amount: Number) -> None:
+        """Set the units that `otherwise` returns."""
+
 
 class Units(dict[Any, Number]):
     """Amounts by token. The key may be a `Chosen` token, which stands for one of the other keys."""
 
+    def __init__(self) -> None:
+        """`others` has tokens that the pool need not name, and `lines` where each last changed."""
+        super().__init__()
+        self.others: dict[Any, Number] = {}
+        self.lines: dict[Any, tuple[str, int]] = {}
+
     def __getitem__(self, token: object) -> Number:
         if not isinstance(token, Chosen):
             return super().__getitem__(token)
-        found = UInt.constant(0)
+        found = token.otherwise(self)
         for ref, yes in token.among:
             found = select_uint(yes, self[ref].uint, found)
         return Number(found)
@@ -52,5 +66,6 @@ class Units(dict[Any, Number]):
         if not isinstance(token, Chosen):
             super().__setitem__(token, amount)
             return
+        token.keep(self, amount)
         for ref, yes in token.among:
             self[ref] = Number(select_uint(yes, amount.uint, self.get(ref, as_number(0)).uint))

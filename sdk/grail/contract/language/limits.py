@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from grail.contract.action_spec import ActionSpec
+from grail.contract.any_token.refusals import with_escrows
 from grail.contract.bytes32.halves import high_field
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.held import (
@@ -86,6 +87,8 @@ def check_runs(
     """Raise `InvalidInput` for an action that does too much, and for too many execution paths."""
     for name, calls in runs.items():
         for call in calls:
+            if call.answered and call.tokens.named:
+                raise with_escrows(f"{place(actions[name])}: {name}")
             for what, count, most in (
                 ("payments to others", len(call.paid), MAX_PAYS),
                 ("coins as parameters", call.taken.total() - 1, MAX_PORTS - 1),

@@ -12,6 +12,9 @@ answering: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 in_python: ContextVar[Any] = ContextVar("in_python", default=None)
 """While a method runs as plain Python, holds its `PlainCall`, which then does the computing."""
 
+any_tokens: ContextVar[Any] = ContextVar("any_tokens", default=None)
+"""While a method is traced whose app has coins of any token, holds its `AnyTokens`."""
+
 skipping: ContextVar[bool] = ContextVar("skipping", default=False)
 """True while `grail.contract.branches` tests whether padding a list of orders with zeros changes
 what a method does. During that test, `x - 0` and `0 // x` add no constraints."""

@@ -14,7 +14,7 @@ from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.type_hints import type_hints
 from grail.contract.maps.journal import LEVEL_BITS, MAX_DEPTH, MAX_PARTS, Column, MapShape
 from grail.contract.maps.tree import Tree
-from grail.contract.values import Condition, Id, Number, OracleKey, Token
+from grail.contract.values import Condition, Id, Number, OracleKey
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
 
@@ -155,11 +155,11 @@ def declared(
     if len(keys) > MAX_PARTS or not 0 < len(values) <= MAX_PARTS:
         raise InvalidInput(f"{what}: expected 1 to {MAX_PARTS} parts in a key and in a value")
     for each in (*keys, *values.values()):
-        if classes.get(each, Token) in (Token, OracleKey):
+        if classes.get(each, OracleKey) is OracleKey:
             raise InvalidInput(
                 f"{what}: a map cannot hold a {getattr(each, '__name__', each)}",
-                hint="use numbers, bool, str, Owner, Seal, Hash or Bytes32; a tuple of these as "
-                "the key; a NamedTuple of these as the value",
+                hint="use numbers, bool, str, Owner, Token, Seal, Hash or Bytes32; a tuple of "
+                "these as the key; a NamedTuple of these as the value",
             )
     shape = MapShape(
         what.rpartition(".")[2],

@@ -74,10 +74,13 @@ class Sizer:
             outs.append(self._units((ref, n.element) for ref, n in units_of(escrow).items()))
         pays = tuple(range(len(outs), len(outs) + len(call.paid)))
         outs += [self._units((r, n.element) for r, n in units.items()) for _, units in call.paid]
+        chosen = self._add_chosen(call, outs)
         flows = {ref: self._flow(call, ref) for ref in self._tokens}
         outs += [{token: units} for token, units in self._units(flows.items()).items()]
         # The sender needs a coin of a token unless each term of what he gets is positive.
         owed = sum(any(centered(by) < 0 for by in flow.terms.values()) for flow in flows.values())
+        outs += [{token: LARGEST["u64"]} for token in chosen]
+        owed += len(chosen)
         sender = guarded + len(rows)
         spent = [self._tokens[ref] for kind, ref in self._held if call.taken[kind]]
         spent += [self._tokens[ref] for ref in self._description.tokens if rows]
@@ -90,6 +93,18 @@ class Sizer:
         inputs = tuple(TxIn(OutPoint(Txid(bytes(32)), i)) for i in range(sender + 1 + owed))
         tx = Tx(2, inputs, tuple(TxOut(0, script) for script in scripts), 0)
         return sizes.vsize_with(tx, [sizes.KEY_PATH] * len(inputs))
+
+    def _add_chosen(self, call: Trace, outs: list[dict[App, Data]]) -> list[App]:
+        """Add to the outputs the tokens that the call chooses, as if all differ. Returns them."""
+        found: dict[object, App] = {}
+        places = [*map(units_of, (*call.live, *call.answered)), *(units for _, units in call.paid)]
+        closed = ((units_of(coin), dict[App, Data]()) for coin in call.ever)
+        for units, out in (*zip(places, outs, strict=True), *closed):
+            for key, amount in units.others.items():
+                new = Contract(len(found).to_bytes(32), b"\1" * 32).token
+                if (token := found.setdefault(key, new)) and amount.element.terms:
+                    out[token] = LARGEST["u64"]
+        return [*found.values()]
 
     def _guarded(self, call: Trace, coin: Held) -> dict[App, Data]:
         kind = self._kind(coin)

@@ -85,6 +85,7 @@ class Tracer:
 
     def __init__(self, app: type[Pooled], description: Description) -> None:
         self._layout = Layout(app, description.journal)
+        self._layout.any_token = description.any_token
         self._codes: set[CodeType] = set()
         self._statements: dict[Place, Place] = {}
         for _, function in source.functions(app):

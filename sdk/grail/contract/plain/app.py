@@ -10,6 +10,8 @@ from operator import call
 from typing import Any, NamedTuple
 
 from grail.contract import source, values
+from grail.contract.any_token.amounts import Amounts
+from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import DEPLOY, STATE, check_answer, check_asserts
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
@@ -85,6 +87,11 @@ class PlainApp:
     a message, a secret and a note, its numbers by name.
     """
 
+    own_token = 0
+    """The app's own token, if it is known."""
+    more_tokens: tuple[int, ...] = ()
+    """Tokens that have a place in every coin's `holds`, after those of the pool."""
+
     def __init__(
         self,
         app: type[Pooled] | Rules,
@@ -120,6 +127,7 @@ class PlainApp:
         self.token_fields = [
             at for at, type_ in enumerate(pool.classes.values()) if type_ is values.Token
         ]
+        self.amounts = Amounts.of([t.__name__ for t in k.classes.values()] for k in self.kinds)
         self._has_before = pool.plain.before is not PlainPool.before
         self._has_wide = self.layout.has_wide
         self.divisions = Divisions(self.layout)
@@ -165,8 +173,15 @@ class PlainApp:
         """Return the places of the tokens that a pool names."""
         tokens = tuple(map(pool.fields.__getitem__, self.token_fields))
         if (found := self._places.get(tokens)) is None:
-            found = self._places[tokens] = Places([*map(self.types[values.Token].read, tokens)])
+            found = self._places[tokens] = self.places_of(tokens)
         return found
+
+    def places_of(self, tokens: Sequence[int]) -> Places:
+        """Return the places for a pool that names these tokens."""
+        read = [*map(self.types[values.Token].read, (*tokens, *self.more_tokens))]
+        if self.layout.any_token:
+            return AnyPlaces(read, self.amounts, self.own_token)
+        return Places(read)
 
     def first_pool(self, given: Mapping[str, int], height: int) -> Coin:
         """Return the pool before `start`. `given` has the stored numbers of its open fields."""
@@ -179,7 +194,7 @@ class PlainApp:
             name: given[name] for name in pool.names if name not in pool.defaults and name in given
         }
         numbers = tuple({**fields, "last_block": height}.values())
-        return Coin(0, numbers, (0,) * (2 + len(self.token_fields)))
+        return Coin(0, numbers, (0,) * (self.amounts.width + len(self.more_tokens)))
 
     def run(
         self,
@@ -236,6 +251,8 @@ class PlainApp:
         tx.after = [each._kind.closed(each) for each in live]  # noqa: SLF001
         if self.escrow is not None:
             tx.payouts = [*map(self.escrow.closed, tx.answered)]
+        if isinstance(tx.places, AnyPlaces):
+            tx.places.finish(tx)
         if tx.too_much_at[1]:
             most = max(units for coin in (*tx.after, *tx.payouts) for units in coin.holds)
             if most > MAX_AMOUNT:

@@ -7,6 +7,8 @@ from functools import cache
 from typing import Any
 
 from grail.contract import values
+from grail.contract.any_token.amounts import Moved, Place
+from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import Call
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash
@@ -45,6 +47,10 @@ class PlainCall(Call):
     arguments: Mapping[str, Any] = {}
     too_much_at: tuple[str, int] = ("", 0)
     """The last line after which a coin held more than 64 bits of a token."""
+    paid_at: Sequence[tuple[Place, tuple[str, int]]] = ()
+    """With coins of any token: the token and the line of each payment to others."""
+    moved: Moved | None = None
+    """The order of `gets`, if the call has a token that the pool does not name."""
     reads_sender = False
     is_looking = False
     """Whether the method's values are only looked at now: see `refusal.is_looking`."""
@@ -68,7 +74,10 @@ class PlainCall(Call):
 
         This leaves out payments `to=` him, what his escrows pay him, and the sats that carry coins.
         """
-        before, after = self.before, self.after
+        before, after, paid, moved = self.before, self.after, self.paid, self.moved
+        if moved is not None:
+            before, after = ([c._replace(holds=moved.holds(c)) for c in s] for s in (before, after))
+            paid = moved.paid(paid)
         if len(before) == 1 == len(after) and not self.escrows:
             gets = [*map(int.__sub__, before[0].holds, after[0].holds)]
         else:
@@ -76,7 +85,7 @@ class PlainCall(Call):
             for coins, sign in (((*before, *self.escrows), 1), ((*after, *self.payouts), -1)):
                 for coin in coins:
                     gets = [had + sign * n for had, n in zip(gets, coin.holds, strict=True)]
-        for _, place, amount in self.paid:
+        for _, place, amount in paid:
             gets[place] -= amount
         if self.changes_supply:
             gets[0] += int(self.minted) - int(self.burned)
@@ -135,6 +144,10 @@ class PlainCall(Call):
     def _ref(self, token: object) -> int:
         return self.places[token]
 
+    def _check_keys(self, holding: Mapping[object, object]) -> None:
+        if isinstance(self.places, AnyPlaces):
+            self.places.check_keys(holding)
+
     @staticmethod
     def _units(coin: Any) -> Any:
         return coin._units  # noqa: SLF001 -- public names belong to the app's methods
@@ -150,7 +163,7 @@ class PlainCall(Call):
     _give = _set
 
     def _fill(self, coin: Any) -> None:
-        set_units(coin, [ZERO] * (1 + len(self.places)))
+        set_units(coin, self.places.units(None))
         set_places(coin, self.places)
 
     def _empty(self, _: object) -> None:
@@ -171,6 +184,8 @@ class PlainCall(Call):
 
     def _send(self, _: object, ref: Any, amount: Any, to: object) -> None:
         if to is not None:
+            if isinstance(self.places, AnyPlaces) and ref != OWN and int(amount):
+                self.paid_at = [*self.paid_at, (ref, location.app_line())]
             self.paid.append(
                 (PlainOwner.assigned(to).number, 0 if ref == OWN else ref, int(amount))
             )

@@ -20,7 +20,7 @@ from grail.contract.list_fields import Item
 from grail.contract.plain.field_types import FieldType, FieldTypes
 from grail.contract.plain.ids import PlainOwner, PlainToken
 from grail.contract.plain.lists import ListField
-from grail.contract.plain.numbers import NO, YES, Unsigned
+from grail.contract.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import in_python, misused
 from grail.errors import InvalidInput
@@ -34,7 +34,7 @@ class Coin(NamedTuple):
     """A coin between two calls, in the numbers that a chain stores.
 
     `holds` has shares, the units of each token that the pool names, and sats. It leaves out the
-    1,000 sats that carry every coin.
+    1,000 sats that carry every coin. `any_token.amounts` says where other tokens stand.
     """
 
     kind: int
@@ -55,6 +55,10 @@ class Places(dict[object, int]):
                 "add a field of type Token to the app, and pass that field",
             )
         raise Refusal(f"{token} is none of the app's tokens")
+
+    def units(self, coin: Coin | None) -> list[Any]:
+        """Return the amounts of a coin, or of a new one, for a method to change."""
+        return [ZERO] * (1 + len(self)) if coin is None else [*map(Unsigned, coin.holds)]
 
 
 class Kind:
@@ -92,13 +96,13 @@ class Kind:
             return False
         return not issubclass(self.held, Escrow)
 
-    def opened(self, coin: Coin, places: Places | None) -> Any:
+    def opened(self, coin: Coin, places: Places) -> Any:
         """Return a coin as its methods see it."""
         found, stored = _new(self.plain), coin.fields
         numbers = stored if self._places is None else map(stored.__getitem__, self._places)
         found.__dict__.update(zip(self._single, map(call, self._read, numbers)))  # noqa: B905 -- faster
         _set_stored(found, [*stored])
-        set_units(found, [*map(Unsigned, coin.holds)])
+        set_units(found, places.units(coin))
         set_places(found, places)
         return found
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol, cast
 
+from grail.contract.any_token.traced import AnyTokens
 from grail.contract.bytes32.halves import high_field
 from grail.contract.bytes32.traced import Bytes32, read_argument
 from grail.contract.call import DEPLOY, STATE, Call, check_answer
@@ -49,6 +50,7 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
+from grail.contract.language.running import any_tokens
 from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
@@ -178,12 +180,14 @@ class TracedCall(Call):
         self.answer: object = None
         maps = [each.shape for each in maps_of(layout.app).values()]
         self.recorder = Recorder(maps, facts.private_field)
+        self.tokens = AnyTokens(layout, lambda: self.pool)
 
     def run(self, name: str) -> None:
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
         wide = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
         token, outer = answering.set(self._decide), running.set(self)
         noting = signs.noting.set(self.signs)
+        choosing = any_tokens.set(self.tokens if self._layout.any_token else None)
         try:
             with Outside(self._layout).unchanged(place(self._method(name))), as_len(self._layout):
                 self._run(name)
@@ -192,6 +196,9 @@ class TracedCall(Call):
             for coin in self.live:
                 for several in several_of(type(coin)).values():
                     several.store(coin)
+            if self._layout.any_token:
+                paid = [units for _, units in self.paid]
+                self.tokens.finish(self.live, self.answered, paid)
         except (
             ValueError
         ) as exc:  # `index` and `remove` raise it on the path where no item is equal
@@ -203,6 +210,7 @@ class TracedCall(Call):
             has_wide.reset(wide)
             running.reset(outer)
             signs.noting.reset(noting)
+            any_tokens.reset(choosing)
 
     def _method(self, name: str) -> Callable[..., object]:
         app = self._layout.app
@@ -258,6 +266,9 @@ class TracedCall(Call):
     _carrier = staticmethod(carrier_of)
     _set = staticmethod(set_field)
 
+    def _check_keys(self, holding: Mapping[object, object]) -> None:
+        self.tokens.check_keys(holding)
+
     def _height(self) -> U64:
         return cast(U64, self._once(Fact(Name.HEIGHT, ()), _height))
 
@@ -280,6 +291,7 @@ class TracedCall(Call):
 
     def _take_out(self, coin: Held, token: Token | Sats, ref: TokenRef, out: Number) -> None:
         self._counted(out, ref)
+        self.tokens.note_payment(coin, ref)
         held = units_of(coin)[ref] if isinstance(ref, Chosen) else coin.holds(token)
         state_that(out <= held, "more than is there")
         before = units_of(coin)[ref].uint
@@ -300,7 +312,7 @@ class TracedCall(Call):
 
     def _empty(self, coin: Guarded) -> None:
         self._moved(coin, SATS, 1, carrier_of(coin))  # these sats are no payment
-        for ref, amount in units_of(coin).items():
+        for ref, amount in (units_of(coin) | units_of(coin).others).items():
             self._moved(coin, ref, -1, amount)
 
     def _publish(self, name: str, values: Mapping[str, object]) -> None:
@@ -359,6 +371,8 @@ class TracedCall(Call):
         )
         sats = Number.read(self.fact(Name.SATS, IN, kind, j).named(f"sats of {where}"))
         units_of(coin)[SATS] = sats
+        if kind and self._layout.any_token:
+            self.tokens.take(coin, kind, j, self.fact)
         self.live.append(coin)
         self.ever.append(coin)
         return coin
@@ -525,6 +539,8 @@ class TracedCall(Call):
                 yield Fact(Name.STATE, (OUT, kind, j, i)), element
             for ref in self._layout.refs:
                 yield Fact(Name.UNITS, (OUT, kind, j, ref)), units_of(coin)[ref].element
+            for ref, token in self.tokens.named.items():
+                yield Fact(Name.UNITS, (OUT, kind, j, ref)), units_of(coin)[token].element
             yield Fact(Name.SATS, (OUT, kind, j)), units_of(coin)[SATS].element
 
 

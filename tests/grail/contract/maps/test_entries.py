@@ -7,7 +7,7 @@ from __future__ import annotations
 import pytest
 
 import grail
-from grail import U64, Escrow, Guarded, Map, Note, Owner, PooledApp, Set, Token, action
+from grail import U64, Escrow, Guarded, Map, Note, Owner, PooledApp, Set, action
 from grail.contract import branches
 from grail.contract.held import Layout
 from grail.contract.pooled_compiler import describe
@@ -101,7 +101,7 @@ def test_a_misuse_is_refused_with_its_line(method):
     [
         (dict[Owner, U64], {}),
         (Map, {}),
-        (Map[Token, U64], {}),
+        (Map[grail.OracleKey, U64], {}),
         (Map[U64, float], {}),
         (Map[U64, Map[U64, U64]], {}),
         (Map[tuple[U64], U64], {}),
