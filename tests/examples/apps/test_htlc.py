@@ -58,7 +58,7 @@ def test_the_secret_of_a_claim_opens_a_bitcoin_script(tmp_path, monkeypatch):
         net.mine()
         htlc = alice.deploy(Htlc(), name="HTLC")
         paid = bob.pay(60_000, addresses.to_address(locked.script, net.session.network.chain.hrp))
-        funding = Tx.parse(net.node.getrawtransaction(paid.txid))
+        funding = Tx.parse(devnet.node.getrawtransaction(paid.txid))
         net.mine()
         alice.use(htlc.lock(bob, DIGEST, 50_000, blocks=10))
         net.mine()
@@ -73,8 +73,8 @@ def test_the_secret_of_a_claim_opens_a_bitcoin_script(tmp_path, monkeypatch):
             tx.with_witness(0, leaf.witness([signature, bytes(each)])).serialize()
             for each in (DIGEST, learnt)
         )
-        [verdict] = net.node.call("testmempoolaccept", [wrong.hex()])
+        [verdict] = devnet.node.call("testmempoolaccept", [wrong.hex()])
         assert "OP_EQUALVERIFY" in verdict["reject-reason"]
-        net.node.sendrawtransaction(right)
+        devnet.node.sendrawtransaction(right)
         net.mine()
-        assert net.node.gettxout(tx.outpoint(0), mempool=False) is not None
+        assert devnet.node.gettxout(tx.outpoint(0), mempool=False) is not None

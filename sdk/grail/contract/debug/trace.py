@@ -265,6 +265,8 @@ class Tracer:
                 return bool(number)
             case "Text":
                 return repr(text_of(number))
+            case "Bytes32":  # two values may differ only in their last byte
+                return f"{number:064x}"
             case "Owner" if not number:
                 return "nobody"
             case type_:

@@ -79,7 +79,7 @@ def story(net):
     assert (shelf.state.words, shelf.positions[1].word) == ([ZERO, B], A)
     assert {*shelf.positions[0].fields} == {"serial", "word", "n"}
     trace = str(net.trace(receipt))
-    assert A.hex()[:16] in trace
+    assert net.trace(receipt).calls[0].fields["first"] == (NEAR_A[0].hex(), NEAR_A[1].hex())
     assert "_high" not in trace
     shown = [shelf.state.as_dict(), *(each.as_dict() for each in shelf.history())]
     assert json.loads(json.dumps(shown))[0]["words"] == [ZERO.hex(), B.hex()]
