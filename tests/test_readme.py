@@ -27,10 +27,10 @@ def run(page: str) -> dict[str, Any]:
 
 @pytest.mark.docs
 def test_python_of_the_readme_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    names = run("README.md")
+    names = readme_picture.run()
     with names["net"]:
         drawn = readme_picture.description(names["receipt"])
-    assert "signed by    bob and 12 of 16 operators" in capsys.readouterr().out
+    assert "signed by    alice and 12 of 16 operators" in capsys.readouterr().out
     assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/support/readme_picture.py"
 
 

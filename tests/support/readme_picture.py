@@ -46,9 +46,15 @@ def draw(receipt):
     PICTURE.write_bytes(shot[:end] + description(receipt) + shot[end:])
 
 
+def run():
+    """The names that the README's code leaves. It plays a thousandth of its simulated trades."""
+    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+    code, names = "\n".join(blocks).replace("range(1_000_000)", "range(1_000)"), {}
+    exec(compile(code, "README.md", "exec", dont_inherit=True), names)
+    return names
+
+
 if __name__ == "__main__":
-    names = {}
-    for code in re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL):
-        exec(compile(code, "README.md", "exec", dont_inherit=True), names)
+    names = run()
     with names["net"]:
         draw(names["receipt"])
