@@ -339,6 +339,8 @@ class Stage:
             if isinstance(given, OrderOf):
                 order = self.order(given, app)
                 return [order] if given.listed else order
+            if name in ("sells", "wants"):  # a restored wallet knows no names
+                return self.net.token(given)
             if name == "payments":
                 return [(self.net.wallet(to), amount) for to, amount in given]
             return self.net.wallet(given) if name == "to" else given
