@@ -71,6 +71,19 @@ def coupons(alice: grail.Wallet) -> None:
     alice.use(app.redeem(alice.sign(app, Coupon(5))))
 
 
+class Saver(PooledApp):
+    lockers: Lockers
+
+    @action
+    def save(self, tx: Call, locker: Lockers.Locker) -> U64:
+        assert_type(tx.call(self.lockers.lock(self.lockers.locked, blocks=3)), int)
+        tx.call(self.lockers.give(locker, to=locker.owner))
+        tx.call(self.lockers.lock("much"))  # type: ignore[call-overload]
+        tx.call(self.lockers.lokc(1))  # type: ignore[attr-defined]
+        tx.call(self.lockers.left(locker))  # type: ignore[arg-type]
+        return tx.collect(self.lockers.token) + self.lockers.holds(grail.SATS)
+
+
 def right(net: grail.Connection, alice: grail.Wallet, oracle: grail.Oracle) -> None:
     app = alice.deploy(Lockers(token="GOLD", name="Mine"), name="LOCK")
     assert_type(app, Lockers)
@@ -88,6 +101,7 @@ def right(net: grail.Connection, alice: grail.Wallet, oracle: grail.Oracle) -> N
     alice.use(app.preview(alice, app.lock(5)))
     alice.transfer(app, 5, "bob")
     alice.transfer(app.state.token, 5, app.positions[0].owner)
+    alice.use(alice.deploy(Saver(lockers=app)).save(app.positions[0]))
     alice.place(app, {"GOLD": 5})
     stall = alice.deploy(Stall, goods="GOLD", oracle=oracle, stock=5)
     assert_type(stall, Stall)

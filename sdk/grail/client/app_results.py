@@ -16,6 +16,7 @@ from typing import Any
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import Answer, CoinViews, Positions, beside, coin_told, serial_of
+from grail.client.apps import past_calls
 from grail.client.maps.views import Published, plain
 from grail.contract.maps.hashes import Digest
 from grail.display import Cell, text_of
@@ -173,18 +174,21 @@ def gained_by(
     """
     spelled = spell.parse(tx)
     assert spelled is not None  # every action has one
-    inputs, spent, nft = spelled.inputs(contract), spent_coins(session, tx), contract.nft
+    inputs, spent = spelled.inputs(contract), spent_coins(session, tx)
+    part = past_calls.Part.of(session, tx, spelled, contract)
     made = {i: Coin(tx.outpoint(i), tx.outputs[i], held) for i, held in enumerate(spelled.outs)}
     escrows = {row.input for row in inputs.rows}
     payouts = {row.output for row in inputs.rows if row.owner_script != sender}
-    away = {i for i in inputs.pays if made[i].output.script != sender}
-    before = [c for i, c in spent.items() if nft in c.charms or i in escrows]
-    after = [c for i, c in made.items() if nft in c.charms or i in payouts | away]
-    units, own = _units(before), contract.token
+    away = {i for i in part.pays if made[i].output.script != sender}
+    before = [c for i, c in spent.items() if c.output.script in part.scripts or i in escrows]
+    guarded = {i for i, c in made.items() if not part.nfts.isdisjoint(c.charms)}
+    after = [c for i, c in made.items() if i in guarded | payouts | away]
+    units = _units(before)
     units.subtract(_units(after))
-    units[own] += _units(made.values())[own] - _units(spent.values())[own]
+    for own in part.tokens:
+        units[own] += _units(made.values())[own] - _units(spent.values())[own]
     sats = sum(coin.sats for coin in before) - sum(coin.sats for coin in after)
-    opened = sum(nft in c.charms or (i in away and bool(c.charms)) for i, c in made.items())
+    opened = sum(i in guarded or (i in away and bool(c.charms)) for i, c in made.items())
     carrier = only_carrier(sats, len(before) - len(payouts) - opened)
     named = sorted((session.labels.show(token), n) for token, n in units.items())
     return {name: n for name, n in [*named, ("sats", sats - carrier)] if n}, carrier

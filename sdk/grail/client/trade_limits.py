@@ -9,7 +9,7 @@ the same amount, but a smaller part of it may end up in his new guarded coin, su
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,6 +18,8 @@ from grail.client.maps.reads import updated_parts
 from grail.client.maps.views import entry_name, told
 from grail.display import amount, text_of
 from grail.draft.app_call import Planned
+from grail.draft.escrow import OpenEscrow
+from grail.draft.other_apps import at_route
 from grail.errors import LimitMissed, Refused
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
@@ -81,9 +83,10 @@ class Quoted:
         own = {("", token): units for token, units in views.gets(planned).items()}
         others = {
             (who, token): units
-            for who, gets in views.paid(planned.outcome, (), planned.sender).items()
+            for who, gets in others_paid(planned, views).items()
             for token, units in gets.items()
         }
+        others |= _of_caller(planned, views)
         fields: dict[tuple[str, str], Value] = {}
         opened = 0
         for coin in views.after(planned.outcome)[1:]:
@@ -97,7 +100,8 @@ class Quoted:
             shown = {name: value for name, value in coin.fields.items() if name != "serial"}
             fields |= {(called, name): value for name, value in shown.items()}
         app, written = planned.app, dict(_written(planned, views))
-        pools = {} if app.pool is None else {app.contract.nft: app.pool.outpoint}
+        apps = (app, *(at_route(app, use.route) for use in planned.outcome.way.links.uses))
+        pools = {each.contract.nft: each.pool.outpoint for each in apps if each.pool}
         return cls(app.height, own, others, fields, written, planned.sender, pools)
 
     def cause(self, now: Quoted, session: Session) -> str:
@@ -174,6 +178,27 @@ class Quoted:
             return was == now
         size = min(abs(was), abs(was - self.height))
         return abs(now - was) <= max(size * slippage // 10_000, blocks)
+
+
+def _of_caller(planned: Planned, views: CoinViews) -> Units:
+    """Return how the holdings of an app change that calls others."""
+    if not planned.called or planned.app.pool is None:
+        return {}
+    before, after = views.of(planned.app.pool).holds, views.after(planned.outcome)[0].holds
+    return {("the app", t): after.get(t, 0) - before.get(t, 0) for t in {**before, **after}}
+
+
+def others_paid(planned: Planned, views: CoinViews, escrows: Sequence[OpenEscrow] = ()) -> Any:
+    """Return what people other than the sender get from an action and from its callees."""
+    found = views.paid(planned.outcome, escrows, planned.sender)
+    for each in planned.called:
+        callee = CoinViews(views._session, each.app, "")  # noqa: SLF001 -- views of the same machine
+        for who, gets in callee.paid(each.outcome, (), planned.sender).items():
+            if who not in found:
+                found[who] = gets
+                continue
+            found[who].update({t: found[who].get(t, 0) + units for t, units in gets.items()})
+    return found
 
 
 def _calls_between(

@@ -59,11 +59,17 @@ if TYPE_CHECKING:
     PublicKey: TypeAlias = keys.PublicKey | Any
     Signed: TypeAlias = parameter.Signed[R] | Any
 
+    class Called(ActionCall, Generic[R_co]):
+        """An action with its arguments, for `wallet.use` and for `tx.call`."""
+
+        def result_type(self) -> R_co:
+            """Tells `tx.call` the action's result."""
+
     class Action(Generic[P, R_co]):
         """A method under `@action`. A wallet calls it without `tx`, another action with `tx`."""
 
         @overload
-        def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> ActionCall: ...
+        def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Called[R_co]: ...
         @overload
         def __call__(self, tx: Call, /, *args: P.args, **kwargs: P.kwargs) -> R_co: ...
         def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
@@ -90,6 +96,7 @@ if TYPE_CHECKING:
         send_keys: Any
         actions: Any
         positions: Any
+        waiting: Any
         fields: Any
         as_dict: Any
         contract: Contract

@@ -36,7 +36,7 @@ class _Name(str):
 
 
 class OwnerName(_Name):
-    """An owner as a text. It also equals the owner's wallet, its address, or `grail.NOBODY`.
+    """An owner as a text. It also equals the owner's wallet or app, its address, or `grail.NOBODY`.
 
     `number` is the hash of the owner's script, as apps store it. `address` is empty if unknown.
     """
@@ -60,7 +60,8 @@ class OwnerName(_Name):
             return True if self.address and other == self.address else None
         if other is NOBODY:
             return not self.number
-        script = getattr(other, "script", None)
+        app = getattr(other, "inner", other)
+        script = getattr(other, "script", None) or getattr(app, "guarded_script", None)
         return script_fe(script) == self.number if isinstance(script, bytes) else None
 
 

@@ -22,6 +22,7 @@ from grail.contract.held import (
     stored_types,
 )
 from grail.contract.traced.call import TracedCall
+from grail.contract.traced.other_apps import Compiled
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.bundle import (
     MAX_ACTIONS,
@@ -108,6 +109,24 @@ def check_runs(
             f"{MAX_ACTIONS}: {most_paths} has {len(runs[most_paths])}",
             hint="use where(condition, a, b) in place of an `if`, or split the app in two",
         )
+
+
+def check_reads(
+    actions: Mapping[str, Callable[..., object]],
+    runs: Mapping[str, Sequence[TracedCall]],
+    others: Mapping[str, Compiled],
+) -> None:
+    """Raise `InvalidInput` if an action only reads an app whose pool a stranger may not spend."""
+    for name, calls in runs.items():
+        for field in (each for call in calls if call.others for each in call.others.only_read()):
+            other = others[field].description
+            if not other.compiled.bundle.may_be_read:
+                raise InvalidInput(
+                    f"{place(actions[name])}: {name} reads {field}, but {other.name} does not let "
+                    "apps read it. Each read takes one of its few places in a block, so strangers "
+                    "could keep its users waiting",
+                    hint=f"if that does no harm, write `apps_may_read = True` in {other.name}",
+                )
 
 
 def check_action(method: Callable[..., object], spec: ActionSpec) -> None:

@@ -41,6 +41,15 @@ class Write:
     new: Numbers
 
 
+@dataclass(frozen=True, slots=True)
+class OfOther:
+    """The accesses to another app's maps, with its trees. `prefix` begins their inputs' names."""
+
+    prefix: str
+    accesses: Sequence[Access]
+    trees: Sequence[Tree]
+
+
 def input_name(access: int, i: int) -> str:
     """Return the name of an access's private input. No parameter can have such a name."""
     return f"#{access}#{i}"
@@ -54,6 +63,7 @@ def solve(
     proven: bool,
     paths: bool = True,
     guess: Sequence[int] | None = None,
+    others: Sequence[OfOther] = (),
 ) -> tuple[Run, dict[str, int], tuple[Write, ...]]:
     """Run a circuit with the private inputs of its accesses. The trees are left as they were.
 
@@ -62,21 +72,32 @@ def solve(
     Without `paths`, it gets its leaves but no paths, and no node is hashed. `guess` has wires with
     the likely keys and values: if they are right, one run is enough.
 
-    Returns the last run, the inputs, and the writes. Raises `InvalidInput`.
+    Returns the last run, the inputs, and the writes to `trees`. Raises `InvalidInput`.
     """
+    every = [*accesses, *(access for each in others for access in each.accesses)]
+
+    def replay(numbers: Sequence[Numbers]) -> tuple[dict[str, int], tuple[Write, ...]]:
+        at = len(accesses)
+        inputs, writes = _replay(accesses, numbers[:at], trees, proven=proven, paths=paths)
+        for each in others:
+            rows, at = numbers[at : at + len(each.accesses)], at + len(each.accesses)
+            found, _ = _replay(each.accesses, rows, each.trees, proven=proven, paths=paths)
+            inputs |= {each.prefix + name: value for name, value in found.items()}
+        return inputs, writes
+
     inputs: dict[str, int] = {}
     writes: tuple[Write, ...] = ()
     used: list[Numbers] = []
     if guess is not None:
-        used = _numbers(accesses, guess)
-        inputs, writes = _replay(accesses, used, trees, proven=proven, paths=paths)
-    for _ in range(len(accesses) + 2):  # each run settles at least one more access
+        used = _numbers(every, guess)
+        inputs, writes = replay(used)
+    for _ in range(len(every) + 2):  # each run settles at least one more access
         wires, _ = result = run(inputs)
-        numbers = _numbers(accesses, wires)
+        numbers = _numbers(every, wires)
         if numbers == used:
             return result, inputs, writes
         used = numbers
-        inputs, writes = _replay(accesses, numbers, trees, proven=proven, paths=paths)
+        inputs, writes = replay(numbers)
     raise InvalidInput("the app's description contradicts itself: a key depends on its own value")
 
 

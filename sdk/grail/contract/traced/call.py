@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Protocol, cast
@@ -16,6 +17,7 @@ from grail.contract.any_token.traced import AnyTokens
 from grail.contract.bytes32.halves import high_field
 from grail.contract.bytes32.traced import Bytes32, read_argument
 from grail.contract.call import DEPLOY, STATE, Call, check_answer
+from grail.contract.compiling.links import Links
 from grail.contract.escrow import Escrow, escrows_of
 from grail.contract.held import (
     CARRIER,
@@ -29,6 +31,7 @@ from grail.contract.held import (
     Sats,
     TokenRef,
     carrier_of,
+    coin_field,
     coins_of,
     defaults_of,
     elements_of,
@@ -44,7 +47,7 @@ from grail.contract.held import (
     token_ref,
     units_of,
 )
-from grail.contract.language import signs
+from grail.contract.language import other_apps, signs
 from grail.contract.language.chosen_tokens import Chosen, Units
 from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
@@ -126,6 +129,31 @@ class Brought(Protocol):
         """Raise `InvalidInput` if the method used the value without verifying it."""
 
 
+class Others(Protocol):
+    """The app fields of one run. `grail.contract.traced.other_apps` has the implementation."""
+
+    def coin(self, name: str, held: type[Held], of: str) -> object:
+        """Return the argument `name`, a coin of the app that the field `of` names."""
+
+    def carry_out(self, action: object) -> object:
+        """Run another app's action, and return its result."""
+
+    def finish(self) -> None:
+        """End the run. Raises `InvalidInput` for what the method has left open."""
+
+    def facts(self) -> list[Fact]:
+        """Return the facts `call` and `read` that the run needs."""
+
+    def only_read(self) -> list[str]:
+        """Return the fields whose apps the run reads, but does not call."""
+
+    def links(self) -> Links:
+        """Return the calls and reads at all depths, for the app's description."""
+
+    def outcomes(self) -> Iterator[tuple[Field, Field, str]]:
+        """Yield each fact of a callee's outputs, the value that it must have, and a message."""
+
+
 class RefusedHere(Exception):
     """Raised where a method refuses every call on this execution path."""
 
@@ -178,27 +206,26 @@ class TracedCall(Call):
         self.lengths: dict[str, int] = {}
         """The length of each list parameter on this execution path."""
         self.answer: object = None
+        self.others: Others | None = None
+        """The calls and reads of other apps, if the app has app fields."""
+        self.spans: list[tuple[int, int]] = []
+        self.gained: dict[TokenRef, Field] = {}
+        """What the pool has got from its callees and has collected, and so not from the sender."""
+        self.proves: bool | None = None
+        """Whether the circuit proves the entries of maps."""
         maps = [each.shape for each in maps_of(layout.app).values()]
         self.recorder = Recorder(maps, facts.private_field)
         self.tokens = AnyTokens(layout, lambda: self.pool)
 
-    def run(self, name: str) -> None:
-        """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
+    @contextmanager
+    def entered(self) -> Iterator[None]:
+        """Run a block as this app's code."""
         wide = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
         token, outer = answering.set(self._decide), running.set(self)
         noting = signs.noting.set(self.signs)
         choosing = any_tokens.set(self.tokens if self._layout.any_token else None)
         try:
-            with Outside(self._layout).unchanged(place(self._method(name))), as_len(self._layout):
-                self._run(name)
-            for each in maps_of(self._layout.app):
-                entries.finish(vars(self.pool)[each])
-            for coin in self.live:
-                for several in several_of(type(coin)).values():
-                    several.store(coin)
-            if self._layout.any_token:
-                paid = [units for _, units in self.paid]
-                self.tokens.finish(self.live, self.answered, paid)
+            yield
         except (
             ValueError
         ) as exc:  # `index` and `remove` raise it on the path where no item is equal
@@ -212,6 +239,22 @@ class TracedCall(Call):
             signs.noting.reset(noting)
             any_tokens.reset(choosing)
 
+    def run(self, name: str) -> None:
+        """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
+        with self.entered():
+            with Outside(self._layout).unchanged(place(self._method(name))), as_len(self._layout):
+                self._run(name)
+            if self.others is not None:
+                self.others.finish()
+            for each in maps_of(self._layout.app):
+                entries.finish(vars(self.pool)[each])
+            for coin in self.live:
+                for several in several_of(type(coin)).values():
+                    several.store(coin)
+            if self._layout.any_token:
+                paid = [units for _, units in self.paid]
+                self.tokens.finish(self.live, self.answered, paid)
+
     def _method(self, name: str) -> Callable[..., object]:
         app = self._layout.app
         return {DEPLOY: app.start, STATE: app.before}.get(name) or getattr(app, name)
@@ -222,23 +265,32 @@ class TracedCall(Call):
             self._deploys = True
             self.pool = self._created(app)
             self._open_maps(name)
+            self._open_apps()
             self.pool.start(self, **self._arguments(app.start))
             return
         self.pool = cast(Pooled, self._take(app))
         self._open_maps(name)
+        self._open_apps()
         self.pool.before(self)
         if name == STATE:
             return
         method = getattr(app, name)
         given = self._arguments(method)
+        self.in_action = is_action(method)
         about = (self.pool, self) if is_action(method) else (self.pool,)
         self.answer = method(*about[is_static(app, name) :], **given)
         check_answer(self.answer, ANSWERS, method)
 
+    def _open_apps(self) -> None:
+        if self._layout.open_apps is not None:
+            self.others = self._layout.open_apps(self)
+
     def _open_maps(self, method: str) -> None:
-        acts = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
+        if self.proves is None:  # a run for another app has that app's value
+            acts = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
+            self.proves = acts and not self._trial
         for name, each in maps_of(self._layout.app).items():
-            found = vars(self.pool)[name] = self._entries(each, proven=acts and not self._trial)
+            found = vars(self.pool)[name] = self._entries(each, proven=self.proves)
             if method == DEPLOY:
                 entries.begin(found)
 
@@ -318,6 +370,22 @@ class TracedCall(Call):
     def _publish(self, name: str, values: Mapping[str, object]) -> None:
         self.recorder.emit(name, values)
 
+    def _call(self, action: object) -> object:
+        if self.others is None:
+            other_apps.not_an_action()
+        return self.others.carry_out(action)
+
+    def _collect(self, ref: TokenRef) -> U64:
+        if not isinstance(ref, FieldRef | Sats):
+            other_apps.unnamed_collect()
+        fact = Fact(Name.RECEIVED, () if isinstance(ref, Sats) else (ref,))
+        if fact in self._known:
+            return cast(U64, as_number(0))
+        got = Number.read(self.fact(fact.number, *fact.args).named("collected"))
+        units_of(self.pool)[ref] += got
+        self.gained[ref] = got.element + self.gained.get(ref, 0)
+        return cast(U64, got)
+
     def _give(self, coin: Guarded, name: str, given: object) -> None:
         lists = several_of(type(coin))
         for item, owner in (lists[name].by_name(given) if name in lists else {name: given}).items():
@@ -349,6 +417,11 @@ class TracedCall(Call):
     def known(self) -> frozenset[Name]:
         """The names of the facts that the method has read."""
         return frozenset(fact.number for fact in self._known)
+
+    def about_others(self) -> list[Fact]:
+        """Return the facts `call`, `read` and `received` that the method needs."""
+        received = [fact for fact in self._known if fact.number == Name.RECEIVED]
+        return received + (self.others.facts() if self.others else [])
 
     def _take(self, held: type[Held]) -> Held:
         """Take a guarded coin from the inputs. It becomes an output again, unless it is closed."""
@@ -495,6 +568,8 @@ class TracedCall(Call):
             return self._list(name, hint)
         if left := escrows_of(hint):
             return self._answer(*left) if hint is not left[0] else self._answer_one(left[0])
+        if self.others is not None and (of := coin_field(self._layout.app, hint)):
+            return self.others.coin(name, hint, of)
         if several := coins_of(hint):
             taken = tuple(map(self._take, several))
             return taken if hint not in several else taken[0]

@@ -4,6 +4,7 @@ The operators sign for them only if the rules of the contract (a deployed app) h
 
 - A port is an output at the contract's guarded address that holds one state of the contract.
 - A plain output is an output at the same address with sats, but no charms (tokens or states).
+- A received input is a payment that waited at that address, if the contract calls or collects.
 - A row is a spent escrow, such as an order. Its terms are in the spell, the transaction's app data.
 
 Any other output at a guarded address has the role `UNDECLARED`, and makes the spell incorrect.
@@ -11,16 +12,16 @@ Any other output at a guarded address has the role `UNDECLARED`, and makes the s
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from grail.bitcoin import addresses
 from grail.bitcoin.network import Network
 from grail.bitcoin.taproot import TaprootOutput
 from grail.errors import InvalidInput
-from grail.protocol.charms.app import App, Contract, Data
+from grail.protocol.charms.app import TOKEN, App, Contract, Data
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.fact_list import IN
 from grail.protocol.charms.public_inputs import Row
@@ -30,6 +31,7 @@ from grail.protocol.charms.state import kind_of
 
 PORT = "port"
 PLAIN = "plain"
+RECEIVED = "received"
 ROW = "row"
 UNDECLARED = "undeclared"
 
@@ -48,7 +50,7 @@ class Place:
     """A guarded input or output of a transaction.
 
     - `index`: position among the inputs or outputs
-    - `role`: `PORT`, `PLAIN`, `ROW` or `UNDECLARED`
+    - `role`: `PORT`, `PLAIN`, `RECEIVED`, `ROW` or `UNDECLARED`
     - `output`: keys and scripts for spending it
     - `holds`: sats, script and charms
     - `kind`: kind of the state, for a port
@@ -104,6 +106,11 @@ class Classes:
         """The total sats of the plain inputs or outputs. For zkBTC, they back the token."""
         return sum(place.holds.sats for place in self.plain(side))
 
+    @property
+    def received(self) -> tuple[Place, ...]:
+        """The inputs that waited at the guarded address as payments."""
+        return tuple(place for place in self.inputs if place.role == RECEIVED)
+
     @cached_property
     def escrows(self) -> tuple[Place, ...]:
         """The escrows among the inputs. Rows that name any other input are left out."""
@@ -111,7 +118,7 @@ class Classes:
 
     @cached_property
     def signed(self) -> tuple[Place, ...]:
-        """The inputs that the quorum signs for this contract: ports, plain inputs and escrows."""
+        """The inputs that the quorum signs for this contract: its guarded inputs and escrows."""
         guarded = tuple(place for place in self.inputs if place.role != UNDECLARED)
         return (*guarded, *self.escrows)
 
@@ -124,19 +131,28 @@ def classify(  # noqa: PLR0917 - a pure function gets all its data as arguments
     rows: Sequence[Row],
     record: Record,
     network: Network,
+    pays: Collection[int] = (),
 ) -> Classes:
     """Find the inputs and outputs that the contract guards.
 
     `outputs` are the outputs that the spell lists. `bundle` can be None if the contract guards
-    nothing here.
+    nothing here. `pays` are the outputs that actions count as payments.
     """
     scripts = record.guarded(contract, network)
+    spent, made = (_places(contract, bundle, each, scripts) for each in (prevouts, outputs))
+    if bundle is not None and bundle.receives:
+        spent = tuple(replace(p, role=RECEIVED) if _has_no_state(p) else p for p in spent)
+        made = tuple(p for p in made if not (_has_no_state(p) and p.index in pays))
     return Classes(
         contract,
-        _places(contract, bundle, prevouts, scripts),
-        _places(contract, bundle, outputs, scripts),
+        spent,
+        made,
         tuple(_placed_row(contract, row, prevouts, record, network) for row in rows),
     )
+
+
+def _has_no_state(place: Place) -> bool:
+    return all(app.tag == TOKEN for app in place.holds.charms)
 
 
 def quorum_scripts(found: Spell, record: Record, network: Network) -> frozenset[bytes]:

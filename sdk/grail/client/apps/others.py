@@ -1,0 +1,137 @@
+"""Finds the apps that an app's fields name, and the payments that wait at an app."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+import anyio
+
+from grail.contract import app_bytes, shipped_cache
+from grail.contract.description import Description
+from grail.contract.language.other_apps import MAX_COLLECTED
+from grail.draft.app_call import AppOnChain
+from grail.draft.draft import CARRIER
+from grail.errors import InvalidInput
+from grail.payments import block_state
+from grail.payments.session import Session
+from grail.protocol.charms.app import TOKEN, App, Contract
+from grail.wallet.coins import Coin
+from grail.wallet.named_values import Gets
+
+
+def named_apps(
+    session: Session, description: Description, fields: Sequence[int]
+) -> dict[int, Contract]:
+    """Return the apps that a pool's fields name, by the field's number, if they are known."""
+    names = [name for name, _ in description.coins[0].fields]
+    tokens = {at: session.ledger.token(fields[at]) for at in map(names.index, description.apps)}
+    return {at: token.contract for at, token in tokens.items() if token is not None}
+
+
+def stored(session: Session, contract: Contract) -> Description | None:
+    """Return an app's description, if this machine has it."""
+    about, bundle = session.known_apps.description(contract.vk), session.ledger.bundles
+    if about is None or contract.vk not in bundle:
+        return None
+    return shipped_cache.read(about, bundle[contract.vk].serialize())
+
+
+async def fetch(session: Session, contract: Contract) -> Description | None:
+    """Return an app's description, from a host if need be. None if it has none.
+
+    Raises `Unavailable` if no host has it.
+    """
+    bundle = session.ledger.bundles.get(contract.vk)
+    if bundle is None or bundle.about is None:
+        return None
+    if session.known_apps.description(contract.vk) is None:
+        hosts = session.ranked(session.context().roster.keys)
+        await session.known_apps.fetch_description(bundle, hosts)
+    for script in session.known_apps.owners(contract.vk):
+        session.ledger.meet(script)
+    return await anyio.to_thread.run_sync(stored, session, contract)
+
+
+async def check_deploy(session: Session, app: Description, given: Mapping[str, int]) -> None:
+    """Raise `InvalidInput` unless each app field gets a deployed app of the field's class."""
+    if app.apps:
+        await session.refresh()
+    for name, expected in app.apps.items():
+        token = session.ledger.token(given[name])
+        found = None if token is None else await fetch(session, token.contract)
+        if found is None or not _has_rules(found, app.app_rules[name]):
+            other = "another version of " * (found is not None and found.name == expected)
+            got = "no app of this network" if found is None else f"an app of {other}{found.name}"
+            raise InvalidInput(
+                f"{app.name}.{name}: got {got}, expected an app of the class {expected}",
+                hint="give an app that was deployed from the unchanged class",
+            )
+
+
+def _has_rules(app: Description, about: bytes) -> bool:
+    """Whether a description has this hash, but for the entries with which its maps began."""
+    if app.compiled.bundle.about == about or app.journal is None:
+        return app.compiled.bundle.about == about
+    journal = replace(app.journal, maps=tuple(replace(each, first=b"") for each in app.maps))
+    return hashlib.sha256(app_bytes.serialize(replace(app, journal=journal))).digest() == about
+
+
+def as_owner(session: Session, given: object) -> bytes | None:
+    """Return the address of an app, or None if `given` is no app's contract.
+
+    Raises `InvalidInput` for an app that could never use what it owns.
+    """
+    if not isinstance(given, Contract):
+        return None
+    bundle = session.ledger.bundles.get(given.vk)
+    if bundle is None or not bundle.receives:
+        raise InvalidInput(
+            f"{session.labels.show(given.token)} cannot be an owner: it neither calls other apps "
+            "nor collects payments, so what it owns would be lost",
+            hint="give a wallet, or an app with an action that uses tx.call or tx.collect",
+        )
+    return session.context().guard(given).script_pubkey
+
+
+def in_block(session: Session, app: AppOnChain) -> AppOnChain:
+    """Return an app, and the apps that it names, before other users' unconfirmed actions."""
+    pool = app.pool
+    assert pool is not None
+    at = block_state.in_block(session, app.contract.nft, pool.outpoint, or_own=True)
+    if at != pool.outpoint and (tx := session.ledger.ever_seen(at.txid)) is not None:
+        charms = block_state.charms_at(session, at)
+        pool = replace(pool, outpoint=at, output=tx.outputs[at.vout], charms=charms)
+    peers = {field: in_block(session, other) for field, other in app.peers.items()}
+    return replace(app, pool=pool, peers=peers)
+
+
+def _payments(session: Session, app: AppOnChain) -> list[tuple[App | None, int, Coin]]:
+    """Return each payment at an app's address with its token (None for sats) and its amount."""
+    found: list[tuple[App | None, int, Coin]] = []
+    for coin in session.ledger.coins(app.script):
+        match [*coin.charms]:
+            case [] if coin.sats > CARRIER:
+                found.append((None, coin.sats - CARRIER, coin))
+            case [token] if token.tag == TOKEN and coin.sats <= CARRIER:
+                found.append((token, coin.units(token), coin))
+    return found
+
+
+def to_collect(session: Session, app: AppOnChain) -> tuple[Coin, ...]:
+    """Return the largest payments of each token that the operators would sign for now."""
+    by_token: dict[App | None, list[Coin]] = defaultdict(list)
+    for token, _, coin in sorted(_payments(session, app), key=lambda each: -each[1]):
+        if coin.spendable(app.context.height, unconfirmed=False):
+            by_token[token].append(coin)
+    return tuple(coin for coins in by_token.values() for coin in coins[:MAX_COLLECTED])
+
+
+def waiting(session: Session, app: AppOnChain) -> Gets:
+    """Return the sum of the payments that wait at an app, by the name of their token."""
+    total: Counter[str] = Counter()
+    for token, amount, _ in _payments(session, app):
+        total["sats" if token is None else app.shown(token)] += amount
+    return Gets(dict(sorted(total.items())), session.labels)

@@ -1,0 +1,577 @@
+"""Fields that name other apps, in a circuit: `tx.call(self.pool.swap(..))`, `self.pool.fee`.
+
+The caller's circuit runs the callee's method too, on the callee's facts, which the operators
+compute for it (the fact `call`). It then requires that the callee's outputs are what that run
+gives. This binds the action, the arguments, the result and the payments, and needs nothing of the
+callee's own circuit. A read gets the other app's pool as the transaction finds it (fact `read`).
+"""
+# ruff: noqa: SLF001 -- the public names of these classes belong to the app's author
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, NoReturn, cast
+
+from grail.contract.bytes32.halves import high_field, input_names
+from grail.contract.bytes32.traced import Bytes32, read_argument
+from grail.contract.call import STATE, check_answer
+from grail.contract.compiling.links import Links, Use, prefix
+from grail.contract.description import Description, ExecutionPath
+from grail.contract.held import (
+    CARRIER,
+    FIELD_CLASSES,
+    SATS,
+    Held,
+    Layout,
+    Sats,
+    TokenRef,
+    actions_of,
+    apps_of,
+    coins_of,
+    fields_of,
+    is_static,
+    maps_of,
+    questions_of,
+    several_of,
+    stored_types,
+    units_of,
+)
+from grail.contract.language import other_apps as rules
+from grail.contract.language.list_parameters import ListType, length_input
+from grail.contract.language.other_apps import Pending
+from grail.contract.language.text_length import as_len
+from grail.contract.maps import entries
+from grail.contract.traced.call import ANSWERS, Facts, TracedCall
+from grail.contract.values import U64, Condition, Number, Token, misused
+from grail.protocol.charms.fact_list import (
+    IN,
+    OUT,
+    OWN,
+    Action,
+    Fact,
+    FieldRef,
+    Name,
+    pool_facts,
+    width,
+)
+from grail.zk import location
+from grail.zk.circuit import Circuit, Field, assert_product, existing_circuit
+from grail.zk.gadgets import wide
+from grail.zk.gadgets.bits import equal
+from grail.zk.gadgets.integers import UInt
+
+ZERO = Field.constant(0)
+
+
+@dataclass(frozen=True)
+class Compiled:
+    """The class of an app field, compiled."""
+
+    layout: Layout
+    description: Description
+
+
+# ---------------------------------------------------------------------- the other app's facts
+
+
+class _Called:
+    """The facts of a callee: the elements of the caller's fact `call`, and the arguments."""
+
+    def __init__(self, outer: Facts, at: int, callee: Description, given: dict[str, Field]) -> None:
+        self._outer, self._at, self._given = outer, at, given
+        self._action: Action | None = None
+        self._facts: dict[Fact, Sequence[Field]] = {}
+        # A trial does not know the callee's execution path yet, and declares no facts.
+        for link, count in getattr(outer, "widths", tuple)():
+            if link.number == Name.CALL and link.args[0] == at:
+                self._action = callee.compiled.bundle.actions[link.args[3]]
+                left = iter(outer.parts(link, count))
+                self._facts = {fact: [next(left) for _ in range(n)] for fact, n in self.widths()}
+
+    def widths(self) -> list[tuple[Fact, int]]:
+        action = self._action
+        return [] if action is None else [(fact, width(fact, action)) for fact in action.facts]
+
+    def fact(self, fact: Fact, /) -> Field:
+        return self.parts(fact, 1)[0]
+
+    def parts(self, fact: Fact, count: int, _: int = 0, /) -> Sequence[Field]:
+        if self._action is None and fact not in self._facts:
+            self._facts[fact] = self._outer.parts(Fact(Name.CALL, (self._at, str(fact))), count)
+        return self._facts[fact]
+
+    def private_field(self, name: str, /) -> Field:
+        if name in self._given:
+            return self._given[name]
+        return self._outer.private_field(prefix(self._at, called=True) + name)
+
+
+class _Read:
+    """The facts of an app that is read: its pool."""
+
+    def __init__(self, outer: Facts, at: int, elements: Mapping[Fact, Field]) -> None:
+        self._outer, self._at, self._elements = outer, at, elements
+
+    def fact(self, fact: Fact, /) -> Field:
+        if fact not in self._elements:
+            rules.beyond_a_read("the sender")
+        return self._elements[fact]
+
+    def parts(self, *_: object) -> NoReturn:
+        rules.beyond_a_read("a third app")
+
+    def private_field(self, name: str, /) -> Field:
+        return self._outer.private_field(prefix(self._at, called=False) + name)
+
+
+class _Inner(TracedCall):
+    """A run of another app's method. Each of its branches is also a branch of the caller."""
+
+    def __init__(
+        self, outer: TracedCall, layout: Layout, facts: Facts, lengths: Mapping[str, int]
+    ) -> None:
+        super().__init__(layout, facts, trial=outer._trial)
+        self._outer, self.lengths = outer, dict(lengths)
+        self.left_out, self.spans, self.proves = outer.left_out, outer.spans, outer.proves
+
+    def _height(self) -> U64:
+        return self._outer._height()
+
+    def _decide(self, condition: Condition) -> bool:
+        if condition.answer is None:
+            self.went.append(self._outer._decide(condition))
+        return bool(condition.answer)
+
+    def _list(self, name: str, of: ListType) -> list[object]:
+        length, private = self.lengths[name], self._facts.private_field
+        self.went += [*[False] * of.lengths.index(length), True]
+        return of.made(of.input_names(name, length), partial(read_argument, private=private))
+
+
+# ---------------------------------------------------------------------- what a method sees
+
+
+def _foreign(value: Any) -> Any:
+    """Return a value for use in another app, where a token's field has no meaning."""
+    return Token(value.field) if isinstance(value, Token) else value
+
+
+class _ReadOnlyMap:
+    """A map of another app."""
+
+    def __init__(self, of: entries.Entries, app: str) -> None:
+        self._of, self._app = of, app
+        self.has, self.get, self.after, self.up_to = of.has, of.get, of.after, of.up_to
+
+    def __getitem__(self, key: object) -> Any:
+        return _foreign(self._of[key])
+
+    def __contains__(self, key: object) -> Any:
+        return self._of.has(key)
+
+    def __iter__(self) -> NoReturn:
+        self._of._whole()
+
+    def _refuse(self, *_: object) -> NoReturn:
+        rules.read_only(self._app, repr(self._of))
+
+    __setitem__ = __delitem__ = add = discard = remove = _refuse
+
+
+class _ThirdApp:
+    """An app field, as a question sees it that another app asks."""
+
+    def __init__(self, token: Token) -> None:
+        self.token = token
+
+    def __getattr__(self, name: str) -> NoReturn:
+        rules.beyond_a_read("a third app")
+
+
+class OtherCoin:
+    """A coin of another app as an argument. Its fields are proven when that app takes it."""
+
+    _name: str
+    _held: type[Held]
+    _field: str
+    _private: Callable[[str], Field]
+    _seen: dict[str, Field]
+    _read_at: tuple[str, int]
+    _is_passed = False
+
+    def __init__(self, name: str, held: type[Held], field: str, facts: Facts) -> None:
+        private = facts.private_field
+        vars(self).update(_name=name, _held=held, _field=field, _private=private, _seen={})
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        if name in several_of(self._held):
+            return tuple(getattr(self, item) for item in several_of(self._held)[name].names)
+        if name not in fields_of(self._held):
+            fields = ", ".join(fields_of(self._held))
+            misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
+        vars(self).setdefault("_read_at", location.app_line())
+        if (type_ := fields_of(self._held)[name]) is Bytes32:
+            return Bytes32.of(self._stored(high_field(name)), self._stored(name))
+        return type_.read(self._stored(name))
+
+    def _stored(self, name: str) -> Field:
+        if name not in self._seen:
+            self._seen[name] = self._private(f"{self._name}.{name}")
+        return self._seen[name]
+
+    def __setattr__(self, name: str, _: object) -> NoReturn:
+        rules.read_only(self._name, name)
+
+
+@dataclass
+class _Field:
+    """An app field in one run of a method, with the read and the call of that app."""
+
+    call: TracedCall
+    name: str
+    token: Token
+    other: Compiled
+    pending: list[Pending] = field(default_factory=list)
+    read: tuple[Fact, _Inner] | None = None
+    called: tuple[Fact, _Inner, Use] | None = None
+    coins: list[tuple[OtherCoin, int, int]] = field(default_factory=list)
+    """The coins that the callee took, each with its kind and its number among that kind."""
+
+    @property
+    def at(self) -> int:
+        return cast(FieldRef, self.token.ref).field
+
+    @property
+    def circuit(self) -> Circuit:
+        return existing_circuit(self.token.field)
+
+    def span(self, what: str) -> AbstractContextManager[object]:
+        """Record the range of another app's code. The caller need not use its comparisons."""
+        circuit, one = self.circuit, Field.constant(1)
+        first, compared = len(circuit.constraints), len(circuit.comparisons)
+        with circuit.statement(f"{self.name}.{what}"):
+            circuit.enforce(one, one, one)
+
+        def end() -> None:
+            self.call.spans.append((first, len(circuit.constraints)))
+            del circuit.comparisons[compared:]
+
+        stack = ExitStack()  # in a generator, the first constraint would get a line of contextlib
+        stack.callback(end)
+        return stack
+
+    def current(self) -> _Inner:
+        """Return the run whose pool a read sees."""
+        if self.called is not None:
+            return self.called[1]
+        if self.read is None:
+            if self.call._deploys:
+                rules.read_in_start()
+            bundle, outer = self.other.description.compiled.bundle, self.call._facts
+            facts = pool_facts(bundle.kinds[0])
+            link = Fact(Name.READ, (self.at, bundle.class_id, len(facts)))
+            elements = dict(zip(facts, outer.parts(link, len(facts)), strict=True))
+            run = _Inner(self.call, self.other.layout, _Read(outer, self.at, elements), {})
+            with self.span("before"):
+                run.run(STATE)
+            self.read = link, run
+        return self.read[1]
+
+    def value(self, name: str) -> Any:
+        """Return a field, a list or a map of the other app."""
+        app, pool = self.other.layout.app, vars(self.current().pool)
+        if name in maps_of(app):
+            return _ReadOnlyMap(pool[name], self.name)
+        if name in several_of(app):
+            return tuple(_foreign(pool[item]) for item in several_of(app)[name].names)
+        return (
+            _ThirdApp(_foreign(pool[name].token)) if name in apps_of(app) else _foreign(pool[name])
+        )
+
+    def holds(self, token: Token | Sats) -> Any:
+        """Return how many units of a token, or how many sats, the other app's pool holds."""
+        run = self.current()
+        if isinstance(token, Token):
+            if token.field is self.token.field:
+                return units_of(run.pool)[OWN]
+            own = (each for each in vars(run.pool).values() if isinstance(each, Token))
+            token = next((each for each in own if each.field is token.field), _foreign(token))
+        with run.entered():
+            return run.pool.holds(token)
+
+    def ask(self, name: str, /, *given: object, **named: object) -> Any:
+        """Return the answer to a question. It runs on a copy, since it may assign fields."""
+        app, run = self.other.layout.app, self.current()
+        arguments: dict[str, Any] = {}
+        for each, (hint, value) in rules.bound(app, name, given, named).items():
+            if coins_of(hint):
+                rules.beyond_a_read("a coin")
+            is_list = isinstance(hint, ListType)
+            arguments[each] = (
+                hint.made(self._rows(each, hint, value), lambda _, cell: cell)
+                if is_list
+                else FIELD_CLASSES[hint].assigned(_foreign(value))
+            )
+        pool, was = object.__new__(app), vars(run.pool)
+        vars(pool).update({each: was[each] for each in (*fields_of(app), "_units")})
+        vars(pool).update({each: _ReadOnlyMap(was[each], self.name) for each in maps_of(app)})
+        vars(pool).update({each: _ThirdApp(was[each].token) for each in apps_of(app)})
+        method = getattr(app, name)
+        with self.span(name), run.entered(), as_len(run._layout):
+            answer = method(*[pool][is_static(app, name) :], **arguments)
+        check_answer(answer, ANSWERS, method)
+        return _foreign(answer)
+
+    def _rows(self, name: str, of: ListType, value: Any) -> list[list[Any]]:
+        """Return the items of a list argument, each as its values with their declared types."""
+        rows = [of.cells(item) for item in value]
+        if len(rows) not in of.lengths or any(len(row) != len(of.parts) for row in rows):
+            misused(
+                f"{self.name}: {name} has {len(rows)} items, expected a {of}", "pass such a list"
+            )
+        return [
+            [t.assigned(_foreign(v)) for t, v in zip(of.parts, row, strict=True)] for row in rows
+        ]
+
+    def action(self, name: str, /, *given: object, **named: object) -> Pending:
+        """Return an action with its arguments, for `tx.call`."""
+        arguments = rules.bound(self.other.layout.app, name, given, named)
+        self.pending.append(Pending(self.name, name, arguments, location.app_line()))
+        return self.pending[-1]
+
+    def carry_out(self, pending: Pending) -> object:
+        """Run the callee's action, and return its result."""
+        if self.called is not None:
+            rules.called_twice(self.name)
+        self.pending.remove(pending)
+        name, described = pending.name, self.other.description
+        values, lengths = self._passed(pending)
+        # Each argument gets a wire of its own. With a constant, the method could skip a branch,
+        # and would then not go the way of any of the callee's circuits.
+        elements = (pair for each in values.items() for pair in _elements(*each))
+        given = {n: self.circuit.materialise(each).named(n) for n, each in elements}
+        facts = _Called(self.call._facts, self.at, described, given)
+        run = _Inner(self.call, self.other.layout, facts, lengths)
+        with self.span(name):
+            run.run(name)
+        [way] = [each for each in described.method(name).ways if each.answers == tuple(run.went)]
+        bundle = described.compiled.bundle
+        action = bundle.action(cast(ExecutionPath, way).action)
+        count = sum(width(fact, action) for fact in action.facts)
+        link = Fact(Name.CALL, (self.at, bundle.class_id, count, action.number))
+        given |= {length_input(each): Field.constant(n) for each, n in lengths.items()}
+        arguments = tuple((n, tuple(wire.terms.items())) for n, wire in given.items())
+        coins = tuple(coin._name for coin, _, _ in self.coins)
+        self.called = link, run, Use((self.at,), name, arguments, coins)
+        self._settle(run)
+        return _foreign(run.answer)
+
+    def _passed(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
+        """Return the values by the names of the callee's inputs, and the lengths of its lists."""
+        values: dict[str, Any] = {}
+        lengths: dict[str, int] = {}
+        for name, (hint, value) in pending.given.items():
+            if isinstance(hint, ListType):
+                rows = self._rows(name, hint, value)
+                lengths[name] = len(rows)
+                for names, row in zip(hint.input_names(name, len(rows)), rows, strict=True):
+                    values |= zip(names, row, strict=True)
+            elif classes := coins_of(hint):
+                coins = value if isinstance(value, tuple | list) else [value]
+                if len(coins) != len(classes):
+                    rules.wrong_coin(self.name, name, classes[0].__name__)
+                for coin, held in zip(coins, classes, strict=True):
+                    self._pass(name, coin, held)
+            else:
+                values[name] = FIELD_CLASSES[hint].assigned(_foreign(value))
+        return values, lengths
+
+    def _pass(self, name: str, coin: object, held: type[Held]) -> None:
+        if not isinstance(coin, OtherCoin) or coin._is_passed or coin._held is not held:
+            rules.wrong_coin(self.name, name, held.__name__)
+        if coin._field != self.name:
+            rules.wrong_coin(self.name, name, held.__name__)
+        vars(coin)["_is_passed"] = True
+        kind = self.other.layout.number(held)
+        self.coins.append((coin, kind, sum(kind == each for _, each, _ in self.coins)))
+
+    def _settle(self, run: _Inner) -> None:
+        """Give the caller's pool what the callee's sender would get, and take what he would pay."""
+        call, layout = self.call, self.other.layout
+        gets: dict[TokenRef, Field] = {SATS: _released(run, SATS)}
+        gets[cast(FieldRef, self.token.ref)] = _released(run, OWN)
+        for ref in layout.tokens:
+            if _is_zero(amount := _released(run, ref)):
+                continue
+            token, is_named = _token(run, ref), ZERO
+            with self.circuit.statement(rules.UNNAMED_TOKEN.format(self.name)):
+                for mine in (each for each in call._layout.tokens if each != self.token.ref):
+                    is_same = equal(token, _token(call, mine)).field
+                    gets[mine] = gets.get(mine, ZERO) + is_same * amount
+                    is_named += is_same  # a deploy proves that an app's tokens differ
+                assert_product(1 - is_named, amount, 0, rules.UNNAMED_TOKEN.format(self.name))
+        units, message = units_of(call.pool), rules.TOO_LITTLE.format(self.name)
+        for key, amount in gets.items():
+            if not _is_zero(amount):
+                least = CARRIER if key is SATS else 0
+                left = units[key].element + amount - least
+                checked = wide.narrowed(left, 64, message, left=left)
+                units[key] = Number(UInt(checked.field + least, checked.bound + least))
+                call.gained[key] = call.gained.get(key, ZERO) + amount
+
+
+def _elements(name: str, value: Any) -> Iterable[tuple[str, Field]]:
+    """Return the private inputs of an argument."""
+    if isinstance(value, Bytes32):
+        return zip(input_names(name), value.halves, strict=True)
+    return [(name, value.element)]
+
+
+def _is_zero(value: Field) -> bool:
+    return value.is_constant and not value.value
+
+
+def _token(call: TracedCall, ref: FieldRef) -> Field:
+    return call.fact(Name.STATE, IN, 0, 0, ref.field)
+
+
+def _released(run: _Inner, ref: Any) -> Field:
+    """Return how much of a token a callee gives its sender. Negative if the sender pays."""
+    carrier, found = CARRIER if ref is SATS else 0, run.gained.get(ref, ZERO)
+    for kind, count in run.taken.items():
+        for j in range(count):
+            name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
+            found += run.fact(name, IN, kind, j, *refs) - carrier
+    for coin in run.live:
+        found -= units_of(coin)[ref].element - carrier
+    for _, units in run.paid:
+        found -= units[ref].element if ref in units else ZERO
+    return found + run.minted.element - run.burned.element if ref == OWN else found
+
+
+class OtherApp:
+    """The value of an app field: the fields, questions and actions of that app, and its `token`."""
+
+    _of: _Field
+
+    def __init__(self, of: _Field) -> None:
+        vars(self).update(_of=of, token=of.token, holds=of.holds)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        of, app = self._of, self._of.other.layout.app
+        if name in actions_of(app):
+            return partial(of.action, name)
+        if name in questions_of(app):
+            return partial(of.ask, name)
+        if name in fields_of(app) or name in maps_of(app) or name in several_of(app):
+            return of.value(name)
+        if not isinstance(constant := getattr(app, name, None), int | str | tuple):
+            rules.unknown(app, name)
+        return constant
+
+    def __setattr__(self, name: str, _: object) -> NoReturn:
+        rules.read_only(self._of.name, name)
+
+    def __repr__(self) -> str:
+        return f"the app {self._of.name}"
+
+
+# ---------------------------------------------------------------------- for the compiler
+
+Equation = tuple[Field, Field, str]
+"""A fact of a callee, the value that it must have, and the message of that constraint."""
+
+
+class OtherApps:
+    """All app fields of one run. It puts an `OtherApp` into each of these fields of the pool."""
+
+    def __init__(self, compiled: Mapping[str, Compiled], call: TracedCall) -> None:
+        pool, self._call = vars(call.pool), call
+        named = compiled.items()
+        self._fields = {name: _Field(call, name, pool[name], other) for name, other in named}
+        self._coins: list[OtherCoin] = []
+        pool.update({name: OtherApp(each) for name, each in self._fields.items()})
+
+    def coin(self, name: str, held: type[Held], of: str) -> OtherCoin:
+        """Return the argument `name`, a coin of the app that the field `of` names."""
+        self._coins.append(OtherCoin(name, held, of, self._call._facts))
+        return self._coins[-1]
+
+    def carry_out(self, action: object) -> object:
+        """Run another app's action, and return its result."""
+        of = self._fields.get(action.field) if isinstance(action, Pending) else None
+        if of is None or not isinstance(action, Pending):
+            rules.not_an_action()
+        if action not in of.pending:
+            rules.called_twice(of.name)
+        return of.carry_out(action)
+
+    def finish(self) -> None:
+        """Prove the fields of passed coins. Raises `InvalidInput` for what the method left open."""
+        for of in self._fields.values():
+            for each in of.pending:
+                rules.never_called(each)
+            for coin, kind, j in of.coins if of.called else ():
+                run, names = cast(Any, of.called)[1], [*stored_types(coin._held)]
+                for name, given in coin._seen.items():
+                    taken = run.fact(Name.STATE, IN, kind, j, names.index(name))
+                    given.assert_equal(taken, f"{of.name} takes another coin as {coin._name}")
+        for coin in self._coins:
+            if coin._seen and not coin._is_passed:
+                rules.coin_not_passed(coin._name, coin._read_at)
+
+    def facts(self) -> list[Fact]:
+        """Return the facts `call` and `read` that the run needs."""
+        return [each[0] for of in self._fields.values() for each in (of.read, of.called) if each]
+
+    def only_read(self) -> list[str]:
+        """Return the fields whose apps the run reads, but does not call."""
+        return [name for name, of in self._fields.items() if of.read and not of.called]
+
+    def links(self) -> Links:
+        """Return the calls and reads at all depths, for the app's description."""
+        return Links(tuple(self._uses()), tuple(self._call.spans))
+
+    def _uses(self) -> Iterator[Use]:
+        for of in self._fields.values():
+            if of.read is not None:
+                yield Use((of.at,), accesses=tuple(of.read[1].recorder.accesses))
+            if of.called is not None:
+                _, run, use = of.called
+                yield replace(use, accesses=tuple(run.recorder.accesses))
+                for each in run.others.links().uses if run.others else ():
+                    yield Use((of.at, *each.route), each.method, accesses=each.accesses)
+
+    def outcomes(self) -> Iterator[Equation]:
+        """Yield the equations that make each callee do exactly what the caller's run computed.
+
+        A callee's own proof ties the outcome of its callees to other arguments, which are private.
+        So the equations cover the callees at every depth.
+        """
+        for of in self._fields.values():
+            if of.called is None:
+                continue
+            _, run, use = of.called
+            facts, message = cast(_Called, run._facts), f"{of.name}.{use.method} does another thing"
+            for fact, value in run.outcome():
+                yield facts.fact(fact), value, message
+            if run.changes_supply:
+                before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))
+                yield after - before, run.minted.element - run.burned.element, message
+            for fact, count in facts.widths():
+                if fact.number == Name.PAY:
+                    to, units = run.paid[cast(int, fact.args[0])]
+                    sats, *paid = (
+                        units[ref].element if ref in units else ZERO for ref in (SATS, *fact.refs)
+                    )
+                    values = to.field, sats + CARRIER, *paid
+                    for given, value in zip(facts.parts(fact, count), values, strict=True):
+                        yield given, value, message
+            yield from run.others.outcomes() if run.others else ()
