@@ -250,7 +250,8 @@ class Unsatisfied(GrailError):
         `pytest.raises(match=..)` gets no explanation, so that a pattern can end with `$`.
         """
         notes: list[str] = vars(self).setdefault("_notes", [])
-        if sys._getframe(1).f_code.co_name.endswith("stringify_exception"):  # noqa: SLF001
+        caller = sys._getframe().f_back  # noqa: SLF001 -- None for an uncaught error
+        if caller is not None and caller.f_code.co_name.endswith("stringify_exception"):
             return [each for each in notes if each.startswith("hint: ")]
         if self.explanation and self.explanation not in notes:
             notes.insert(0, self.explanation)
