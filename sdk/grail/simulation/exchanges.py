@@ -188,7 +188,7 @@ def swap(
         check_deadline(world.height, deadline)
         hops = hops_of([market_of(world, state, wallet.number) for state in states], order.give)
         quote = quote_path(hops, order.size, buying=order.buying)
-        order.check(quote.paid, quote.taken, quote.names)
+        order.check_quote(quote)
         order.check_price(hops, quote, quote.names)
         _check_shown(order, quote)
         plans = [*_plans(world, states, quote, wallet.number)]

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
 from grail.contract.description import Description
+from grail.contract.held import CARRIER
 from grail.contract.language.sales import Sale, sales
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
@@ -25,6 +26,9 @@ PRECISE = 1 << 19
 
 NOISE = 4
 """The units by which an app's roundings may change what a trade gives."""
+
+MAX_SATS = 2 * CARRIER
+"""A trade may cost its sender the sats that carry two new outputs, such as a fee for an owner."""
 
 KEPT = 256
 """Maximum number of trades that a market remembers."""
@@ -130,7 +134,8 @@ class Market:
             said = f"{self.name} refuses {amount(units, self.names[side])}: {exc.args[0]}"
             raise InvalidInput(said, hint=exc.hint or "try another amount") from exc
         paid, taken = -run.gets[side], run.gets[1 - side]
-        if paid > units or taken < 0 or run.takes_more or run.sats > run.carriers:
+        is_costly = run.takes_more or run.sats > min(run.carriers, MAX_SATS)
+        if paid > units or taken < 0 or is_costly:
             raise InvalidInput(
                 f"{self.name} would take more than the {amount(units, self.names[side])} offered",
                 hint="its action is no plain trade: app.preview(..) shows what it does",
@@ -209,9 +214,38 @@ class Market:
 
     def _measured(self, side: int) -> tuple[Fraction, int]:
         """The rate, and an offer that the app accepts."""
+        if not self._rates:
+            self._rates.update(self._as_constant_product())
         if side not in self._rates:
             self._rates[side] = self._measure(side)
         return self._rates[side]
+
+    def _as_constant_product(self) -> dict[int, tuple[Fraction, int]]:
+        """Both rates, if three trades fit a constant product with a fee to the unit; else none.
+
+        This shortcut saves dozens of runs where a reserve has few units.
+        """
+        side = int(self.reserves[0] > self.reserves[1])  # its output is the more precise one
+        held = self.reserves[side], self.reserves[1 - side]
+        large = self.tried(side, held[0] // 2)
+        if large is None or large.taken >= held[1]:
+            return {}
+        seen = SCALE * (large.taken + 0.5) * held[0] / (large.paid * (held[1] - large.taken))
+
+        def fits(kept: int, fill: Fill | None, held_in: int, held_out: int) -> bool:
+            paid = 0 if fill is None else kept * fill.paid
+            return fill is not None and fill.taken == held_out * paid // (held_in * SCALE + paid)
+
+        small, back = max(held[0] >> 10, 1), held[1] // 2
+        for kept in (round(seen / 10) * 10, round(seen)):
+            if (
+                fits(kept, large, *held)
+                and fits(kept, self.tried(side, small), *held)
+                and fits(kept, self.tried(1 - side, back), *held[::-1])
+            ):
+                there, part = Fraction(held[1], held[0]), Fraction(kept, SCALE)
+                return {side: (part * there, small), 1 - side: (part / there, back)}
+        return {}
 
     def _measure(self, side: int) -> tuple[Fraction, int]:
         """Extrapolate the prices of two trial trades to a trade of size 0.
@@ -237,7 +271,7 @@ class Market:
             rate = 1 / _cost_at_zero(small, large)
         else:  # one trial cannot show the bend: take that of a constant product
             rate = small.taken / small.paid / max(1 - small.taken / max(held_out, 1), 0.25)
-        # Most exchanges have the price of their reserves, and a round fee. Then this is exact.
+        # Many exchanges have the price of their reserves, and a round fee. Then this is exact.
         if held_in and held_out:
             exact = Fraction(round(rate * held_in / held_out * SCALE) * held_out, held_in * SCALE)
             if exact and abs(float(exact) / rate - 1) <= _error(small):
@@ -250,7 +284,7 @@ class Market:
         first = max(held >> 20, min(held >> 10, 2 * PRECISE), 1)
         upwards = (first << shift for shift in range(0, 65 - first.bit_length(), 2))
         downwards = (first >> shift for shift in range(4, first.bit_length(), 4))
-        offers = (units for each in (upwards, downwards) for units in each)
+        offers = (units for each in (upwards, downwards, [held // 2]) for units in each)
         fill = next(filter(None, (self.tried(side, units) for units in offers)), None)
         while fill is not None and 64 * fill.taken > self.reserves[1 - side]:  # nearly sold out
             if (smaller := self.tried(side, min(fill.offered, 4 * fill.paid) // 16)) is None:

@@ -48,6 +48,12 @@ def test_a_wrong_step_is_named(second, named):
     assert named in " ".join(done.stderr.split())
 
 
+def test_the_shell_quotes_one_exchange_and_lists_its_prices():
+    assert told("pool", "quote", "AB", "A", "--buy", "996006")["paid"] == 10**6
+    assert told("pool", "show", "CA")["price"] == 2
+    assert [each["price"] for each in told("pool", "prices", "CA")["prices"]] == [2]
+
+
 def test_the_shell_finds_a_route_and_follows_it():
     route = told("pool", "route", "A", "C", "--buy", "992032")
     assert (route["pools"], route["paid"]) == (["AB", "BC"], 10**6)
