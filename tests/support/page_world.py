@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import httpx
 
-from grail import U64, Call, Guarded, Map, Owner, PooledApp, Token, action, isqrt
+from grail import U64, Call, Guarded, Map, Owner, PooledApp, Token, Trades, action, isqrt
 from grail.page.views import ACTIONS, VIEWS
 from grail.web.server import Page
 
@@ -47,6 +47,7 @@ class Amm(PooledApp):
 
     token0: Token
     token1: Token
+    trades = Trades("token0", "token1", "sell")
 
     def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
         tx.pay_in(self.token0, amount0)

@@ -36,7 +36,11 @@ FOR_THE_FILLER = 1_500
 def action_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin], *first: Html) -> Html:
     """A section with the forms `first`, and a form with a preview for each action."""
     found, tokens = [*first], _tokens(app)
+    trades = app.description.trades
     for method in about.actions:
+        is_plain = all(each.default is None for each in method.parameters)
+        if first and trades and method.name in trades.actions and is_plain:
+            continue  # the swap form does all that it does
         fields = [_field(each, coins, tokens) for each in method.parameters]
         fields.append(slippage_field(is_shown=False))
         use, preview = (_path(about.id, step, method.name) for step in ("use", "preview"))

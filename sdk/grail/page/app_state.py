@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from fractions import Fraction
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from urllib.parse import quote
 
 from grail.client.app_coins import CoinView
 from grail.client.app_history import AppEvent
 from grail.client.maps.views import MapView, Record
-from grail.display import Cell, Html, Id, html_table, tag, text_of, unit
+from grail.display import Cell, Html, Id, html_table, tag, text_of
 from grail.page.api.apps import entries
 from grail.page.api.words import INTERNAL, change_rows, held, is_map, listed, shown
-from grail.page.chart import Point, chart, figure
+from grail.page.chart import Point, chart
 from grail.page.names import short
 from grail.web.site import PageRequest, facts, link, section, whole
 
 Steps = Sequence[tuple[CoinView | None, AppEvent]]
 """Actions, the oldest first, each with the state before it."""
+
+Rows = Sequence[tuple[str, str]]
 
 ROWS = 10
 """Number of rows that a long table shows until the user asks for more."""
@@ -30,6 +31,21 @@ MOST_ROWS = 200
 
 def state_section(state: CoinView, coins: Sequence[CoinView], app_id: str) -> Html:
     """The app's fields, and what it holds. Internal fields and hashes are folded."""
+    return _facts_section("state", *_state_rows(state, coins, app_id))
+
+
+def exchange_sections(
+    state: CoinView, coins: Sequence[CoinView], app_id: str, first: Rows
+) -> tuple[Html, Html]:
+    """As `state_section`, in two parts: the rows `first` with the holdings, and the fields."""
+    (*fields, holds), folded = _state_rows(state, coins, app_id)
+    return section("state", facts(*first, holds), title="State"), _facts_section(
+        "fields", fields, folded
+    )
+
+
+def _state_rows(state: CoinView, coins: Sequence[CoinView], app_id: str) -> tuple[Rows, Rows]:
+    """The rows to show, of which the last has the holdings; and the rows to fold."""
     rows: list[tuple[str, str]] = []
     if warning := state._warning:  # noqa: SLF001 -- private so that no field is hidden by it
         rows.append(("out of date", warning))
@@ -49,13 +65,12 @@ def state_section(state: CoinView, coins: Sequence[CoinView], app_id: str) -> Ht
         kinds.setdefault(coin.what, Counter()).update(coin.holds)
     parts = [held(state.holds)] if state.holds else []
     parts += [f"{held(units)} in {kind} coins" for kind, units in kinds.items() if units]
-    return facts_section([*rows, ("holds", "; ".join(parts) or "no tokens")], folded)
+    return [*rows, ("holds", "; ".join(parts) or "no tokens")], folded
 
 
-def facts_section(rows: Sequence[tuple[str, str]], folded: Sequence[tuple[str, str]]) -> Html:
-    """The section with an app's state. The rows `folded` are hidden until asked for."""
+def _facts_section(name: str, rows: Rows, folded: Rows) -> Html:
     more = tag("details", tag("summary", "Internal fields and ids"), facts(*folded))
-    return section("state", facts(*rows), more, title="State")
+    return section(name, facts(*rows), more, title=name.capitalize())
 
 
 def coin_sections(coins: Sequence[CoinView]) -> Iterator[Html]:
@@ -146,30 +161,15 @@ def _where(step: AppEvent) -> str:
     return "next" if height is None else link(f"{height:,}", "blocks", str(height))
 
 
-def price_text(names: tuple[str, str], a: int, b: int) -> Html:
-    """A pool's price in both directions."""
-    first, second = map(short, names)
-
-    def one(give: str, get: str, ratio: Fraction) -> Html:
-        each = "1 sat of zkBTC" if give == "zkBTC" else f"1 {give}"
-        return tag("div", f"{each} = {figure(ratio)} {unit(get)}")
-
-    return Html(one(first, second, Fraction(b, a)) + one(second, first, Fraction(a, b)))
-
-
 def chart_section(
-    visit: PageRequest, state: CoinView, past: Steps, pair: tuple[str, str] | None
+    visit: PageRequest, state: CoinView, past: Steps, first: Mapping[str, list[Point]]
 ) -> Iterator[Html]:
-    """A chart of the number that the query's `chart` names, and links to the other numbers."""
+    """A chart of the number that the query's `chart` names, and links to the other numbers.
+
+    These are the series `first`, the app's fields and its holdings.
+    """
     steps = [(step.height, step.state) for _, step in past]
-    series: dict[str, list[Point]] = {}
-    if pair is not None:
-        a, b = pair
-        series[f"price of {short(a)} in {short(b)}"] = [
-            (at, Fraction(then.holds[b], then.holds[a]))
-            for at, then in steps
-            if {a, b} <= then.holds.keys()
-        ]
+    series = {**first}
     for name, value in state.fields.items():
         if type(value) is int and (name not in INTERNAL or (name == "shares" and value)):
             called = "units issued" if name == "shares" else name
@@ -181,7 +181,7 @@ def chart_section(
         return
     moving = [name for name, points in series.items() if len({n for _, n in points}) > 1]
     chosen = visit.asked.get("chart")
-    chosen = chosen if chosen in series else (moving or [*series])[0]
+    chosen = chosen if chosen in series else ([*first.keys() & series] or moving or [*series])[0]
     links = [
         tag(
             "a",

@@ -6,8 +6,6 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from grail.apps.pool.quotes import pool_port
-from grail.apps.pool.rules import LOCKED
 from grail.bitcoin.tx import Tx
 from grail.client.app_results import spent_coins
 from grail.client.find_app import find_app
@@ -15,10 +13,10 @@ from grail.client.rosters import books
 from grail.display import Html, amount, html_table, inside, tag
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
-from grail.page.api.apps import coin_of, described, kind_of, steps
+from grail.page.api.apps import coin_of, described, kind_of, steps, trades
 from grail.page.api.units import own_tokens
 from grail.page.api.values import app_id, contract_of, name_of
-from grail.page.api.words import held
+from grail.page.exchanges import exchange_of, price_series
 from grail.page.forms import prose
 from grail.page.names import short, view_of
 from grail.page.transactions import cards, coin_table
@@ -43,15 +41,17 @@ KINDS = {"zkBTC": "bitcoin as a token"}
 async def apps(visit: PageRequest) -> PageResponse:
     """All apps and tokens of the network. The apps come first."""
     session = visit.session
-    await session.refresh()
+    pools = await trades(session)
     rows: list[tuple[bool, str, str, str, int]] = []
     for contract in session.ledger.contracts():
         supply = sum(
             units(coin.charms, contract.token) for coin in session.ledger.holders(contract.token)
         )
-        kind, name = kind_of(session, contract), name_of(session, contract)
+        kind, name = kind_of(session, contract, pools), name_of(session, contract)
         guards = _together(session, _guarded(session, contract))
-        rows.append((kind == "token", name, KINDS.get(kind, kind), guards, supply))
+        pair = " and ".join(map(short, pools.get(contract, ())))
+        what = f"exchange of {pair}" if pair else KINDS.get(kind, kind)
+        rows.append((kind == "token", name, what, guards, supply))
     shown = [
         (link(short(name), "apps", name), kind, guards, supply or "")
         for _, name, kind, guards, supply in sorted(rows)
@@ -130,24 +130,16 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
     state, positions = await found.state(), await found.positions()
     about, past = described(found), await steps(found, ACTIONS)
     coins = [coin_of(each) for each in positions]
-    pair, first, more = None, [], []
-    if kind_of(session, contract) == "pool":
-        port, show = pool_port(session, contract), session.labels.show
-        pair = show(port.asset_a), show(port.asset_b)
-        about.actions = [each for each in about.actions if each.name != "swap"]
-        about.about = f"A pool that swaps {short(pair[0])} and {short(pair[1])}."
-        first = [app_forms.swap_form(about.id, pair)]
-        rows = (
-            ("price", app_state.price_text(pair, port.state.a, port.state.b)),
-            ("holds", held(state.holds)),
-            ("fee", f"{port.state.fee / 100:g} % of each swap"),
-            ("shares", f"{port.state.lp:,}, of which {LOCKED:,} are locked for ever"),
-        )
-        shown = app_state.facts_section(rows, [("app id", whole(about.id))])
-        curve = inside(await pool_view(session, contract), titled=False)
-        more = [section("curve", tag("details", tag("summary", "The pool's curve"), curve))]
-    else:
+    exchange, first = await exchange_of(found), list[Html]()
+    if exchange is None:
         shown = app_state.state_section(state, positions, about.id)
+        charts = [*app_state.chart_section(visit, state, past, {})]
+    else:
+        first = [app_forms.swap_form(about.id, exchange.names)]
+        about.about = about.about or f"An exchange of {' and '.join(map(short, exchange.names))}."
+        prices = await price_series(found, exchange, ACTIONS)
+        shown, fields = app_state.exchange_sections(state, positions, about.id, exchange.rows)
+        charts = [*app_state.chart_section(visit, state, past, prices), exchange.curve, fields]
     tokens = json.dumps([*own_tokens(found), session.labels.show(contract.token)])
     left = tag("div", shown, id="left", data_tokens=tokens)
     right = tag(
@@ -159,8 +151,7 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
     )
     below = tag(
         "div",
-        *app_state.chart_section(visit, state, past, pair),
-        *more,
+        *charts,
         *app_state.map_sections(state),
         *app_state.coin_sections(positions),
         *app_state.event_sections(past),
@@ -172,7 +163,7 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
     longer = tag("details", tag("summary", "More about it"), *(tag("p", each) for each in rest))
     return [
         section("about", tag("p", first_part), longer if rest else ""),
-        tag("div", left, right, below, id="columns", class_="columns"),
+        tag("div", left, right, below, id="columns", class_="columns" + " exchange" * len(first)),
     ]
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from grail.bitcoin import addresses
 from grail.bitcoin.tx import Tx
+from grail.client.exchanges.on_chain import markets
 from grail.client.wallet import AsyncWallet
 from grail.display import Html, amount, html_table, inside, tag, unit
-from grail.page.api.swaps import pools
 from grail.page.api.values import own_wallet
 from grail.page.api.wallets import Deposit, Wallet, described
 from grail.page.backups import backup_form, restore_form
@@ -29,6 +29,7 @@ from grail.page.forms import (
 from grail.page.names import short
 from grail.page.transactions import cards, coin_table
 from grail.payments.session import Session
+from grail.protocol.charms.app import App
 from grail.wallet.payee import all_names, learn_owners, namesakes
 from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
@@ -66,12 +67,14 @@ async def wallet(visit: PageRequest) -> PageResponse:
     found = own_wallet(session, name)
     held = await found.balance()
     names = {app: short(label) for app, label in held.labels.items()}
+    traded = {token for market in await markets(session) for token in market.pair}
+    forms = _forms(session, await described(found), traded)
     return PageResponse(
         name,
         [
             section("about", facts(("address", whole(found.account.address)))),
             section("balance", inside(replace(held, labels=names), titled=False)),
-            section("forms", tag("div", *_forms(session, await described(found)), class_="cards")),
+            section("forms", tag("div", *forms, class_="cards")),
             backup_form(name),
             *_held(visit, found.script),
         ],
@@ -79,7 +82,7 @@ async def wallet(visit: PageRequest) -> PageResponse:
     )
 
 
-def _forms(session: Session, held: Wallet) -> Iterator[Html]:
+def _forms(session: Session, held: Wallet, traded: Iterable[App]) -> Iterator[Html]:
     """The forms by which this wallet gets and spends money."""
     own, sats = hidden("wallet", held.name), amount_field("sats", "Amount", "sats")
     tokens = [(each.id, unit(short(each.name))) for each in held.tokens]
@@ -100,7 +103,6 @@ def _forms(session: Session, held: Wallet) -> Iterator[Html]:
     units = amount_field("sats", "Amount", "sats of zkBTC")
     made = form("peg-out", "peg-out", "Peg out", own, units)
     yield card("Peg out", made, about="Turns zkBTC back into sats, less the miners' fee.")
-    traded = {each for port in pools(session) for each in (port.asset_a, port.asset_b)}
     offered = sorted((str(each), short(session.labels.show(each))) for each in traded)
     offered.sort(key=lambda each: each[1].lower())
     if offered:
@@ -109,7 +111,7 @@ def _forms(session: Session, held: Wallet) -> Iterator[Html]:
         made = form(
             "swap", "swap", "Get a quote", own, much, *pair, slippage_field(), preview="quote"
         )
-        yield card("Swap", made, about="On the best route through the network's pools.")
+        yield card("Swap", made, about="On the best route through the network's exchanges.")
 
 
 def _deposit(session: Session, own: Html, deposit: Deposit) -> Html:

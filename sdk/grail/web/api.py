@@ -30,7 +30,6 @@ from grail.errors import (
     Refused,
     RuleBroken,
     Unavailable,
-    Unsatisfied,
 )
 from grail.payments.joined import fit_hint
 from grail.payments.session import Session
@@ -43,7 +42,7 @@ PREFIX: Final = "/api/"
 
 KEY: Final = "Idempotency-Key"
 
-SOURCE: Final = "source"
+SOURCE: Final = "app_source"
 """The attribute of an error that has the line of an app's code."""
 
 MOST_SENT = 100_000
@@ -321,7 +320,7 @@ def status_of(error: GrailError) -> int:
 def problem_of(error: GrailError) -> Problem:
     """An error as the API reports it."""
     rule = error.rule if isinstance(error, Refused | RuleBroken) else ""
-    source = getattr(error, SOURCE, "") if isinstance(error, Unsatisfied) else ""
+    source = vars(error).get(SOURCE, "")
     return Problem(type(error).__name__, str(error), api_hint(error.hint), rule, source=source)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
-from page_world import Served, furnish, with_amm
+from page_world import Amm, Served, furnish, with_amm
 from tabs import expect
 
 import grail
@@ -52,6 +52,36 @@ def offered(html, form):
 def previewed(served, name, status=200, slippage=None, **arguments):
     call = {"wallet": "alice", "arguments": arguments, "slippage": slippage}
     return served.post(f"apps/AMM/preview/{name}", status, **call)
+
+
+def test_it_has_a_price_a_fee_a_chart_a_curve_and_a_swap_form(served):
+    served.post("swap", wallet="alice", give="TOK", amount="500000", pools=["AMM"], least="396793")
+    html = view(served, "apps/AMM")
+    for text in ("1 TOK = 0.64128 GOLD", "1 % of each swap", "in GOLD: from 1 to 0.64128"):
+        assert text in html
+    assert re.search(r'(?s)id="curve".*?<svg.*?2,500,000.*?</svg>', html)
+    assert offered(html, "swap") == ["TOK for GOLD", "GOLD for TOK"]
+    assert 'id="use-sell"' not in html
+
+
+def test_it_is_listed_quoted_and_routed_as_a_pool(served):
+    listed = {each["name"]: (each["kind"], each["trades"]) for each in served.get("apps")}
+    assert listed["AMM"] == listed["POOL"] == ("pool", ["TOK", "GOLD"])
+    assert listed["FUND"] == ("app", [])
+    wish = {"give": "TOK", "get": "GOLD", "amount": "2000000"}
+    quote = served.get("quote", **wish)
+    assert quote == served.get("quote", pool="AMM", **wish)
+    assert (quote["pools"], quote["gets"], quote["cost_percent"]) == (["AMM"], "994974", "50.25")
+    assert "50 %" in quote["warning"]
+    served.get("quote", 400, pool="FUND", **wish)
+
+
+def test_a_wallet_offers_to_swap_the_tokens_that_only_it_trades(served):
+    alice = served.net.wallet("alice")
+    alice.issue(10_000, "TIN")
+    served.net.mine()
+    alice.deploy(Amm, token0="TIN", token1="TOK", amount0=5_000, amount1=5_000, name="TINS")
+    assert offered(view(served, "wallets/bob"), "swap") == ["GOLD", "TIN", "TOK"]
 
 
 def test_a_choice_of_a_token_has_only_those_that_the_action_takes(served):
@@ -181,6 +211,13 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
     expect(form.locator("output.done")).to_contain_text("10,000 GOLD")
     kept = [form.get_by_label(name).input_value() for name in ("token", "amount", "Slippage")]
     assert kept == ["GOLD", "", "1,5"]
+    form = card(tab, "swap")
+    form.get_by_role("combobox").select_option(label="GOLD for TOK")
+    for amount in ("1,000", "2,000"):
+        form.get_by_label("Amount").fill(amount)
+        press(form, "Get a quote")
+        press(form, "Send as alice")
+        expect(form.locator("output.done")).to_contain_text(f"paid {amount} GOLD")
 
 
 @pytest.mark.nightly

@@ -278,9 +278,7 @@ async def use(call: Call, given: Use) -> Receipt:
             once=call.once,
             fee_rate=seen.fee_rate if given.fee_rate is None else given.fee_rate,
         )
-    answer = await receipt_of(wallet, sent)
-    answer.warnings += warned
-    return answer
+    return await receipt_of(wallet, sent, warned)
 
 
 async def place(call: Call, given: Escrow) -> Receipt:
@@ -296,9 +294,7 @@ async def place(call: Call, given: Escrow) -> Receipt:
     numbers, warned = with_fee_rate(app, numbers, given.fee_rate), list[str]()
     with handled_by(lambda warning: warned.append(str(warning))):
         sent = await wallet.place(app, holding, once=call.once, **numbers)
-    answer = await receipt_of(wallet, sent)
-    answer.warnings += dict.fromkeys(warned)
-    return answer
+    return await receipt_of(wallet, sent, warned)
 
 
 async def take_back(call: Call, given: OfEscrow) -> Receipt:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import suppress
 from itertools import islice
 from typing import Annotated, Any, Literal
@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from grail.client.app_coins import CoinView
 from grail.client.app_history import AppEvent, history
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.on_chain import markets
 from grail.client.find_app import find_app
 from grail.client.maps.views import MapView, shown_key
 from grail.contract.call import DEPLOY, STATE
@@ -20,7 +21,6 @@ from grail.errors import InvalidInput
 from grail.page.api import words
 from grail.page.api.arguments import KINDS, Parameter, parameters, read
 from grail.page.api.refusals import explained
-from grail.page.api.swaps import pools
 from grail.page.api.values import (
     Amount,
     Event,
@@ -49,7 +49,7 @@ Kind = Literal["zkBTC", "token", "pool", "app"]
 class Listed(Struct):
     """An app or a token. `name` is its name on this machine, or else its `id`.
 
-    Both can stand for `{app}` in a path. For a pool, `trades` has its two tokens.
+    Both can stand for `{app}` in a path. A `pool` is any exchange; `trades` has its two tokens.
     """
 
     name: str
@@ -175,13 +175,18 @@ class Answer(Struct):
     text: str
 
 
-def kind_of(session: Session, contract: Contract) -> Kind:
-    """What a contract is."""
+async def trades(session: Session) -> dict[Contract, tuple[str, str]]:
+    """The names of the two tokens of each exchange."""
+    return {market.contract: market.names for market in await markets(session)}
+
+
+def kind_of(session: Session, contract: Contract, pools: Container[Contract] = ()) -> Kind:
+    """What a contract is. An exchange that is not among `pools` counts as an app."""
     if contract == session.zkbtc:
         return "zkBTC"
     if contract.vk == session.apps.token.vk:
         return "token"
-    return "pool" if contract.vk in session.apps.pools else "app"
+    return "pool" if contract in pools or contract.vk == session.apps.first_pool.vk else "app"
 
 
 async def opened(call: Call) -> AsyncDeployedApp:
@@ -233,11 +238,14 @@ async def steps(app: AsyncDeployedApp, most: int) -> list[tuple[CoinView | None,
 
 async def list_apps(call: Call) -> list[Listed]:
     """All apps, pools and tokens of the network."""
-    session, show = call.session, call.session.labels.show
-    await session.refresh()
-    trades = {port.contract: [show(port.asset_a), show(port.asset_b)] for port in pools(session)}
+    session, pools = call.session, await trades(call.session)
     found = (
-        Listed(name_of(session, each), app_id(each), kind_of(session, each), trades.get(each, []))
+        Listed(
+            name_of(session, each),
+            app_id(each),
+            kind_of(session, each, pools),
+            [*pools.get(each, ())],
+        )
         for each in session.ledger.contracts()
     )
     return sorted(found, key=lambda each: (each.name == each.id, each.name))

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.tracing.rule_lines import line_of
 from grail.display import amount
-from grail.errors import Unsatisfied
+from grail.errors import GrailError, Unsatisfied
 from grail.page.names import short
 from grail.web.api import SOURCE
 
@@ -18,10 +18,12 @@ def explained(app: AsyncDeployedApp) -> Iterator[None]:
     """Add the app's line to a refusal. Advice for the app's author becomes advice for its user."""
     try:
         yield
-    except Unsatisfied as exc:
-        setattr(exc, SOURCE, line_of(app.session.store, app.description, exc))
-        if exc.hint and "below zero" in str(exc):
-            exc.hint = _too_much(app, *exc.values.values())
+    except GrailError as exc:
+        refusal = exc if isinstance(exc, Unsatisfied) else exc.__cause__  # a quote wraps it
+        if isinstance(refusal, Unsatisfied):
+            vars(exc)[SOURCE] = line_of(app.session.store, app.description, refusal)
+            if refusal.hint and "below zero" in str(refusal):
+                exc.hint = _too_much(app, *refusal.values.values())
         raise
 
 

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import suppress
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from grail.apps.pool.quotes import PoolPort, pool_port
+from grail.calls.user_warnings import handled_by
 from grail.client.exchanges.on_chain import find_exchange
 from grail.client.together.routes import MAX_POOLS, find_route, route_through
 from grail.display.user_input import SLIPPAGE
 from grail.errors import InvalidInput
+from grail.page.api.refusals import explained
 from grail.page.api.values import (
     Amount,
     Input,
@@ -27,11 +26,7 @@ from grail.page.api.values import (
     own_wallet,
     receipt_of,
 )
-from grail.payments.session import Session
 from grail.web.api import Call
-
-COSTLY = 0.1
-"""A quote has a warning if it loses more than this part against the pools' present prices."""
 
 
 class Wish(Input):
@@ -73,14 +68,6 @@ class Quote(Struct):
     warning: str
 
 
-def pools(session: Session) -> Iterator[PoolPort]:
-    """The pools for which the operators sign."""
-    for contract in sorted(session.ledger.contracts(), key=str):
-        if contract.vk in session.apps.pools and contract.vk != session.apps.first_pool.vk:
-            with suppress(InvalidInput):
-                yield pool_port(session, contract)
-
-
 async def quote(call: Call, given: Wish) -> Quote:
     """What a swap would get now, on the best route of up to three pools. Nothing is sent."""
     session, labels = call.session, call.session.labels
@@ -88,22 +75,23 @@ async def quote(call: Call, given: Wish) -> Quote:
     give, get = labels.token(given.give), labels.token(given.get)
     units = number(given.amount, "amount")
     if given.pool:
-        route = await route_through(session, [contract_of(session, given.pool)], give, units)
+        app = await find_exchange(session, contract_of(session, given.pool))
+        with explained(app):
+            route = await route_through(session, [app.contract], give, units)
         if route.tokens[-1] != get:
-            raise InvalidInput(f"this pool gives {route.tokens[-1]} for {give}, not {get}")
+            said = f"{app.name} gives {route.tokens[-1]} for {give}, not {get}"
+            raise InvalidInput(said, hint="choose another pool, or leave it out")
     else:
         route = await find_route(session, give, get, units)
-    ports = [await find_exchange(session, each) for each in route.pools]
-    paid, taken, cost = route.paid, route.taken, route.cost
     return Quote(
         labels.show(give),
         labels.show(get),
-        str(paid),
-        str(taken),
-        str(max(1, taken - taken * given.slippage // 10_000)),
-        [name_of(session, port.contract) for port in ports],
-        f"{100 * cost:.2f}",
-        f"This swap loses {100 * cost:.0f} % against the present price." if cost > COSTLY else "",
+        str(route.paid),
+        str(route.taken),
+        str(max(1, route.taken - route.taken * given.slippage // 10_000)),
+        [name_of(session, each) for each in route.pools],
+        f"{100 * route.cost:.2f}",
+        route.warning,
     )
 
 
@@ -112,7 +100,9 @@ async def swap(call: Call, given: Swap) -> Receipt:
     wallet, units = own_wallet(call.session, given.wallet), number(given.amount, "amount")
     least = None if given.least is None else number(given.least, "least")
     route = [contract_of(call.session, each) for each in given.pools]
-    sent = await wallet.swap(
-        route, given.give, units, least=least, fee_rate=given.fee_rate, once=call.once
-    )
-    return await receipt_of(wallet, sent)
+    warned = list[str]()
+    with handled_by(lambda warning: warned.append(str(warning))):
+        sent = await wallet.swap(
+            route, given.give, units, least=least, fee_rate=given.fee_rate, once=call.once
+        )
+    return await receipt_of(wallet, sent, warned)

@@ -1,0 +1,83 @@
+"""What the view of an exchange has beyond that of any app: its price, its fee and its curve."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from fractions import Fraction
+from weakref import WeakKeyDictionary
+
+import anyio
+
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.on_chain import detached
+from grail.client.exchanges.prices import price_history
+from grail.display import Html, tag, unit
+from grail.errors import GrailError
+from grail.page.chart import Point, figure
+from grail.page.names import short
+from grail.payments.session import Session
+from grail.runtime.lru import Bounded
+from grail.views import pool_curve
+from grail.web.site import section
+
+KEPT = 32
+"""Number of exchanges' states whose prices and curves are cached. A curve takes a hundred runs."""
+
+
+@dataclass(frozen=True)
+class Exchange:
+    """An exchange in one state: its tokens' names, its price and fee as rows, and its curve."""
+
+    names: tuple[str, str]
+    rows: tuple[tuple[str, str], ...]
+    curve: Html
+
+
+_SHOWN: WeakKeyDictionary[Session, Bounded[object, Exchange]] = WeakKeyDictionary()
+
+
+async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
+    """The app as an exchange at the last refresh. None if it is none."""
+    with suppress(GrailError):
+        market, chain = detached(app) if app.description.trades else None, app.now()
+        if market is None or chain.pool is None:
+            return None
+
+        def measure() -> Exchange:
+            rows = ("price", _price(market.names, market.price)), ("fee", _fee(market.fee))
+            drawn = "" if market.price is None else pool_curve.draw(market)
+            curve = section("curve", drawn, title="The curve") if drawn else Html("")
+            return Exchange(market.names, rows, curve)
+
+        known = _SHOWN.setdefault(app.session, Bounded(KEPT))
+        key = chain.pool.outpoint, chain.height, market.names  # a price may depend on the height
+        return known.get(key) or known.setdefault(key, await anyio.to_thread.run_sync(measure))
+    return None
+
+
+async def price_series(
+    app: AsyncDeployedApp, exchange: Exchange, most: int
+) -> dict[str, list[Point]]:
+    """The prices after the newest actions, for the chart."""
+    first, second = map(short, exchange.names)
+    prices = await price_history(app, most)
+    points: list[Point] = [(each.height, Fraction(each.price)) for each in prices if each.price]
+    return {f"price of {first} in {second}": points}
+
+
+def _price(names: tuple[str, str], price: float | None) -> str:
+    """A price in both directions."""
+    if not price:
+        return "none: it trades nothing now"
+    first, second = map(short, names)
+
+    def one(give: str, get: str, ratio: Fraction) -> Html:
+        each = "1 sat of zkBTC" if give == "zkBTC" else f"1 {give}"
+        return tag("div", f"{each} = {figure(ratio)} {unit(get)}")
+
+    return Html(one(first, second, Fraction(price)) + one(second, first, 1 / Fraction(price)))
+
+
+def _fee(fee: float | None) -> str:
+    return "" if fee is None else f"{100 * fee:g} % of each swap"
