@@ -29,32 +29,35 @@ from grail.web.site import section
 OPEN = 3
 """If an app has at most this many forms of a kind, they are all open. Otherwise the first is."""
 
+TOKENS = "tokens"
+"""The id of the list of tokens that a field suggests."""
+
 FOR_THE_FILLER = 1_500
 """The sats that the form puts into an order by default. They pay for its part of a clearing."""
 
 
 def action_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin], *first: Html) -> Html:
     """A section with the forms `first`, and a form with a preview for each action."""
-    found, tokens = [*first], _tokens(app)
+    found = [*first]
     trades = app.description.trades
     for method in about.actions:
         is_plain = all(each.default is None for each in method.parameters)
         if first and trades and method.name in trades.actions and is_plain:
             continue  # the swap form does all that it does
-        fields = [_field(each, coins, tokens) for each in method.parameters]
+        fields = [_field(each, coins) for each in method.parameters]
         fields.append(slippage_field(is_shown=False))
         use, preview = (_path(about.id, step, method.name) for step in ("use", "preview"))
         made = form(f"use-{method.name}", use, "Preview", *fields, preview=preview, as_chosen=True)
         is_open = not found or (not first and len(about.actions) <= OPEN)
         found.append(_folded(method, made, is_open=is_open))
-    return section("actions", *found, *_escrow_forms(app, about, coins), title="Actions")
+    return section("actions", *found, *_escrow_forms(app, about, coins), _suggested(app), title="Actions")
 
 
 def question_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> Iterator[Html]:
     """A section with a form for each question, if the app has any."""
     found = []
     for method in about.questions:
-        fields = (_field(each, coins, _tokens(app)) for each in method.parameters)
+        fields = (_field(each, coins) for each in method.parameters)
         path = _path(about.id, "ask", method.name)
         own = any(each.kind == "note" for each in method.parameters)
         made = form(f"ask-{method.name}", path, "Ask", *fields, answer="answer", as_chosen=own)
@@ -108,9 +111,10 @@ def _escrow_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> I
     yield _folded(Method(f"Take back: {escrow.name}", said, []), made, is_open=False)
 
 
-def _tokens(app: AsyncDeployedApp) -> list[str]:
-    """All tokens with a name. The app's come first."""
-    return [*dict.fromkeys([*own_tokens(app), *app.labels.names])]
+def _suggested(app: AsyncDeployedApp) -> Html:
+    """The suggestions for a field that takes any token. The app's tokens come first."""
+    names = dict.fromkeys([*own_tokens(app), *app.labels.names])
+    return tag("datalist", *(tag("option", name, value=name) for name in names), id=TOKENS)
 
 
 def _path(app: str, *parts: str) -> str:
@@ -131,7 +135,7 @@ def _offered(coins: Sequence[Coin], kind: str) -> Iterator[tuple[str, str]]:
             yield coin.id, f"{called}{owner}{': ' if held else ''}{held}"
 
 
-def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -> Html:
+def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
     name, label, kind = f"arguments.{parameter.name}", parameter.name, parameter.kind
     default = {} if parameter.default is None else {"value": str(parameter.default)}
     if kind in ("coin", "escrow"):
@@ -152,8 +156,11 @@ def _field(parameter: Parameter, coins: Sequence[Coin], tokens: Sequence[str]) -
         return amount_field(name, label, "which of the wallet's notes: 0, 1, ..")
     if kind == "owner":
         return payee_field(name, label)
+    if parameter.choices:
+        return choice(name, label, ((each, short(each)) for each in parameter.choices))
     if kind == "token":
-        return choice(name, label, ((each, short(each)) for each in parameter.choices or tokens))
+        control = tag("input", name=name, required="", list=TOKENS, spellcheck="false", data_token="")
+        return labelled(label, control, "a token's name or id")
     if parameter.type.startswith("Signed["):
         return labelled(label, tag("input", name=name, required=""), "paste the signed message")
     if kind == "text":

@@ -110,8 +110,12 @@ function problem(said, hint = HINTS[said.error] ?? said.hint) {
   const prefix = `${rule || said.error}: `;
   const message = said.message.startsWith(prefix) ? said.message.slice(prefix.length) : said.message;
   const title = said.paid ? "Paid, but the answer failed" : (REFUSALS[said.error] ?? "Not done");
-  const rows = [["rule", rule], ["line", said.source && element("code", {}, said.source)], ["what to do", hint]];
-  return [element("b", { class: "bad" }, title), element("p", {}, message), facts(rows)];
+  return [
+    element("b", { class: "bad" }, title),
+    element("p", {}, message.replace(/^not done: /, "")),
+    said.source && element("p", {}, element("code", {}, said.source)),
+    facts([["rule", rule], ["what to do", hint]]),
+  ];
 }
 
 // A call without an answer may have paid. Only sending it again, with its key, can tell.
@@ -170,7 +174,7 @@ function items(text, kinds) {
 // Empties a form, so that a second press of a key cannot send it again. The choices of a token or a
 // direction stay: otherwise the next amount would go the other way.
 function empty(form) {
-  const stay = [...form.querySelectorAll("select:not([required]), [type=checkbox], [data-percent]")];
+  const stay = [...form.querySelectorAll("select:not([required]), [type=checkbox], [data-percent], [data-token]")];
   const chosen = stay.map((field) => [field, field.value, field.checked]);
   form.reset();
   for (const [field, value, checked] of chosen) Object.assign(field, { value, checked });

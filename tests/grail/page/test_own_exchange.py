@@ -98,8 +98,9 @@ def test_a_key_is_found_as_python_finds_it_and_any_token_is_offered_after_the_ap
             assert found == [{"key": [STRANGER, "7"], "value": "500"}]
         for key in (f"{STRANGER},8", STRANGER, "nobody at all,7", f"{STRANGER},seven"):
             assert second.get("apps/GRANTS/maps/amounts", key=key)["entries"] == []
-    first, *others = offered(view(served, "apps/GRANTS"), "use-ask_for")
-    assert (first, "TOK" in others) == ("GOLD", True)
+    html = view(served, "apps/GRANTS")
+    assert re.search('name="arguments.token"[^>]*list="tokens"', html)
+    assert re.search('<datalist id="tokens"><option value="GOLD">.*?"TOK"', html)
 
 
 def test_an_apps_transactions_are_those_that_use_it_or_move_its_shares(served):
@@ -157,6 +158,7 @@ def test_a_large_trade_has_a_warning_in_its_preview_and_is_not_refused_for_it(se
 
 def test_a_refusal_speaks_to_the_user_of_the_page(served):
     too_many = previewed(served, "buy", 409, token="GOLD", amount="2000001")
+    assert "2,000,001 from 2,000,000" in too_many["message"]
     assert "2,000,000 GOLD" in too_many["hint"]
     poor = previewed(served, "sell", 400, token="TOK", paid="9000000")
     assert re.search("has 7,000,000 TOK.*needs 9,000,000", poor["message"])

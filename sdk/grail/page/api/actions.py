@@ -229,7 +229,7 @@ def _in_words(
 
     rows = [
         (f"{who} {'gets' if n > 0 else 'pays'}", amount(abs(n), short(token)))
-        for token, n in found.gets.items()
+        for token, n in sorted(found.gets.items(), key=lambda each: each[1] > 0)
     ]
     for name, sign in (("minimum", 1), ("maximum", -1)):
         if bound := {t: abs(n) for t, n in limits.items() if found.gets[t] * sign > 0}:

@@ -23,17 +23,19 @@ def explained(app: AsyncDeployedApp) -> Iterator[None]:
         if isinstance(refusal, Unsatisfied):
             vars(exc)[SOURCE] = line_of(app.session.store, app.description, refusal)
             if refusal.hint and "below zero" in str(refusal):
-                exc.hint = _too_much(app, *refusal.values.values())
+                _reword(app, exc, *refusal.values.values())
         raise
 
 
-def _too_much(app: AsyncDeployedApp, *sides: int) -> str:
-    """The hint for a subtraction below zero. `sides` are its operands, unless they are secret."""
+def _reword(app: AsyncDeployedApp, error: GrailError, *sides: int) -> None:
+    """Explain a subtraction below zero. `sides` are its operands, unless they are secret."""
+    error.hint = "try another amount"
     if len(sides) != 2:
-        return "try another amount"
+        return
     chain, (there, taken) = app.now(), sides
+    said = f"below zero, since the app takes {taken:,} from {there:,}"
+    error.args = (str(error).partition("below zero")[0] + said,)
     assert chain.pool is not None
     holds = app.views(chain).of(chain.pool).holds
     if reserves := [amount(n, short(token)) for token, n in holds.items() if n == there]:
-        return f"ask for less: {app.name} holds only {' and '.join(reserves)}"
-    return f"try another amount: the app cannot take {taken:,} from {there:,}"
+        error.hint = f"ask for less: {app.name} holds only {' and '.join(reserves)}"

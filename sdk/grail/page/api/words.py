@@ -72,7 +72,7 @@ def changes(before: CoinView | None, after: CoinView) -> Iterator[tuple[str, Any
         hidden = is_map(new) or name in INTERNAL - {"shares"}
         if not hidden and (old := before.fields.get(name)) != new:
             yield name, old, new
-    for token in {**before.holds, **after.holds}:
+    for token in sorted({*before.holds, *after.holds}):
         if (old := before.holds.get(token, 0)) != (new := after.holds.get(token, 0)):
             yield f"holds {token}", old, new
 
