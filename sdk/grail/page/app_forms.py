@@ -50,10 +50,12 @@ def action_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin], *firs
         made = form(f"use-{method.name}", use, "Preview", *fields, preview=preview, as_chosen=True)
         is_open = not found or (not first and len(about.actions) <= OPEN)
         found.append(_folded(method, made, is_open=is_open))
-    return section("actions", *found, *_escrow_forms(app, about, coins), _suggested(app), title="Actions")
+    return section(
+        "actions", *found, *_escrow_forms(app, about, coins), _suggested(app), title="Actions"
+    )
 
 
-def question_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> Iterator[Html]:
+def question_forms(about: App, coins: Sequence[Coin]) -> Iterator[Html]:
     """A section with a form for each question, if the app has any."""
     found = []
     for method in about.questions:
@@ -159,7 +161,9 @@ def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
     if parameter.choices:
         return choice(name, label, ((each, short(each)) for each in parameter.choices))
     if kind == "token":
-        control = tag("input", name=name, required="", list=TOKENS, spellcheck="false", data_token="")
+        control = tag(
+            "input", name=name, required="", list=TOKENS, spellcheck="false", data_token=""
+        )
         return labelled(label, control, "a token's name or id")
     if parameter.type.startswith("Signed["):
         return labelled(label, tag("input", name=name, required=""), "paste the signed message")

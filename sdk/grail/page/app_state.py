@@ -119,7 +119,10 @@ def history_section(steps: Steps) -> Html:
     rows = []
     for before, step in reversed(steps):
         changed = change_rows(before, step.state, step)
-        lines = (tag("div", tag("span", name, class_="name"), " ", tag("span", said, class_="change")) for name, said in changed)
+        lines = (
+            tag("div", tag("span", name, class_="name"), " ", tag("span", said, class_="change"))
+            for name, said in changed
+        )
         what = link(step.action, "transactions", str(step.txid))
         who = step.sender or tag("span", "not known", class_="name")
         rows.append((_where(step), who, what, Html("".join(lines))))

@@ -145,7 +145,7 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
     right = tag(
         "div",
         app_forms.action_forms(found, about, coins, *first),
-        *app_forms.question_forms(found, about, coins),
+        *app_forms.question_forms(about, coins),
         app_forms.theft_form(about.id) if state.holds.keys() - {"sats"} else "",
         id="right",
     )

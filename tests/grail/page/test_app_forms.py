@@ -6,8 +6,10 @@ from fractions import Fraction
 from typing import Annotated
 
 import pytest
+from any_token_apps import Swaps
 from map_apps import PrivatePool
 from page_world import Served, furnish
+from signed_apps import Channels, Voucher
 from tabs import expect
 
 import grail
@@ -30,6 +32,7 @@ class Kinds(PooledApp):
     flag: bool = False
     wide: U128 = 0
     signed: I64 = 0
+    digest: grail.Bytes32 = bytes(32)
 
     @action
     def keep(self, tx, name: str, once: str, flag: bool, wide: U128, signed: I64 = -4):  # noqa: PLR0917
@@ -43,6 +46,10 @@ class Kinds(PooledApp):
         tx.pay_out(token, 3, to=to)
 
     @action
+    def lock(self, _tx, digest: grail.Bytes32):
+        self.digest = digest
+
+    @action
     def split(self, tx, parts: Annotated[list[tuple[Owner, U64]], grail.Length(3)]):
         for to, units in parts:
             tx.pay_in(self.held, units)
@@ -50,10 +57,16 @@ class Kinds(PooledApp):
 
 
 @pytest.fixture(scope="module")
-def served():
+def world():
     with grail.local(1, 1, proofs=False) as net, Served(net) as found:
         furnish(net)
         yield found
+
+
+@pytest.fixture
+def served(world):
+    with world.net.undo():
+        yield world
 
 
 def opened(tab, name):
@@ -103,6 +116,41 @@ def test_D5_texts_stay_text_and_wide_numbers_stay_exact(served, tab):
     assert served.units("bob", "TOK") == 3
     sent(previewed(tab, "split", parts="bob: 1,000\n\n bob 20 000\nbob\t300\n"))
     assert served.units("bob", "TOK") == 21_303
+    digest = bytes(range(224, 256))
+    sent(previewed(tab, "lock", digest=f" 0x{digest.hex().upper()} "))
+    assert app.state.digest == digest
+    expect(tab.locator("#state")).to_contain_text(digest.hex())
+
+
+@pytest.mark.nightly
+def test_a_key_and_a_signed_message_are_pasted_as_python_prints_them(served, tab):
+    alice = served.net.wallet("alice")
+    app = alice.deploy(Channels, name="CHANNELS")
+    served.net.mine()
+    tab.goto(served.url + "apps/CHANNELS")
+    sent(previewed(tab, "fund", payee="bob", key=str(alice.public_key(app)), sats="50,000"))
+    [channel] = app.positions
+    tab.get_by_label("Act as").select_option("bob")
+    voucher = str(alice.sign(app, Voucher(channel.serial, 20_000)))
+    form = previewed(tab, "cash", channel=str(channel.serial), voucher=voucher)
+    expect(form).to_contain_text("bob gets20,000 sats")
+    sent(form)
+    assert not app.positions
+
+
+@pytest.mark.nightly
+def test_a_token_that_the_app_does_not_name_is_given_by_its_name_or_id(served, tab):
+    app = served.net.wallet("alice").deploy(Swaps, name="OFFERS")
+    served.net.mine()
+    tab.goto(served.url + "apps/OFFERS")
+    terms = {"amount": "70", "wants": str(served.net.token("GOLD")), "price": "9"}
+    assert "no token" in previewed(tab, "offer", sells="TIN", **terms).inner_text()
+    sent(previewed(tab, "offer", sells="TOK", **terms))
+    [offer] = app.positions
+    assert (offer.holds, offer.wants) == ({"TOK": 70}, "GOLD")
+    expect(tab.locator("form#use-take")).to_contain_text("70 TOK")
+    sent(previewed(tab, "take"))
+    assert not app.positions
 
 
 @pytest.mark.nightly

@@ -214,8 +214,10 @@ async def preview(call: Call, given: Trial) -> Preview:
 
 
 def _limits(gets: Mapping[str, int], given: Collection[int], slippage: int) -> dict[str, int]:
-    """The worst amounts within the slippage, except for typed amounts and coins' carrier sats."""
-    fixed = {t for t, n in gets.items() if abs(n) in given or (t == "sats" and n % CARRIER == 0)}
+    """The worst amounts within the slippage, except for typed amounts and new coins' sats."""
+    fixed = {token for token, n in gets.items() if abs(n) in given}
+    if (sats := gets.get("sats", 0)) < 0 and sats % CARRIER == 0:
+        fixed.add("sats")
     return {t: n - abs(n) * slippage // 10_000 for t, n in gets.items() if t not in fixed}
 
 

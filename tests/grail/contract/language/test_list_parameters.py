@@ -139,7 +139,7 @@ def test_a_shell_a_form_and_a_file_give_the_same_list(real, tmp_path):
     assert [app.reader.read(method, (), each) for each in forms] == [wanted] * 4
     with pytest.raises(InvalidInput):  # a page reads no files
         app.reader.read(method, (), from_page(app, method, {"payments": f"@{file}"}))
-    assert "wallet or address: number" in str(_field(*on_page(app, method), (), ()))
+    assert "wallet or address: number" in str(_field(*on_page(app, method), ()))
     assert "0 to 2 items" in str(inspect.signature(real.app("L").send))
 
 

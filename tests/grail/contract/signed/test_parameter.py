@@ -171,7 +171,7 @@ def test_the_shell_and_a_form_take_the_same_text(real, tmp_path):
     assert read(method, (), from_page(app.inner, method, {"cheque": signed})) == read(
         method, [signed], {}
     )
-    assert "signed message" in str(_field(*on_page(app.inner, method), (), ()))
+    assert "signed message" in str(_field(*on_page(app.inner, method), ()))
     assert "Cheque(to, sats, nonce)" in str(inspect.signature(app.cash))
 
 
