@@ -88,7 +88,7 @@ class PoolView(Table):
         """Units of the second token for one of the first, without the fee; None if none trade."""
         return self._market.price
 
-    @property
+    @cached_property
     def fee(self) -> float | None:
         """The fee of a tiny trade, such as 0.003; None unless both directions trade."""
         return self._market.fee if self.port is None else self.port.state.fee / SCALE
@@ -108,7 +108,9 @@ class PoolView(Table):
         size, buying = read_size(amount, buy, 'quote("A", 1_000), or buy=1_000 for the amount')
         side = market.side(token)
         fill = market.buy(side, size) if buying else market.sell(side, size)
-        return Quote(self, Hop(market, side), fill, size if buying else None)
+        (a, b), fee = fill.run.reserves, fee_of(fill.paid, self.fee)
+        trade = (Side.A, Side.B)[side], fill.paid, fill.taken, fee, replace(self._state, a=a, b=b)
+        return Quote(*trade, pool=self, buy=size if buying else None, fill=fill)
 
     def curve(self, points: int = 100, spread: float = 2.0) -> list[tuple[float, float]]:
         """About so many reserves (a, b) that trades lead to, until one has grown `spread` times."""
@@ -116,7 +118,7 @@ class PoolView(Table):
             return pool_curve.points(self.port.state, points, spread)
         return [(float(a), float(b)) for a, b in self._market.curve(points, spread)]
 
-    @property
+    @cached_property
     def _state(self) -> PoolState:
         if self.port is not None:
             return self.port.state
@@ -162,6 +164,7 @@ class PoolView(Table):
         return pool_curve.draw(self._market)
 
 
+@dataclass(frozen=True, repr=False)
 class Quote(Renderable, HasRoute, SwapQuote):
     """A quote for a swap. Its picture shows the trade on the pool's curve.
 
@@ -170,43 +173,20 @@ class Quote(Renderable, HasRoute, SwapQuote):
     - `then`: the exchange after this trade, for further quotes.
     """
 
-    pool: PoolView
-    _path: PathQuote
-    _buy: int | None
-
-    def __init__(self, pool: PoolView, hop: Hop, fill: Fill, buy: int | None) -> None:
-        vars(self).update(pool=pool, _path=PathQuote([hop], [fill]), _buy=buy)
+    pool: PoolView = field(kw_only=True, compare=False)
+    buy: int | None = field(default=None, kw_only=True, compare=False)
+    fill: Fill | None = field(default=None, kw_only=True, compare=False)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        [hop], [fill] = self._path.hops, self._path.fills
+        [fill] = self._path.fills
         kept = fill._replace(run=fill.run._replace(then=partial(copy, fill.run.then())))
-        return Quote, (self.pool, hop, kept, self._buy)
+        made = partial(Quote, pool=self.pool, buy=self.buy, fill=kept)
+        return made, (self.side, self.paid, self.taken, self.fee, self.after)
 
-    @property
-    def side(self) -> Side:
-        """Which token is paid."""
-        return (Side.A, Side.B)[self._path.hops[0].side]
-
-    @property
-    def paid(self) -> int:
-        """The units that the trade pays."""
-        return self._path.paid
-
-    @property
-    def taken(self) -> int:
-        """The units that the trade gets."""
-        return self._path.taken
-
-    @property
-    def fee(self) -> int:
-        """The fee in the token that is paid, rounded up."""
-        return fee_of(self.paid, self.pool.fee)
-
-    @property
-    def after(self) -> PoolState:
-        """The reserves after the trade."""
-        a, b = self._path.fills[0].run.reserves
-        return replace(self.pool._state, a=a, b=b)  # noqa: SLF001 -- a class of this module
+    @cached_property
+    def _path(self) -> PathQuote:
+        hop = Hop(self.pool._market, int(self.side is Side.B))  # noqa: SLF001 -- a class of this module
+        return PathQuote([hop], [self.fill or hop.market.sell(hop.side, self.paid)])
 
     @property
     def then(self) -> PoolView:
@@ -217,7 +197,7 @@ class Quote(Renderable, HasRoute, SwapQuote):
     @property
     def route(self) -> Route:
         """The trade as a route through one exchange."""
-        return route_of(self._path, self._buy, self.pool.tokens)
+        return route_of(self._path, self.buy, self.pool.tokens)
 
     @property
     def price_impact(self) -> float:
