@@ -5,17 +5,22 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
+from grail.client.app_coins import CoinView
 from grail.client.app_results import spent_coins
+from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.rosters import books
 from grail.display import Html, amount, html_table, inside, tag
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
+from grail.page.api.apps import Coin as ApiCoin
 from grail.page.api.apps import coin_of, described, kind_of, steps, trades
 from grail.page.api.units import own_tokens
 from grail.page.api.values import app_id, contract_of, name_of
+from grail.page.api.words import held
 from grail.page.exchanges import exchange_of, price_series
 from grail.page.forms import prose
 from grail.page.names import short, view_of
@@ -117,7 +122,7 @@ def _holders(session: Session, contract: Contract) -> Iterator[Html]:
 def _led(session: Session, owner: str) -> str:
     """An owner's name, with a link if the owner has a view."""
     to = view_of(session, owner)
-    return tag("a", owner, href=to) if to else owner
+    return tag("a", short(owner), href=to) if to else short(owner)
 
 
 async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
@@ -129,7 +134,7 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
         return [section("state", tag("p", f"{exc}. {exc.hint}"))]
     state, positions = await found.state(), await found.positions()
     about, past = described(found), await steps(found, ACTIONS)
-    coins = [coin_of(each) for each in positions]
+    coins = [*map(coin_of, positions), *await _coins_of_others(found)]
     exchange, first = await exchange_of(found), list[Html]()
     if exchange is None:
         shown = app_state.state_section(state, positions, about.id)
@@ -141,7 +146,7 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
         shown, fields = app_state.exchange_sections(state, positions, about.id, exchange.rows)
         charts = [*app_state.chart_section(visit, state, past, prices), exchange.curve, fields]
     tokens = json.dumps([*own_tokens(found), session.labels.show(contract.token)])
-    left = tag("div", shown, id="left", data_tokens=tokens)
+    left = tag("div", shown, *await _other_apps(found, state), id="left", data_tokens=tokens)
     right = tag(
         "div",
         app_forms.action_forms(found, about, coins, *first),
@@ -165,6 +170,27 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
         section("about", tag("p", first_part), longer if rest else ""),
         tag("div", left, right, below, id="columns", class_="columns" + " exchange" * len(first)),
     ]
+
+
+async def _coins_of_others(app: AsyncDeployedApp) -> list[ApiCoin]:
+    """The coins of the apps that fields name, if a method takes one, such as `box.Locker`."""
+    methods, found = app.description.methods.values(), list[ApiCoin]()
+    taken = {type_.partition(".")[0] for each in methods for type_ in each.parameters.values()}
+    names = [name for name, _ in app.description.coins[0].fields]
+    for at, peer in app.now().peers.items():
+        if names[at] in taken:
+            for coin in await (await find_app(app.session, peer.contract)).positions():
+                found.append(coin_of(replace(coin, what=f"{names[at]}.{coin.what}")))
+    return found
+
+
+async def _other_apps(app: AsyncDeployedApp, state: CoinView) -> list[Html]:
+    """Links to the apps that fields name, and the payments that the app has yet to collect."""
+    names = [str(state.fields[field]) for field in app.description.apps]
+    links = [tag("div", _led(app.session, name)) for name in names]
+    waiting = held(await app.waiting())
+    rows = facts(("uses", Html("".join(links))), ("not collected", waiting))
+    return [section("others", rows)] if links or waiting else []
 
 
 def _uses(session: Session, tx: Tx, contract: Contract) -> bool:

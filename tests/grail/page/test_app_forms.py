@@ -5,6 +5,7 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Annotated
 
+import calling_apps
 import pytest
 from any_token_apps import Swaps
 from map_apps import PrivatePool
@@ -164,6 +165,29 @@ def test_a_note_is_given_by_its_number_and_a_preview_warns_of_lost_privacy(serve
     expect(previewed(tab, "withdraw", note="0").locator(".bad")).to_contain_text("private call")
     said = served.post("apps/PRIVATE/preview/withdraw", wallet="alice", arguments={"note": "0"})
     assert str(alice.note(app, 0).secret) not in str(said)
+
+
+@pytest.mark.nightly
+def test_an_app_that_uses_others_offers_their_coins_and_shows_what_waits_for_it(tab):
+    with grail.local(1, 1, proofs=False) as net, Served(net) as served:
+        apps = calling_apps.world(net)
+        box = apps.alice.deploy(calling_apps.Box(), name="BOX")
+        saver = calling_apps.Saver(usd="USD", gold="GOLD", box=box, vault=apps.vault)
+        apps.alice.deploy(saver, name="SAVER")
+        net.mine()
+        apps.alice.use(apps.governor.name_payee(apps.governor))
+        net.mine()
+        tab.goto(served.url + "apps/SAVER")
+        sent(previewed(tab, "save_and_buy", sats="7,000", amount="5,000"))
+        expect(tab.locator("form#use-unlock")).to_contain_text("7,000 sats")
+        sent(previewed(tab, "unlock"))
+        assert not box.positions
+        tab.locator("#others").get_by_role("link", name="BOX").click()
+        expect(tab.locator("h1")).to_have_text("BOX")
+        tab.goto(served.url + "apps/GOVERNOR")
+        sent(previewed(tab, "execute"))
+        expect(tab.locator("#others")).to_contain_text("not collected700 USD")
+        assert served.get("apps/GOVERNOR/state")["waiting"] == {"USD": "700"}
 
 
 @pytest.mark.nightly

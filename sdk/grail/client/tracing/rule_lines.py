@@ -26,7 +26,7 @@ def keep_lines(store: Store, description: Description) -> None:
             for rule in (way,) if isinstance(way, FailingPath) else way.claims:
                 at = places.setdefault((rule.file, rule.line), len(places))
                 if not runs or runs[-1][1] != at:
-                    runs.append((getattr(rule, "first", 0), at))
+                    runs.append((getattr(rule, "first", -1), at))
     lines = [_shown(file, line) for file, line in places]
     store.write(_name(description), json.dumps([lines, paths]).encode())
 
@@ -36,7 +36,8 @@ def line_of(store: Store, description: Description, error: Unsatisfied) -> str:
     with suppress(ValueError, LookupError, TypeError):  # no record, or a damaged one
         lines, paths = json.loads(store.read(_name(description)) or b"")
         *_, method, answers, rule = error.ending
-        before = [at for first, at in paths[_path(method, answers)] if first <= (rule or 0)]
+        failed = -1 if rule is None else rule  # -1: the path refuses every call
+        before = [at for first, at in paths[_path(method, answers)] if first <= failed]
         return str(lines[before[-1]])
     return ""
 

@@ -89,13 +89,15 @@ class Coin(Struct):
 class State(Struct):
     """An app's fields, the tokens that it holds, and its other coins, such as loans and orders.
 
-    `maps` has the number of entries of each map and set.
+    `maps` has the number of entries of each map and set. `waiting` has the payments to the app that
+    no action has collected yet.
     """
 
     fields: dict[str, Value]
     holds: dict[str, Amount]
     coins: list[Coin]
     maps: dict[str, int]
+    waiting: dict[str, Amount]
 
 
 class Part(Input):
@@ -261,7 +263,8 @@ async def get_state(call: Call) -> State:
     app = await opened(call)
     state, coins = await app.state(), await app.positions()
     maps = {name: len(value) for name, value in state.fields.items() if words.is_map(value)}
-    return State(fields_of(state), plain(state.holds), [coin_of(each) for each in coins], maps)
+    waiting = plain(await app.waiting())
+    return State(fields_of(state), plain(state.holds), [*map(coin_of, coins)], maps, waiting)
 
 
 def entries(view: Any) -> Iterator[tuple[Any, Any]]:

@@ -41,6 +41,7 @@ class Parameter(Struct):
     A `coin` is given by its serial number, an `escrow` by its outpoint, and an `owner` by a name
     or an address. An `object`, such as a signed price, has a decimal string for each part.
     A `note` is given by its number in the sending wallet, so its secret stays on this machine.
+    A coin of the app that a field names has a `type` such as `box.Locker`.
     In a list of tuples, the `type` is such as `Owner:U64`, and each item is an array.
     """
 
@@ -67,7 +68,9 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
             type_, kind = ":".join(of.written), kind if len(of.parts) == 1 else "object"
         elif shape := described_message(written):
             type_, kind = f"Signed[{shape.name}]", "text"
-        elif any(coin.name == type_ for coin in description.coins):
+        elif any(coin.name == type_ for coin in description.coins) or (
+            "." in type_ and type_.partition(".")[0] in description.apps
+        ):
             kind = "coin"
         elif description.escrow is not None and description.escrow.name == type_:
             kind = "escrow"
