@@ -108,6 +108,10 @@ class Governor(PooledApp):
         return self.last
 
     @action
+    def resign(self, tx: Call, to: Owner) -> None:
+        tx.call(self.treasury.hand_over(to))
+
+    @action
     def collect(self, tx: Call) -> U64:
         return tx.collect(self.usd)
 

@@ -4,7 +4,7 @@
     reply = ["ok", body] or ["refused", [refusal, blocker or null]]
 
     kind                 body                                   ok body
-    status               null                                   Status
+    status               null, or [fact that it must know..]    Status
     headers              [80-byte header..], oldest first       [hash, height, work] of the best
     first_roster/sign    [[key..], quorum, internal key, text]  64-byte signature
     first_roster/accept  FirstRoster                            null

@@ -1,0 +1,96 @@
+"""What a call from one app to another costs, beside the same effects as two separate calls.
+
+    python benchmarks/between_apps.py
+
+Proofs are real. CPU time is the median of seven rounds, for the wallet and four operators together.
+"""
+
+from __future__ import annotations
+
+import statistics
+import time
+from collections.abc import Callable
+from typing import Any
+
+import grail
+from grail import U64, Call, Token, action
+from grail.apps.pool.rules import Pool
+
+ROUNDS = 7
+
+
+class Vault(grail.PooledApp):
+    """Trades its holdings in a pool, or with its sender."""
+
+    usd: Token
+    gold: Token
+    pool: Pool
+
+    def start(self, tx: Call) -> None:
+        """Take the first dollars."""
+        tx.pay_in(self.usd, 10**8)
+
+    @action
+    def buy(self, tx: Call, amount: U64) -> None:
+        """Buy gold from the pool."""
+        pool: Any = self.pool
+        tx.call(pool.swap(amount, a_to_b=True))
+
+    @action
+    def trade(self, tx: Call, dollars: U64, gold: U64) -> None:
+        """Buy gold from the sender, at his price."""
+        tx.pay_in(self.gold, gold)
+        tx.pay_out(self.usd, dollars)
+
+    @action
+    def trade_at_price(self, tx: Call, gold: U64) -> None:
+        """Buy gold from the sender, at the pool's price."""
+        tx.pay_in(self.gold, gold)
+        tx.pay_out(self.usd, gold * self.pool.holds(self.usd) // self.pool.holds(self.gold))
+
+
+def main(net: grail.Connection) -> None:
+    """Print a row for each way."""
+    alice = net.wallet("alice")
+    for name in ("USD", "GOLD"):
+        alice.issue(10**12, name)
+    net.mine()
+    alice.create_pool("USD", 2 * 10**9, "GOLD", 10**9, name="POOL")
+    net.mine()
+    pool: Any = net.app("POOL")
+    vault: Any = alice.deploy(Vault(usd="USD", gold="GOLD", pool=pool))
+    net.mine()
+
+    def together() -> list[Any]:
+        with alice.together() as steps:
+            gold = steps.use(pool.swap(10**6, True)).gets["GOLD"]
+            steps.use(vault.trade(10**6, gold))
+        return [steps.receipt]
+
+    ways: dict[str, Callable[[], list[Any]]] = {
+        "the vault calls swap": lambda: [alice.use(vault.buy(10**6))],
+        "two calls with together": together,
+        "two transactions": lambda: [
+            alice.use(pool.swap(10**6, True)),
+            alice.use(vault.trade(10**6, 490_000)),
+        ],
+        "the vault reads the pool": lambda: [alice.use(vault.trade_at_price(490_000))],
+        "the same without a read": lambda: [alice.use(vault.trade(10**6, 490_000))],
+    }
+    seconds: dict[str, list[float]] = {name: [] for name in ways}
+    receipts = {}
+    for _ in range(1 + ROUNDS):  # the first round makes the proving keys
+        for name, send in ways.items():
+            with net.undo():
+                before = time.process_time()
+                receipts[name] = send()
+                seconds[name].append(time.process_time() - before)
+    for name, sent in receipts.items():
+        constraints, vbytes = sum(r.constraints for r in sent), sum(r.vsize for r in sent)
+        cpu = 1_000 * statistics.median(seconds[name][1:])
+        print(f"{name:26} {constraints:6,} constraints {vbytes:6,} vB {cpu:6.0f} ms")
+
+
+if __name__ == "__main__":
+    with grail.local(4, 3) as network:
+        main(network)

@@ -1,0 +1,1 @@
+"""Checks of the network that come before a wallet reserves a coin."""
