@@ -128,6 +128,8 @@ def test_an_order_from_the_page_has_sats_for_its_filler(served):
     served.post("apps/SWAPS/place", sats="1500", **order)
     [placed] = app.positions
     assert placed.holds == {"TOK": 1_000, "sats": 1_500}
+    [warning] = served.post("apps/SWAPS/place", **{**order, "fields": {"least": "90"}})["warnings"]
+    assert "996 GOLD" in warning
 
 
 def test_a_preview_has_the_limit_that_sending_keeps(served):
@@ -160,6 +162,7 @@ def test_a_refusal_speaks_to_the_user_of_the_page(served):
     too_many = previewed(served, "buy", 409, token="GOLD", amount="2000001")
     assert "2,000,001 from 2,000,000" in too_many["message"]
     assert "2,000,000 GOLD" in too_many["hint"]
+    assert re.fullmatch(r"page_world.py:\d+: tx.pay_in.*\(y - amount\).*", too_many["source"])
     poor = previewed(served, "sell", 400, token="TOK", paid="9000000")
     assert re.search("has 7,000,000 TOK.*needs 9,000,000", poor["message"])
     gone = served.post("apps/FUND/use/withdraw", 400, wallet="alice", arguments={"pledge": "9"})
