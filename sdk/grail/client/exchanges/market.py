@@ -267,14 +267,14 @@ class Market:
             return Fraction(0), 0
         small, large = (self._unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
         held_in, held_out = self.reserves[side], self.reserves[1 - side]
-        if small.paid < large.paid:
+        if small.paid < large.paid and max(small.paid, small.taken) >= 100:
             rate = 1 / _cost_at_zero(small, large)
-        else:  # one trial cannot show the bend: take that of a constant product
-            rate = small.taken / small.paid / max(1 - small.taken / max(held_out, 1), 0.25)
+        else:  # too few units to show a bend
+            rate = max(fill.taken / fill.paid for fill in (small, large))
         # Many exchanges have the price of their reserves, and a round fee. Then this is exact.
         if held_in and held_out:
             exact = Fraction(round(rate * held_in / held_out * SCALE) * held_out, held_in * SCALE)
-            if exact and abs(float(exact) / rate - 1) <= _error(small):
+            if exact and abs(float(exact) / rate - 1) <= min(_error(small), 0.001):
                 return exact, small.offered
         return Fraction(rate), small.offered
 

@@ -16,12 +16,13 @@ from grail.client.find_app import find_app
 from grail.contract.description import Description, Method, Outcome
 from grail.contract.language.sales import Sale
 from grail.contract.maps.tree import Tree
-from grail.draft.app_call import NO_COIN, AppOnChain, Asked
-from grail.draft.draft import CARRIER
+from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
+from grail.draft.draft import CARRIER, Purse
 from grail.errors import GrailError, InvalidInput
 from grail.payments.keys.acceptance import check_app
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, Data, script_fe
+from grail.protocol.charms.fact_list import Name
 
 
 async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedApp:
@@ -118,7 +119,8 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
 ) -> Run:
     way, pool = ways[side], chain.pool
     assert pool is not None
-    outcome = chain.ask(Asked(way.method, private=way.arguments(pair[side].fe, units)), sender)
+    asked = Asked(way.method, private=way.arguments(pair[side].fe, units))
+    outcome = chain.ask(asked, sender)
     coins, own = outcome.way.coins, script_fe(sender)
     others = [each for each in outcome.way.payments if outcome.value(each.to) != own]
     held = [chain.units(outcome, each.units, chain.pool_fields) for each in coins]
@@ -130,14 +132,30 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
     for each in (*held, *paid):
         gets.subtract(each)
     sats = sum(outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in others])
+    sats, outputs = sats - pool.sats, len(coins) - 1 + len(others)
+    if outcome.way.calls or Name.RECEIVED in outcome.way.reads:  # the pool has other sources
+        planned = _drafted(chain, asked, sender)
+        gets, sats = Counter(planned.flows), -planned.sats - planned.carrier
+        called = (each.outcome.way for each in planned.called)
+        outputs += sum(len(each.coins) - 1 + len(each.payments) for each in called)
     return Run(
         (gets[pair[0]], gets[pair[1]]),
         (held[0].get(pair[0], 0), held[0].get(pair[1], 0)),
         lambda: market_at(app, _after(chain, outcome, held[0]), sender),
-        sats=max(sats - pool.sats, 0),
-        carriers=CARRIER * (len(coins) - 1 + len(others)),
+        sats=max(sats, 0),
+        carriers=CARRIER * outputs,
         takes_more=any(n < 0 for token, n in gets.items() if token not in pair),
     )
+
+
+def _drafted(chain: AppOnChain, asked: Asked, sender: bytes) -> Planned:
+    """The call's transaction on credit, with made-up addresses for all but the sender."""
+
+    def script_of(owner: int) -> bytes:
+        return sender if owner == script_fe(sender) else b"\x51\x20" + owner.to_bytes(32)
+
+    call = AppCall(chain, asked, script_of)
+    return draft_app_calls([call], Purse((), sender, 1), on_credit=True)[0]
 
 
 def _after(chain: AppOnChain, outcome: Outcome, held: dict[App, int]) -> AppOnChain:

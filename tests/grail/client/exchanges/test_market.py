@@ -119,6 +119,12 @@ def test_L12_a_curve_that_answers_at_random_gets_true_quotes_and_bounded_work(se
     assert len(runs) < 1_000
 
 
+@pytest.mark.parametrize("left", [10, 20])
+def test_the_last_few_units_do_not_show_a_better_price_than_there_is(left):
+    depth, full = 4 * 10**9, 2_250_000_000
+    assert 0 < market((left, full), product(30, depth)).rate(1) <= (left + depth) / (full + depth)
+
+
 def test_the_curve_goes_on_where_an_app_limits_one_trade():
     points = market((10**9, 10**9), weighted).curve(20, 3.0)
     assert points == sorted(points)

@@ -48,6 +48,23 @@ class Desk(grail.PooledApp):
             tx.pay_out(self.y, 1, to=self.keeper)
 
 
+class Reseller(grail.PooledApp):
+    """Sells at another exchange, and keeps a hundredth."""
+
+    x: Token
+    y: Token
+    source: Solidly
+    trades = grail.Trades("x", "y", "sell")
+
+    @action
+    def sell(self, tx: Call, token: Token, units: U64) -> None:
+        other = self.y if token == self.x else self.x
+        had = self.holds(other)
+        tx.pay_in(token, units)
+        tx.call(self.source.sell(token, units))
+        tx.pay_out(other, (self.holds(other) - had) * 99 // 100)
+
+
 def opened(net):
     alice = net.wallet("alice")
     for name in "ABC":
@@ -208,6 +225,16 @@ def test_L12_an_app_that_treats_the_sender_worse_than_its_quote_gets_nothing(net
             alice.swap(route, **limits)
     assert alice.balance() == before
     assert net.route("A", "B", MILLION, among=["SOLID"]).taken == 999_499
+
+
+@pytest.mark.nightly
+def test_an_exchange_that_calls_another_trades_as_it_quotes(chain):
+    alice = chain.wallet("alice")
+    with chain.undo():
+        reseller = alice.deploy(Reseller(x="A", y="B", source=chain.app("SOLID")))
+        quote = chain.pool(reseller).quote("A", MILLION)
+        assert (quote.paid, quote.taken) == (MILLION, 999_499 * 99 // 100)
+        assert alice.swap(quote).gets == quote.route.gets
 
 
 def test_a_large_trade_is_told_whatever_its_parameter_is_called(chain):
