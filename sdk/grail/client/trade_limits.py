@@ -11,11 +11,12 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeGuard
 
 from grail.client.app_coins import CoinViews, serial_of
 from grail.client.maps.reads import updated_parts
 from grail.client.maps.views import entry_name, told
+from grail.contract.maps.hashes import Digest
 from grail.display import amount, text_of
 from grail.draft.app_call import Planned
 from grail.draft.escrow import OpenEscrow
@@ -27,7 +28,7 @@ from grail.protocol.charms.app import App, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
 
-Value = int | bool | str | list[Any]
+Value = int | bool | str | bytes | list[Any]
 Units = Mapping[tuple[str, str], int]
 """Units by receiver and token. The sender has an empty name."""
 
@@ -174,10 +175,15 @@ class Quoted:
         """
         if isinstance(was, list) and isinstance(now, list):
             return all(self._same(a, b, slippage, blocks) for a, b in zip(was, now, strict=True))
-        if isinstance(was, bool | str | list) or isinstance(now, bool | str | list):
+        if not (_is_quantity(was) and _is_quantity(now)):
             return was == now
         size = min(abs(was), abs(was - self.height))
         return abs(now - was) <= max(size * slippage // 10_000, blocks)
+
+
+def _is_quantity(value: Value) -> TypeGuard[int]:
+    """Return whether a value may move within a limit. A hash is an `int` too, but may not."""
+    return isinstance(value, int) and not isinstance(value, bool | Digest)
 
 
 def _of_caller(planned: Planned, views: CoinViews) -> Units:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from grail.client.trade_limits import Quoted
+from grail.contract.bytes32.halves import HexBytes
+from grail.contract.maps.hashes import Digest
 from grail.errors import Refused
 
 HEIGHT = 900_000
@@ -29,3 +31,11 @@ def test_an_amount_may_move_by_its_share(amount: int) -> None:
     shown.check_all(quoted(amount + amount // 210), "save", 50)
     with pytest.raises(Refused, match="is not what you were shown"):
         shown.check_all(quoted(amount + amount // 190), "save", 50)
+
+
+@pytest.mark.parametrize("made", [Digest, HexBytes.of, lambda n: [HexBytes.of(n)]])
+def test_a_hash_or_32_bytes_may_not_move(made) -> None:
+    shown = quoted(made(2**250))
+    shown.check_all(quoted(made(2**250)), "save", 50)
+    with pytest.raises(Refused):
+        shown.check_all(quoted(made(2**250 + 1)), "save", 50)
