@@ -17,6 +17,7 @@ from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import Chain, Refusal
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
+from grail.web.hints import api_hint
 
 A, B, ZERO = bytes(range(255, 223, -1)), b"\xff" * 32, bytes(32)
 NEAR_A = [bytes([A[0] ^ 0x80]) + A[1:], A[:-1] + bytes([A[-1] ^ 1])]
@@ -66,7 +67,7 @@ def story(net):
     assert [shelf.has(each) for each in (A, *NEAR_A)] == [True, False, False]
     assert shelf.hashed(A) == grail.hash(A, 1) != grail.hash(NEAR_A[0], 1)
     for key, word, old in [(A, B, ZERO), (NEAR_A[0], A, ZERO), (f"0x{A.hex()}", A, B)]:
-        receipt = alice.use(shelf.put(key, word))
+        receipt = alice.use(shelf.preview(alice, shelf.put(key, word)))
         assert receipt.events[0].values == {"old": old, "fixed": B}
     net.mine()
     assert dict(shelf.state.entries) == {(A, 5): (2, A, 9), (NEAR_A[0], 5): (1, A, 9)}
@@ -180,3 +181,12 @@ def test_sha256_joins_its_parts_outside_an_app_and_in_a_simulation():
     app = alice.deploy(app_of(source_of("self.w = grail.sha256(b'tag', a, grail.sha256(a))")))
     alice.use(app.go(A))
     assert app.state.w == expected
+
+
+def test_a_form_keeps_the_advice_about_a_wrong_item_apart_from_that_about_a_header():
+    alice = grail.simulate().wallet("alice")
+    shelf = alice.deploy(Shelf(first=A, known=[A]))
+    alice.use(shelf.put(A, B))
+    with pytest.raises(InvalidInput) as refusal:
+        alice.use(shelf.swap(1, 0, ["wrong", B]))
+    assert "give 64" in api_hint(refusal.value.hint)
