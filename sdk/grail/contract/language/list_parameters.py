@@ -34,6 +34,7 @@ _CLASSES: Mapping[str, ItemClass] = {
     for each in (Number, Wide, Signed, Condition, Text, Owner, Token, Hash, PublicKey, Bytes32)
 }
 _WRITTEN = {"Number": "U64", "Condition": "bool", "Text": "str"}
+_GROUPED = re.compile(r"(?<![0-9])[0-9]{1,3}(?:,[0-9]{3}(?![\w:]))+")
 _DESCRIBED = re.compile(r"list\[([\w,]+)\]\[([0-9]{1,2})\.\.([0-9]{1,2})\]")
 
 
@@ -120,11 +121,28 @@ class ListType:
         return Items(tuple(tuple(private[each] for each in row) for row in names))
 
     def split(self, text: str) -> list[Any]:
-        """Return the items of a text from a shell or a form, such as `bob:100,carol:200`."""
+        """Return the items of a text from a shell or a form, such as `bob:100,carol:200`.
+
+        Raises `InvalidInput` where a comma seems to group the digits of one number.
+        """
+        if issubclass(self.parts[-1], Number) and (grouped := _grouped_number(text)):
+            raise InvalidInput(
+                f"got {grouped[:60]!r}, which looks like one number, but a comma ends an item",
+                hint="write each number as digits only, such as 1000",
+            )
         words = [word.strip() for word in text.split(",")] if text.strip() else []
         if len(self.parts) == 1:
             return words
         return [tuple(part.strip() for part in word.split(":")) for word in words]
+
+
+def _grouped_number(text: str) -> str:
+    """Return digits such as `1,000`, or `1,500` where other commas have a space after them.
+
+    Without either sign, `1,500` is two items, as `100,200` is.
+    """
+    found = (each[0] for each in _GROUPED.finditer(text))
+    return next((each for each in found if ",0" in each or ", " in text), "")
 
 
 def length_input(name: str) -> str:
