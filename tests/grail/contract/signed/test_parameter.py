@@ -254,3 +254,24 @@ def test_two_messages_are_compared_by_their_fields(net):
     app = alice.deploy(Both(key=alice.public_key(Both)))
     one, other = (alice.sign(app, Voucher(1, total)) for total in (5, 6))
     assert (app.differ(one, one), app.differ(one, other)) == (0, 1)
+
+
+class Label(NamedTuple):
+    text: str
+
+    def size(self):
+        return len(self.text)
+
+
+class Labels(grail.PooledApp):
+    key: grail.PublicKey
+
+    def price(self, label: grail.Signed[Label]):
+        label.require_signed(self.key)
+        return 100 * label.size()
+
+
+def test_a_method_of_a_message_counts_characters(net):
+    alice = net.wallet("alice")
+    app = alice.deploy(Labels(key=alice.public_key(Labels)))
+    assert app.price(alice.sign(app, Label("né"))) == 200
