@@ -136,6 +136,11 @@ class SimulatedApp(Renderable):
         return self._deployed.directory.tokens[self.contract.token.fe]
 
     @property
+    def guarded_script(self) -> bytes:
+        """Stands for the app as a sender and as an owner."""
+        return self._deployed.script
+
+    @property
     def height(self) -> int:
         """The height of the newest block."""
         return self._simulation.world.height
@@ -222,6 +227,8 @@ class SimulatedApp(Renderable):
             return vars(self)[name]
         if name == "history":
             return self._history
+        if name == "waiting":
+            return self._waiting()
         if name in dict(outline.coins[0].fields):
             raise AttributeError(f"{name} is a field of the app's pool: read app.state.{name}")
         if name in ("proving_keys", "send_keys"):
@@ -244,6 +251,13 @@ class SimulatedApp(Renderable):
         world = self._simulation.world
         return History(LoggedRows(world, world.state_of(self._deployed)))
 
+    def _waiting(self) -> Mapping[str, int]:
+        """The payments to the app that it has not collected, in units by token."""
+        world = self._simulation.world
+        state = world.state_of(self._deployed)
+        sums = [*map(sum, state.waiting.values())]
+        return Views(world, state).units(sums, [*state.waiting], by_name=True) if sums else {}
+
     def _question(self, name: str) -> Any:
         deployed, parameters = self._deployed, Parameters(self._deployed, name)
 
@@ -260,7 +274,9 @@ class SimulatedApp(Renderable):
         return asked
 
     def __dir__(self) -> list[str]:
-        return sorted({*super().__dir__(), "history", *self._deployed.outline.methods} - {DEPLOY})
+        return sorted(
+            {*super().__dir__(), "history", "waiting", *self._deployed.outline.methods} - {DEPLOY}
+        )
 
     def _title(self) -> str:
         why = old_handles.why_old(self._simulation.world, self._deployed)

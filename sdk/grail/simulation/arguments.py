@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from grail.client.app_arguments import CoinHandle, Reader
 from grail.contract import values
 from grail.contract.description import Method
 from grail.contract.escrow import escrows_of
-from grail.contract.held import FIELD_CLASSES, coins_of
+from grail.contract.held import FIELD_CLASSES, coin_field, coins_in, coins_of
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import NOTE_PART, Note
 from grail.contract.signed.parameter import MessageType
 from grail.display.user_input import whole
 from grail.errors import InvalidInput
-from grail.protocol.charms.app import App
+from grail.protocol.charms.app import App, Contract
 from grail.simulation.world import AppState, Deployed, ToyNote, ToyParts, World
 
 
@@ -33,6 +34,8 @@ class Coins(NamedTuple):
     handles: Sequence[Any]
     are_escrows: bool
     is_one: bool
+    field: str = ""
+    """The field that names the coin's app, if that is another app."""
 
 
 class SimulatedReader(Reader):
@@ -48,6 +51,27 @@ class SimulatedReader(Reader):
         if type(value) is str:
             self._world.named[value] = number
         return number
+
+    def _owner(self, method: Method, name: str, value: object) -> int:
+        world = self._world
+        is_name = isinstance(value, str) and value not in world.wallets
+        token = world.labels.own.get(value) if is_name else None  # type: ignore[call-overload]
+        contract = getattr(
+            token if token and token.identity in world.apps else value, "contract", None
+        )
+        if not isinstance(contract, Contract):
+            return super()._owner(method, name, value)
+        what, state = f"{method.name}: {name}", self._world.apps.get(contract.identity)
+        if state is None:
+            said = f"{what}: got an app of another network, or one whose deployment was undone"
+            raise InvalidInput(said, hint="give an app of this simulation")
+        names = {n for each in state.app.plain.code.functions for n in each.__code__.co_names}
+        if names.isdisjoint({"call", "collect"}):
+            raise InvalidInput(
+                f"{what}: {self._world.app_name(state.app)} could never use what it owns",
+                hint="give a wallet, or an app that has a tx.call or a tx.collect",
+            )
+        return state.app.owner
 
 
 Quick = Callable[[Any, World], int | None]
@@ -113,6 +137,10 @@ class Parameters:
                 found.append({part: read.private[f"{name}.{part}"] for part in hint.shape.inputs})
             elif left := escrows_of(hint):
                 found.append(Coins(read.escrows, are_escrows=True, is_one=hint is left[0]))
+            elif field := coin_field(self._app.plain.layout.app, hint):
+                kind = coins_in(self._app.plain.apps[field]).index(hint) + 1
+                handle = replace(read.foreign[name][1], kind=kind)
+                found.append(Coins([handle], are_escrows=False, is_one=True, field=field))
             elif several := coins_of(hint):
                 handles = [next(coins) for _ in several]
                 found.append(Coins(handles, are_escrows=False, is_one=hint in several))

@@ -10,6 +10,7 @@ from typing import Any
 from grail.contract.any_token.amounts import widened
 from grail.contract.call import STATE
 from grail.contract.held import CARRIER
+from grail.contract.plain.around import callees, reached, with_payment, without_collected
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.maps import writes_of
@@ -21,6 +22,7 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.arguments import Coins, position
 from grail.simulation.changes import Balances, Effect, Flow, balances_after
 from grail.simulation.log import Row
+from grail.simulation.other_apps import around_of, state_in
 from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
 
@@ -33,13 +35,14 @@ _NUMBER = frozenset({int})
 class Plan:
     """A call that its app accepts. Nothing has changed yet.
 
-    - `tokens`: those of `Coin.holds`, and before the sats any others that the call has.
+    - `tokens`: those of `Coin.holds`, and before the sats any others of the call or its callees.
     - `gets`: what the sender gets, in the order of `tokens`; negative for what he pays.
     - `carrier`: the sats in `gets` that only carry one coin, which a receipt leaves out.
     - `others`: the payments to other owners, those for their escrows first.
     - `orders`: the escrows that the call settles.
     - `coins`: the guarded coins that the call leaves, by kind and serial number.
     - `taken`: the keys of the guarded coins that it takes.
+    - `called`: a plan for each app that it calls, at any depth.
     """
 
     carrier = 0
@@ -47,6 +50,7 @@ class Plan:
     orders: Mapping[OutPoint, Order] = {}
     coins: Mapping[tuple[int, int], Position] = {}
     taken: Sequence[tuple[int, int]] = ()
+    called: Sequence[Plan] = ()
 
     def __init__(
         self,
@@ -79,6 +83,7 @@ class Plan:
                 sender=sender,
                 scope=app.scope,
                 shows=shows,
+                around=around_of(world, state) if state.waiting or app.plain.apps else None,
             )
         except Refusal as refusal:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
@@ -91,12 +96,13 @@ class Plan:
         self.tx: PlainCall = tx
         self.gets = tx.gets()
         self.tokens = state.tokens if tx.moved is None else widened(state.tokens, tx.moved.tokens)
-        if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys:  # noqa: SLF001
+        if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys or tx.received or tx.called:  # noqa: SLF001
             self._add_other_coins()
 
     def show(self) -> None:
         """Run the call again with its prints and breakpoints, if it has any."""
-        if self.state.app.plain.code.has_looks:
+        others = (each.app for each in reached(around_of(self.world, self.state)))
+        if any(each.code.has_looks for each in (self.state.app.plain, *others)):
             Plan(self.world, self.state, self.name, self.arguments, self.sender)
 
     @property
@@ -110,6 +116,10 @@ class Plan:
 
     def _coins(self, given: Coins) -> Any:
         state = self.state
+        if given.field:
+            other = state_in(self.world, state, given.field)
+            name = self.world.app_name(other.app)
+            return other.coins[position(other, given.handles[0], name)].coin
         if given.are_escrows:
             self.orders = self._open_orders(given.handles)
             found = [order.coin for order in self.orders.values()]
@@ -139,19 +149,29 @@ class Plan:
     def _add_other_coins(self) -> None:
         """Count the coins beside the pool. The sender pays the sats that carry each new one."""
         tx, gets, state = self.tx, self.gets, self.state
-        payouts = zip(self.orders.values(), tx.payouts, strict=True)
-        payments: list[Payment] = [(order.owner, left.holds) for order, left in payouts]
-        closed = len(tx.before) - tx._deploys - len(tx.after)  # noqa: SLF001
-        closed += sum(owner == self.sender for owner, _ in payments)
+        self.called = [
+            _Called(self.world, each.found.around.token, each.tx) for each in callees(tx)
+        ]
+        plans = self, *self.called
+        more = [*{t: 0 for plan in plans for t in plan.tokens if t not in self.tokens}]
+        self.tokens, zeros = (*self.tokens[:-1], *more, SATS_NUMBER), [0] * len(more)
+        gets[-1:-1] = zeros
+        payments: list[Payment] = [
+            (order.owner, (*left.holds[:-1], *zeros, left.holds[-1]))
+            for order, left in zip(self.orders.values(), tx.payouts, strict=True)
+        ]
+        closed = sum(owner == self.sender for owner, _ in payments) - tx._deploys  # noqa: SLF001
+        for run in (plan.tx for plan in plans):
+            closed += len(run.before) - len(run.after) + sum(run.collected.values())
         gets[-1] += CARRIER * closed
-        for owner, place, units in tx.paid if tx.moved is None else tx.moved.paid(tx.paid):
+        for plan, (owner, token, units) in [(p, each) for p in plans for each in p.payments()]:
             if not owner:
                 raise InvalidInput(
-                    f"{self.app_name} would pay NOBODY, who has no address",
+                    f"{plan.app_name} would pay NOBODY, who has no address",
                     hint="the app's method must test the owner first: "
                     "if self.leader != grail.NOBODY",
                 )
-            payments.append((owner, [units * (at == place) for at in range(len(gets))]))
+            payments.append((owner, [units * (each == token) for each in self.tokens]))
             if owner != self.sender:
                 gets[-1] -= CARRIER
                 closed -= any(payments[-1][1][:-1])
@@ -168,11 +188,15 @@ class Plan:
             for key, coin in zip(keys, tx.after[1:], strict=True)
         }
 
+    def payments(self) -> list[tuple[int, int, int]]:
+        """Return the owner, the token and the units of each payment `to=` somebody."""
+        return self.tx.payments(self.state.tokens[0])
+
     def flows(self) -> list[Flow]:
         """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
-        tokens, sender = self.tokens, self.sender
+        tokens, sender, apps = self.tokens, self.sender, self.world.directory.apps
         flows = [(sender, token, n) for token, n in zip(tokens, self.gets, strict=True) if n]
-        for owner, holds in self.others:
+        for owner, holds in (each for each in self.others if each[0] not in apps):
             flows += [(owner, token, n) for token, n in zip(tokens, holds, strict=True) if n]
             if not any(holds[:-1]):
                 flows.append((owner, SATS_NUMBER, CARRIER))
@@ -195,7 +219,7 @@ class Plan:
         """Return the change of the app's state."""
         tx, state, arguments = self.tx, self.state, self.arguments
         pool, journal, gets, others = tx.after[0], None, self.gets, {}
-        if tx.moved is not None:  # the log has columns only for the pool's tokens
+        if tx.moved is not None or self.called:  # the log has columns only for the pool's tokens
             more = slice(len(state.tokens) - 1, -1)
             others = dict(zip(self.tokens[more], gets[more], strict=True))
             gets = [*gets[: more.start], gets[-1]]
@@ -235,3 +259,38 @@ class Plan:
                 state.orders.pop(at, None)
         state.log.put(number, row)
         state.actions = number + 1
+
+
+class _Called(Plan):
+    """The part of a plan that an app has called. Its sender is that app."""
+
+    def __init__(self, world: World, token: int, tx: PlainCall) -> None:
+        self.world, self.state = world, world.apps[world.directory.tokens[token].identity]
+        self.name, self.sender, self.height = tx.inputs[1], tx.sender_number, world.height
+        self.arguments, self._are_numbers = [0] * len(tx.arguments), True  # no replay needs them
+        self.tx, self.tokens, self.gets = tx, (token, *tx.tokens()), tx.gets()
+        self.taken = [(coin.kind, coin.fields[0]) for coin in tx.before[1:]]
+        self._add_other_coins()
+
+
+def effects_of(plans: Sequence[Plan]) -> list[Effect]:
+    """Return what one transaction changes in its apps, in those that they call or pay too."""
+    world, acting = plans[0].world, [each for plan in plans for each in (plan, *plan.called)]
+    waiting = {
+        each.state.app.key: without_collected(each.state.waiting, each.tx.collected)
+        for each in acting
+        if each.tx.collected
+    }
+    for each in acting:
+        for owner, token, units in each.payments():
+            if units and (key := world.directory.apps.get(owner)) in world.apps:
+                before = waiting.get(key, world.apps[key].waiting)
+                waiting[key] = with_payment(before, token, units)
+    stored: list[Effect] = [(setattr, (world.apps[k], "waiting", w)) for k, w in waiting.items()]
+    return [*(each.effect() for each in acting), *stored]
+
+
+def step_of(plans: Sequence[Plan]) -> Row:
+    """Return a transaction's row in `World.steps`: its apps, then a tuple of those they call."""
+    called = tuple(each.state.app.key for plan in plans for each in plan.called)
+    return "use", *(plan.state.app.key for plan in plans), *[called] * bool(called)

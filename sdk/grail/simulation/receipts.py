@@ -230,10 +230,12 @@ def quoted(plan: Plan) -> Quoted:
     """Return a call's result in the form that limits on slippage compare."""
     views, tx = Views(plan.world, plan.state), plan.tx
     own = {("", token): units for token, units in SimulatedReceipt(plan).gets.items()}
-    paid = views.paid(
-        plan.others[sum(o.owner != plan.sender for o in plan.orders.values()) :], plan.tokens
-    )
+    for_orders = sum(order.owner != plan.sender for order in plan.orders.values())
+    paid = views.paid(plan.others[for_orders:], plan.tokens)
     others = {(who, token): units for who, gets in paid.items() for token, units in gets.items()}
+    if plan.called:  # a bad trade of the app is refused as one of the sender's would be
+        had, has = (views.units(coins[0].holds) for coins in (tx.before, tx.after))
+        others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
     before = {(coin.kind, coin.fields[0]): views.coin(coin).holds for coin in tx.before[1:]}
     fields, new = dict[tuple[str, str], Any](), 0
     for key, position in plan.coins.items():

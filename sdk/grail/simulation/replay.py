@@ -151,7 +151,9 @@ class _Sender:
         """Send one step of `World.steps`."""
         what, net = step[0], self._net
         if what == "use":
-            self._use([self._world.apps[key] for key in step[1:] if key is not None])
+            self._use([self._world.apps[key] for key in step[1:] if isinstance(key, bytes)])
+            for key in next((each for each in step if isinstance(each, tuple)), ()):
+                self._sent[key] += 1  # an app that the step has called
             return
         if what == DEPLOY:
             self._deploy(self._world.apps[step[1]], *step[2:5])
@@ -193,6 +195,8 @@ class _Sender:
     # ---- the network's counterparts
 
     def _owner(self, number: int) -> Any:
+        if key := self._world.directory.apps.get(number):
+            return self._apps[key]
         name = self._world.directory.owners.get(number)
         return self._net.wallet(name) if name in self._world.wallets else name or NOBODY
 
@@ -409,6 +413,14 @@ class _Sender:
         for key, app in self._apps.items():
             state = world.apps[key]
             views = Views(world, state)
+            waiting = {world.shown(token): sum(units) for token, units in state.waiting.items()}
+            if waiting:
+                shown = {
+                    t: self._net.labels.show(self._tokens[t]) if t else "sats"
+                    for t in state.waiting
+                }
+                theirs = {world.shown(t): app.waiting.get(name, 0) for t, name in shown.items()}
+                self._compare(what, f"what waits for {views.name}", waiting, theirs)
             there = {(coin.what, coin.fields.get("serial")): coin for coin in app.positions}
             for each in state.coins.values():
                 coin = views.coin(each.coin)

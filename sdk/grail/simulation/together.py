@@ -18,7 +18,7 @@ from grail.simulation.arguments import Owned
 from grail.simulation.changes import Balances, balances_after, commit
 from grail.simulation.lacking import NoTransaction
 from grail.simulation.once import call_identity, paid_once
-from grail.simulation.plans import Plan
+from grail.simulation.plans import Plan, effects_of, step_of
 from grail.simulation.receipts import SimulatedPreview, SimulatedReceipt, quoted
 from grail.simulation.views import Views
 from grail.simulation.world import World
@@ -73,6 +73,17 @@ def _gains(plans: Sequence[Plan]) -> list[Gain]:
         own, gets = plan.world.shown(plan.state.tokens[0]), SimulatedReceipt(plan).gets
         gains.append(({own if t == plan.app_name else t: n for t, n in gets.items()}, plan.carrier))
     return gains
+
+
+def _check_called(plans: Sequence[Plan]) -> None:
+    """Raise `InvalidInput` if a step calls an app that acts in another step too."""
+    acting = [each for plan in plans for each in (plan, *plan.called)]
+    for at, plan in enumerate(acting):
+        if any(each.state.app is plan.state.app for each in acting[:at]):
+            raise InvalidInput(
+                f"{plan.app_name} would have two actions in one transaction",
+                hint="send one of the steps in another transaction",
+            )
 
 
 class SimulatedTogether(Renderable):
@@ -158,6 +169,7 @@ class SimulatedTogether(Renderable):
                 hint="send the second action in another transaction, or give the app one action "
                 "that does both",
             )
+        _check_called([*(step.plan for step in self._steps), plan])
         if len(self._steps) == MAX_STEPS:
             raise InvalidInput(
                 f"got {MAX_STEPS + 1} apps for one transaction, expected at most {MAX_STEPS}",
@@ -187,6 +199,7 @@ class SimulatedTogether(Renderable):
                 arguments = step.action.parameters.read(world, (), {**step.values, **followed})
             state = world.state_of(old.state.app)
             plans.append(Plan(world, state, old.name, arguments, old.sender, shows=False))
+        _check_called(plans)
         self._limits.compare(self._quoted(before), self._quoted(plans), NAME, self._slippage)
         return plans
 
@@ -227,8 +240,8 @@ class SimulatedTogether(Renderable):
 
         def pay() -> SimulatedSum:
             plans = self._plans()
-            balances, keys = self._checked(plans), [plan.state.app.key for plan in plans]
-            commit(self._world, ("use", *keys), balances, [plan.effect() for plan in plans])
+            balances = self._checked(plans)
+            commit(self._world, step_of(plans), balances, effects_of(plans))
             self._world.last = plans
             return self._result(NAME, [*map(SimulatedReceipt, plans)])
 

@@ -22,7 +22,12 @@ def trace_of(world: World, which: Any) -> Trace:
     plans: Any = world.last if which is None else [getattr(each, "plan", None) for each in steps]
     if not plans or not all(isinstance(each, Plan) for each in plans):
         raise no_call("the simulation" if which is None else f"this {type(which).__name__}")
-    return Trace(calls=[_tracer(p.world, p.state).trace(accepted(p.tx)) for p in plans])
+    calls = []
+    for plan in plans:
+        own = accepted(plan.tx)
+        calls.append(_tracer(plan.world, plan.state).trace(own))
+        calls += [_tracer(p.world, p.state).called(accepted(p.tx), own) for p in plan.called]
+    return Trace(calls=calls)
 
 
 def _tracer(world: World, state: AppState) -> Tracer:

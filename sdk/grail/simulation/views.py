@@ -22,6 +22,7 @@ from grail.contract.plain.maps import Content
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import BIAS, text_of
 from grail.simulation.arguments import SimulatedReader
+from grail.simulation.other_apps import around_of
 from grail.simulation.world import ADDRESS, AppState, Order, Position, World
 from grail.types import OutPoint
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
@@ -164,7 +165,7 @@ class Views:
 
         With `follow`, a view stands for its coin even after the coin has changed.
         """
-        found = Positions()
+        found, around = Positions(), around_of(self._world, self._state)
         for each in coins:
             view = self.coin(each.coin, Position(cast(Any, None), each.birth) if follow else each)
             answers: dict[str, Any] = {}
@@ -173,7 +174,9 @@ class Views:
                 if is_about and name not in view.fields:
                     answers[name] = None
                     with suppress(Refusal):
-                        tx = self._plain.run(name, pool, [each.coin], maps, height=height)
+                        tx = self._plain.run(
+                            name, pool, [each.coin], maps, height=height, around=around
+                        )
                         answers[name] = self.answer(self._plain.answer_of(tx))
                         if tx.answer is None:
                             del answers[name]
@@ -212,5 +215,7 @@ class Views:
 
 def owner_name(world: World, number: int) -> OwnerName:
     """Return an owner as users see it."""
+    if state := world.apps.get(world.directory.apps.get(number, b"")):
+        return OwnerName(world.app_name(state.app), number, "")
     name = world.directory.owners.get(number, f"{number:064x}") if number else "nobody"
     return OwnerName(name, number, ADDRESS + name if name in world.wallets else "")

@@ -44,7 +44,8 @@ from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
 from grail.simulation.once import call_identity, paid_once
 from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
-from grail.simulation.plans import Plan
+from grail.simulation.other_apps import check_apps
+from grail.simulation.plans import Plan, effects_of, step_of
 from grail.simulation.receipts import (
     SimulatedIssue,
     SimulatedPayment,
@@ -253,6 +254,7 @@ class SimulatedWallet(Renderable, Owned):
         lists = read_lists(outline, given, read)
         given |= {each.shape.name: [item.cells[0] for item in each.entries] for each in lists}
         arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), given)
+        check_apps(world, deployed, fields)
 
         def pay() -> Deployed:
             entries = read_maps(outline, given, read)
@@ -265,7 +267,9 @@ class SimulatedWallet(Renderable, Owned):
             plan = Plan(world, state, DEPLOY, arguments, self.number)
             pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < -CARRIER
             report([*lists, *entries], lambda _: None, pays_in=pays_in)
-            effects = [plan.effect(), (world.apps.__setitem__, (deployed.key, state))]
+            world.directory.apps[deployed.owner] = deployed.key
+            world.directory.owners[deployed.owner] = token.name
+            effects = [*effects_of([plan]), (world.apps.__setitem__, (deployed.key, state))]
             step = (DEPLOY, deployed.key, name, pool.fields, first)
             commit(world, step, plan.balances(), [*effects, (self._enter, (token, name))])
             old_handles.check_again()
@@ -388,7 +392,10 @@ def _is_address(world: World, payee: Any) -> bool:
 
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:
-    commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
+    if plan.called or plan.others or plan.tx.collected:
+        commit(plan.world, step_of([plan]), plan.balances(), effects_of([plan]))
+    else:  # the same, but faster
+        commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
     plan.world.last = (plan,)
     return SimulatedReceipt(plan)
 

@@ -16,9 +16,10 @@ from grail.bitcoin import addresses
 from grail.client.apps.old_handles import DeployedClass
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.app import PlainApp, Rules
+from grail.contract.plain.around import Waiting
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Stored
-from grail.contract.pooled_compiler import outline
+from grail.contract.pooled_compiler import outline, with_other_apps
 from grail.display import user_input
 from grail.errors import InvalidInput, WrongArguments
 from grail.protocol.charms.app import App, Contract, fe, script_fe
@@ -57,6 +58,8 @@ class Directory(Immutable):
         self.tokens: dict[int, App] = {}
         self.numbers: dict[bytes, int] = {}
         """The number of each token, by its identity."""
+        self.apps: dict[int, bytes] = {}
+        """The key of each app, by its number as an owner."""
 
     def add_token(self, token: App) -> int:
         """Learn a token, and return its number."""
@@ -76,8 +79,11 @@ class Deployed(Immutable):
     def __init__(self, app: Any | Rules, contract: Contract, directory: Directory) -> None:
         self.contract, self.directory = contract, directory
         self.key = contract.identity
+        self.script = script_of(f"app {self.key.hex()}")
+        self.owner = script_fe(self.script)
         self.plain = PlainApp(app, directory.name_of)
         self.plain.own_token = contract.token.fe
+        self.plain.divisions.with_other_apps = with_other_apps
         self.outline = outline(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)
         self.as_deployed = DeployedClass(self.plain.rules.app)
@@ -108,6 +114,7 @@ class AppState:
     - `tokens`: the number of each token that `Coin.holds` counts.
     - `coins`: the guarded coins by kind and serial number.
     - `log`: a row for each action; `history.py` has its layout.
+    - `waiting`: the payments to the app that it has not collected.
     """
 
     app: Deployed
@@ -118,6 +125,7 @@ class AppState:
     orders: dict[OutPoint, Order] = field(default_factory=dict)
     log: Log = field(default_factory=Log)
     actions: int = 0
+    waiting: Waiting = field(default_factory=dict)
 
     def copy(self) -> AppState:
         """Return a state that changes apart from this one."""

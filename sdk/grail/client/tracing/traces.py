@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from grail.client.app_reader import AppReader
+from grail.client.tracing.callees import flattened, with_callees
 from grail.client.tracing.from_chain import calls_in
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.trace import CallTrace, Trace, Tracer, no_call, refused_call
@@ -32,9 +33,9 @@ def _previewed(which: Any) -> list[Recorded]:
 async def trace_of(session: Session, which: Any = None) -> Trace:
     """See `Connection.trace`."""
     if isinstance(which, Unsatisfied):
-        return Trace(calls=[_traced(session, refused_call(which), refusal=str(which))])
+        return Trace(calls=[*_traced(session, refused_call(which), refusal=str(which))])
     if calls := _previewed(which):
-        return Trace(calls=[_traced(session, call) for call in calls])
+        return Trace(calls=[each for call in calls for each in _traced(session, call)])
     if which is None and not session.receipts:
         raise InvalidInput("this connection has sent nothing", hint="give a receipt or a txid")
     txid = session.receipts[-1].txid if which is None else txid_of(which)
@@ -46,12 +47,22 @@ async def trace_of(session: Session, which: Any = None) -> Trace:
 async def traces_in(session: Session, txid: Txid) -> Sequence[CallTrace]:
     """Return a trace for each app's action in a transaction."""
     if calls := session.recorded.get(txid):
-        return [_traced(session, call) for call in calls]
-    return [_traced(session, call, lacks=FROM_CHAIN) for call in await calls_in(session, txid)]
+        return [each for call in calls for each in _traced(session, call)]
+    calls = with_callees(session, txid, await calls_in(session, txid))
+    return [each for call in calls for each in _traced(session, call, lacks=FROM_CHAIN)]
 
 
-def _traced(session: Session, call: Recorded, **notes: str) -> CallTrace:
+def _traced(
+    session: Session, call: Recorded, refusal: str = "", lacks: str = ""
+) -> Iterator[CallTrace]:
+    """Yield the trace of a user's call, and then those of the apps that it called."""
+    own, *called = flattened(call)
+    yield _tracer(session, own).trace(own, refusal, lacks)
+    yield from (_tracer(session, each).called(each, own, lacks) for each in called)
+
+
+def _tracer(session: Session, call: Recorded) -> Tracer:
     if call.description is None or not isinstance(call.app, Contract):
         raise InvalidInput("got a call of a simulation", hint="give it to sim.trace()")
     app = AppReader(session, call.description, call.app)
-    return Tracer(call.description, app.name, app.name_of).trace(call, **notes)
+    return Tracer(call.description, app.name, app.name_of)

@@ -3,18 +3,28 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from grail.contract.any_token.amounts import Other
 from grail.contract.bytes32.halves import whole_fields, whole_row
 from grail.contract.call import DEPLOY
+from grail.contract.debug.on_chain import around_of, foreign_coin
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
-from grail.contract.description import Description, FactKey, Method, Outcome, Terms, Units
+from grail.contract.description import (
+    Description,
+    ExecutionPath,
+    FactKey,
+    Method,
+    Outcome,
+    Terms,
+    Units,
+)
 from grail.contract.held import CARRIER
 from grail.contract.language.list_parameters import described_list
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.tree import Tree, end_rank
+from grail.contract.plain.around import Around
 from grail.errors import AmountTooLarge, Unsatisfied, escaped
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Fact, Name
 from grail.zk import location
@@ -24,7 +34,10 @@ ESCROW = -1
 
 
 class CircuitCall:
-    """A call whose circuit is about to run. `app` identifies the app on its network."""
+    """A call whose circuit is about to run. `app` identifies the app on its network.
+
+    `chain` is its `AppOnChain`, and `foreign` has the arguments that are coins of other apps.
+    """
 
     def __init__(
         self,
@@ -35,7 +48,10 @@ class CircuitCall:
         trees: Sequence[Tree],
         *,
         app: object,
+        chain: Any = None,
+        foreign: Mapping[str, Any] | None = None,
     ) -> None:
+        self._chain, self._foreign = chain, foreign or {}
         self._description, self._method, self._facts = description, method, facts
         self._private, self._trees, self._app = private, trees, app
         self._refs: tuple[AppRef, ...] = (OWN, *description.tokens)
@@ -47,6 +63,7 @@ class CircuitCall:
         """Give an error its call, and return it."""
         has_class = self._description.python is not None
         error.call = self._recorded([{**t.entries} if has_class else {} for t in self._trees])
+        error.call.around = self._around(has_maps=True)
         return error
 
     def accepted(self, outcome: Outcome) -> Recorded:
@@ -77,6 +94,7 @@ class CircuitCall:
         is_shown = python is not None and python.code.has_looks  # a print may read any entry
         pairs = zip(trees, reads, strict=True)
         call = self._recorded([{**t.entries} if is_shown else _near(t, read) for t, read in pairs])
+        call.around = self._around(has_maps=any(use.accesses for use in way.links.uses))
         journal, answer = self._description.journal, way.answer
         entries = journal.read(after[0][1]) if journal and self._method.is_action else []
         call.effects = Effects(
@@ -94,11 +112,26 @@ class CircuitCall:
             [{w.key: w.new for w in outcome.writes if w.shape == tree.shape} for tree in trees],
             [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
             None if answer is None else (way.answer_type or "Number", outcome.value(answer)),
+            [*self._collected(way)],
         )
         return call
 
     def _whole(self, kind: int, stored: Iterable[int]) -> Numbers:
         return whole_fields(self._description.coins[kind].means, stored)
+
+    def _around(self, *, has_maps: bool) -> Around | None:
+        python, chain = self._description.python, self._chain
+        if python is None or chain is None or not (python.apps or chain.waiting):
+            return None
+        return around_of(chain, python, has_maps=has_maps)
+
+    def _collected(self, way: ExecutionPath) -> Iterator[tuple[int, int]]:
+        """Yield the place and the amount of each token that an execution path collects."""
+        if self._chain is not None and self._chain.waiting:
+            for fact in way.inputs:
+                if isinstance(fact, Fact) and fact.number == Name.RECEIVED:
+                    place = self._refs.index(fact.refs[0]) if fact.refs else -1
+                    yield place, self._facts.get(fact, 0)
 
     def _too_large(self, name: str, amount: int) -> AmountTooLarge:
         """No constraint of the app checks its amounts, so only its class knows the line."""
@@ -150,6 +183,8 @@ class CircuitCall:
     def _argument(self, name: str, type_: str) -> Any:
         if name in self._private:
             return self._private[name]
+        if name in self._foreign:
+            return foreign_coin(self._chain, type_, self._foreign[name])
         if listed := described_list(type_):
             return listed.items(name, self._private)
         escrow, classes = self._description.escrow, [each.name for each in self._description.coins]

@@ -22,5 +22,6 @@ def accepted(tx: PlainCall) -> Recorded:
         [*map(writes_of, tx.maps)],
         tx.events,
         None if answer is None else (answer[0].__name__, answer[1]),
+        tx.received,
     )
     return call

@@ -6,7 +6,7 @@ Making one is cheap. The call runs again only when somebody looks into it.
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from types import TracebackType
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from grail.calls import deferred
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import EventShape, Numbers
+from grail.contract.plain.around import Around, reached
 
 if TYPE_CHECKING:
     from grail.contract.description import Description
@@ -32,6 +33,7 @@ class Effects(NamedTuple):
 
     - `minted`: the app's own units that it created, less those that it burned.
     - `reads`: for each map, the entries that it looked at, as they were before. None is absent.
+    - `received`: what its pool got from callees and waiting payments, by place. Sats are -1.
     """
 
     before: Sequence[CoinNumbers]
@@ -43,6 +45,22 @@ class Effects(NamedTuple):
     writes: Sequence[Content]
     events: Sequence[tuple[EventShape, Numbers]]
     answer: tuple[str, int] | None = None
+    received: Sequence[tuple[int, int]] = ()
+
+    def gets(self) -> list[int]:
+        """Return what the sender gets, in the order of the pool's `holds`."""
+        gets = [self.minted] + [0] * (len(self.after[0][2]) - 1)
+        taken, left = ([pair[side] for pair in self.escrows] for side in (0, 1))
+        for coins, sign in (([*self.before, *taken], 1), ([*self.after, *left], -1)):
+            for _, _, holds in coins:
+                own = *holds[: len(gets) - 1], holds[-1]
+                gets = [had + sign * n for had, n in zip(gets, own, strict=True)]
+        for _, place, units in self.paid:
+            if isinstance(place, int):
+                gets[place] -= units
+        for place, units in self.received:
+            gets[place] += units
+        return gets
 
 
 class Seen(dict[Numbers, Numbers]):
@@ -58,12 +76,13 @@ class Seen(dict[Numbers, Numbers]):
 
 @dataclass(eq=False, repr=False)
 class Recorded:
-    """One call. The fields up to `scope` are the arguments of `PlainApp.run`.
+    """One call. The fields up to `scope`, and `around`, are the arguments of `PlainApp.run`.
 
     - `pool` is None for a deployment on a chain.
     - `python` is the `PlainApp` of the app's class. It is None if only the description is at hand.
     - `effects` is None if the app refused.
     - `app` identifies the app on its network.
+    - `called` has the calls that it made of other apps on a chain, each with that app's field.
     """
 
     name: str
@@ -77,6 +96,8 @@ class Recorded:
     description: Description | None = None
     effects: Effects | None = None
     app: Any = None
+    around: Around | None = field(default=None, kw_only=True)
+    called: list[tuple[str, Recorded]] = field(default_factory=list, kw_only=True)
     raised: Sequence[TracebackType] | None = field(default=None, kw_only=True)
     """The app's steps in the traceback of a refusal, once the call has run as plain Python."""
 
@@ -96,7 +117,8 @@ class Recorded:
             deferred.in_callers_thread(self._show)
 
     def _show(self) -> None:
-        if self.python.code.has_looks or _is_debugged():
+        apps = self.python, *(each.app for each in reached(self.around))
+        if any(each.code.has_looks for each in apps) or _is_debugged():
             self.replay.show()
 
     def steps(self) -> Sequence[TracebackType]:
@@ -147,4 +169,24 @@ def inputs_of(tx: Any) -> Recorded:
     names = app.methods[name].types if name in app.methods else ()
     maps = [Seen(each._reads, len(each._content)) for each in tx.maps]  # noqa: SLF001 -- public names belong to the app's methods
     arguments = dict(zip(names, given, strict=False))
-    return Recorded(name, pool, arguments, maps, int(tx.height), tx.sender_number, tx.scope, app)
+    first = name, pool, arguments, maps, int(tx.height), tx.sender_number, tx.scope, app
+    return Recorded(*first, around=tx.around and _as_seen(tx.around, [*_runs_in(tx)]))
+
+
+def _runs_in(tx: Any) -> Iterator[tuple[int, Any]]:
+    for token, run in tx.inner:
+        yield token, run
+        yield from _runs_in(run)
+
+
+def _as_seen(around: Around, runs: Sequence[tuple[int, Any]]) -> Around:
+    """Return the other apps with only those entries of their maps that these runs have read."""
+    apps = {}
+    for name, found in around.apps.items():
+        own = [run.maps for token, run in runs if token == found.around.token]
+        maps = [
+            Seen({key: n for each in own for key, n in each[at]._reads.items()}, len(content))  # noqa: SLF001
+            for at, content in enumerate(found.maps)
+        ]
+        apps[name] = found._replace(maps=maps, around=_as_seen(found.around, runs))
+    return around._replace(apps=apps)

@@ -21,6 +21,7 @@ from typing import Any
 from grail.contract.call import Call
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import hook, is_hook, placed, recompiled
+from grail.contract.language.other_apps import Pending
 from grail.contract.list_fields import Cells
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.brought import PlainSecret
@@ -32,10 +33,11 @@ MAX_ITEMS = 16
 """Maximum number of items that are shown of a list."""
 
 _MUTABLE = (list, dict, set, Cells, PlainEntries)
+_UNSHOWN = (Call, PlainEntries, ModuleType, Pending)
 _INNER = (ast.Lambda, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
 _OF_TX = (
     *("holds", "shares", "minted", "burned", "pay_in", "pay_out", "leave"),
-    *("mint", "burn", "buy_shares", "mint_share", "burn_share"),
+    *("mint", "burn", "buy_shares", "mint_share", "burn_share", "call", "collect"),
 )
 """The names of what a payment changes, and of the methods that read it."""
 
@@ -221,7 +223,7 @@ class Recorder:
 
     def _shown(self, value: object, *, is_hidden: bool = False, levels: int = 4) -> Any:
         """Return a number as it is, since `tx.pay_in` may still round it up; else a text."""
-        if value is None or isinstance(value, Call | PlainEntries | ModuleType) or callable(value):
+        if value is None or isinstance(value, _UNSHOWN) or callable(value):
             return None
         if isinstance(value, PlainSecret | Note):
             return Said(repr(value))

@@ -20,6 +20,7 @@ from grail.contract.debug.explanation import explained
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.recorder import HIDDEN, Recorder, Statement, probed
 from grail.contract.maps.journal import Numbers
+from grail.contract.plain.around import reached
 from grail.contract.plain.coins import Coin, PlainHeld
 from grail.contract.plain.maps import reads_of
 from grail.contract.plain.refusal import Refusal
@@ -60,7 +61,7 @@ class Replay:
         given = [_as_coins(call.arguments[name]) for name in names]
         about: Any = {"height": call.height, "sender": call.sender, "scope": call.scope}
         try:
-            app.run(call.name, pool, given, call.maps, shows=shows, **about)
+            app.run(call.name, pool, given, call.maps, shows=shows, around=call.around, **about)
         except Refusal as refusal:
             return refusal
         except Exception as exc:
@@ -122,12 +123,15 @@ class Replay:
     @contextmanager
     def _probed(self) -> Iterator[bool]:
         """Give the app's functions their probes. Yields whether all of them have their source."""
-        code = self._app.code
+        # An app that was called has a trace of its own, unless the call was refused.
+        others = reached(self._call.around) if self._call.effects is None else ()
+        codes = [self._app.code, *(each.app.code for each in others)]
         with _probing:
-            own = {function: function.__code__ for function in code.functions}
+            own = {function: function.__code__ for code in codes for function in code.functions}
             made = {
-                f: probed(c, c.co_filename, code.texts.get(c.co_filename, ""))
-                for f, c in own.items()
+                f: probed(own[f], own[f].co_filename, code.texts.get(own[f].co_filename, ""))
+                for code in codes
+                for f in code.functions
             }
             try:
                 for function, new in made.items():

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from itertools import groupby
+from dataclasses import dataclass, field, replace
+from itertools import accumulate, groupby
 from typing import Any, NamedTuple
 
 from grail.contract.debug.explanation import value_text
@@ -63,6 +63,7 @@ class CallTrace(Renderable):
     - `payments`: who gets how many units of which token; negative for what the sender pays.
     - `refusal`: the error's text, if the app refused.
     - `lacks`: why the trace has no lines, if it has none.
+    - `is_called`: whether another app has called it. That app is its `sender`.
     """
 
     app: str
@@ -78,6 +79,7 @@ class CallTrace(Renderable):
     returned: Value = None
     refusal: str = ""
     lacks: str = ""
+    is_called: bool = False
 
     def _title(self) -> str:
         given = ", ".join(f"{name}={cell_text(value)}" for name, value in self.arguments.items())
@@ -162,21 +164,24 @@ class Trace(Renderable):
 
     calls: Sequence[CallTrace] = field(default=(), kw_only=True)
 
+    def _labels(self) -> list[str]:
+        """Number the user's own calls, if there are several. Apps make the others."""
+        steps = [*accumulate(not call.is_called for call in self.calls)]
+        return [
+            "called: " if call.is_called else f"step {n}: " * (steps[-1] > 1)
+            for n, call in zip(steps, self.calls, strict=True)
+        ]
+
     def __str__(self) -> str:
-        return "\n\n".join(
-            f"step {number}: {call}" if len(self.calls) > 1 else str(call)
-            for number, call in enumerate(self.calls, 1)
-        )
+        return "\n\n".join(map("{}{}".format, self._labels(), self.calls))
 
     def _parts(self) -> list[Html]:
         parts = [call._parts() for call in self.calls]  # noqa: SLF001 -- a class of this module
         if len(parts) < 2:
             return [part for each in parts for part in each]
         return [
-            folded(
-                f"step {n}: {call.app} {call.action}", tag("div", *each, style="margin-left:1em")
-            )
-            for n, (call, each) in enumerate(zip(self.calls, parts, strict=True), 1)
+            folded(f"{label}{call.app} {call.action}", tag("div", *each, style="margin-left:1em"))
+            for label, call, each in zip(self._labels(), self.calls, parts, strict=True)
         ]
 
 
@@ -221,7 +226,11 @@ class Tracer:
         elif run and not lines and not run.has_source:
             lacks = "no lines: Python has no source of the app's methods, or it has been edited"
         if effects is None:
-            before = [*filter(None, [call.pool]), *_coins_in(call.arguments.values())]
+            types = self._description.methods[call.name].parameters
+            own = (
+                given for name, given in call.arguments.items() if not self._is_foreign(types[name])
+            )
+            before = [*filter(None, [call.pool]), *_coins_in(own)]
             reads = run.reads if run else []
             effects = Effects(before, before, [], [], 0, reads, [{} for _ in reads], [])
         refs: Any = self._description.tokens if effects.after else ()
@@ -251,6 +260,14 @@ class Tracer:
             lacks,
         )
 
+    def called(self, call: Recorded, by: Recorded, lacks: str = "") -> CallTrace:
+        """Return the trace of a call that an app has made. `by` is the user's own call."""
+        found = replace(self.trace(call, lacks=lacks), is_called=True)
+        if not by.has_secrets:
+            return found
+        lacks = "no arguments and no lines: they may come from a secret"
+        return replace(found, arguments={}, lines=[], read={}, returned=None, lacks=lacks)
+
     def _answer(self, call: Recorded, means: str, number: int) -> Value:
         """A return value is not on chain, so it may give a secret away."""
         return "hidden" if call.has_secrets else self._value(means, number)
@@ -272,7 +289,13 @@ class Tracer:
             case type_:
                 return self._name_of(type_, number) or f"{number:064x}"[:16] + ".."
 
+    def _is_foreign(self, type_: str) -> bool:
+        """Return whether a parameter is a coin of another app, such as `box.Locker`."""
+        return "." in type_ and type_.partition(".")[0] in self._description.apps
+
     def _argument(self, type_: str, given: Any) -> Value:
+        if self._is_foreign(type_):
+            return f"{type_} {given[1][0]}"
         if isinstance(given, int):
             return self._value(type_, given)
         if isinstance(given, Items) and (listed := described_list(type_)):
@@ -363,14 +386,10 @@ class Tracer:
     def _payments(
         self, effects: Effects, tokens: Sequence[str], sender: str
     ) -> list[tuple[str, str, int]]:
-        gets = [effects.minted] + [0] * (len(tokens) - 1)
-        taken, left = ([pair[side] for pair in effects.escrows] for side in (0, 1))
-        for coins, sign in (([*effects.before, *taken], 1), ([*effects.after, *left], -1)):
-            for _, _, holds in coins:
-                gets = [had + sign * n for had, n in zip(gets, holds, strict=True)]
+        gets = effects.gets() if effects.after else [0] * len(tokens)
+        left = [after for _, after in effects.escrows]
         others = []
         for owner, place, units in effects.paid:
-            gets[place] -= units
             others.append((str(self._value("Owner", owner)), tokens[place], units))
         for at, coin in enumerate(left):
             who = f"the owner of {self._label(coin, at)}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import warnings
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from operator import call
 from typing import Any, NamedTuple
 
@@ -22,6 +22,8 @@ from grail.contract.held import (
     Layout,
     Pooled,
     actions_of,
+    apps_of,
+    coin_field,
     coins_of,
     is_static,
     maps_of,
@@ -29,7 +31,9 @@ from grail.contract.held import (
     questions_of,
 )
 from grail.contract.language.list_parameters import ListType
-from grail.contract.plain import brought
+from grail.contract.language.other_apps import check_fields
+from grail.contract.plain import brought, other_apps
+from grail.contract.plain.around import Around
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import (
     ESCROW,
@@ -105,6 +109,8 @@ class PlainApp:
         """
         check_asserts()
         app, constants, code = app if isinstance(app, Rules) else (app, None, None)
+        check_fields(app)
+        self.apps, self._name_of = apps_of(app), name_of
         own = (each for each in app.__mro__ if each.__module__.startswith("grail.contract."))
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
         frozen, self._prices = Frozen({**_BASES, **pools}, constants), prices
@@ -133,14 +139,21 @@ class PlainApp:
         self.divisions = Divisions(self.layout)
         self._places: dict[tuple[int, ...], Places] = {}
 
+    @cached_property
+    def others(self) -> Mapping[str, PlainApp]:
+        """The classes of the app fields, ready to run. A simulation has deployed ones instead."""
+        return {field: PlainApp(app, self._name_of) for field, app in self.apps.items()}
+
     def _method(self, name: str, *, is_action: bool) -> Method:
         app = self.layout.app
         types = dict(parameters(getattr(app, name), app))
         own = slice(is_static(app, name), 1 + is_action)
-        read = [*map(self._reader, types.values())]
+        read = [*map(self._reader, types, types.values())]
         return Method(getattr(self.kinds[0].plain, name), own, is_action, types, read)
 
-    def _reader(self, hint: Any) -> Callable[[Any], Any]:
+    def _reader(self, name: str, hint: Any) -> Callable[[Any], Any]:
+        if field := coin_field(self.layout.app, hint):
+            return partial(other_apps.other_coin, field, name)
         if isinstance(hint, ListType):
             return lambda items: hint.made(items.rows, lambda type_, n: self.types[type_].read(n))
         if isinstance(hint, MessageType):
@@ -207,10 +220,12 @@ class PlainApp:
         sender: int = NO_SENDER,
         scope: tuple[int, int] = (0, 0),
         shows: bool = False,
+        around: Around | None = None,
     ) -> PlainCall:
         """Run an action or a question; or `DEPLOY` on `first_pool`; or `STATE`, which is `before`.
 
-        Only with `shows` do its prints and breakpoints act.
+        Only with `shows` do its prints and breakpoints act. An app with app fields, or for which
+        payments wait, needs `around`.
 
         Raises `Refusal` if the app refuses, and `InvalidInput` for Python that no circuit can do.
         Any other error of the method passes through.
@@ -227,14 +242,20 @@ class PlainApp:
                 for type_, content in zip(self.maps, maps):  # noqa: B905 -- faster
                     found = held.__dict__[type_.name] = PlainEntries(type_, content, deploys)
                     opened.append(found)
+            if around is not None:
+                tx.around = around
+                other_apps.open_apps(tx, held)
             if self._has_before and not deploys:
                 held.before(tx)
             if name != STATE:
-                function, own, _, types, read = self.methods[name]
+                function, own, is_action, types, read = self.methods[name]
+                tx.in_action = is_action and not deploys
                 tx.arguments = given = dict(zip(types, map(call, read, arguments)))  # noqa: B905
                 tx.answer = function(*[held, tx][own], **given)
                 if tx.answer is not None:
                     check_answer(tx.answer, _ANSWERS, function)
+            if around is not None:
+                other_apps.check_ending(tx)
             self._finish(tx)
         except AssertionError as exc:
             raise _refusal(str(exc) or "does not hold", exc) from None
@@ -264,14 +285,23 @@ class PlainApp:
         return Replay(call, self)
 
     def asking(
-        self, coin: Coin, places: Places, maps: Sequence[Content], height: int
+        self,
+        coin: Coin,
+        places: Places,
+        maps: Sequence[Content],
+        height: int,
+        around: Around | None = None,
     ) -> tuple[PlainCall, Any]:
         """Return a call that has run nothing, and a coin whose methods can run in that call."""
         tx = PlainCall(self.types, self._has_wide, NO_SENDER, height, (0, 0))
         tx.places, tx.shows, tx.inputs = places, False, (self, STATE, coin, ())
         held = self.kinds[coin.kind].opened(coin, places)
-        for type_, content in zip(self.maps, maps, strict=False):
-            vars(held)[type_.name] = PlainEntries(type_, content, is_starting=False)
+        both = zip(self.maps, maps, strict=False)
+        tx.maps = [PlainEntries(type_, content, is_starting=False) for type_, content in both]
+        vars(held).update(zip((each.name for each in self.maps), tx.maps, strict=False))
+        if around is not None:
+            tx.around, tx.pool = around, held
+            other_apps.open_apps(tx, held)
         return tx, held
 
     def answer_of(self, tx: PlainCall) -> tuple[type, int] | None:

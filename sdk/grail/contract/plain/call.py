@@ -10,11 +10,14 @@ from grail.contract import values
 from grail.contract.any_token.amounts import Moved, Place
 from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import Call
+from grail.contract.held import SATS
+from grail.contract.language import other_apps
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.recorder import check_names, no_value
 from grail.contract.plain import brought, numbers
+from grail.contract.plain.around import Around, Called
 from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
 from grail.contract.plain.field_types import FieldTypes, class_of
 from grail.contract.plain.ids import PlainOwner
@@ -35,6 +38,9 @@ class PlainCall(Call):
     - `maps`: each map, with what the call has read and written.
     - `events`: the events, with their stored numbers.
     - `arguments`, `answer`: what the method got and returned, as it saw them.
+    - `called`: its calls of other apps. `inner` has all runs of other apps, by their tokens.
+    - `collected`: how many waiting payments it took, by the numbers of their tokens.
+    - `received`: what its pool got from these two, and not from the sender, by place. Sats are -1.
     """
 
     minted = burned = ZERO
@@ -45,6 +51,12 @@ class PlainCall(Call):
     maps: Sequence[PlainEntries] = ()
     events: Sequence[tuple[EventShape, Numbers]] = ()
     arguments: Mapping[str, Any] = {}
+    around: Around | None = None
+    called: Sequence[Called] = ()
+    inner: Sequence[tuple[int, PlainCall]] = ()
+    pending: Sequence[other_apps.Pending] = ()
+    collected: Mapping[int, int] = {}
+    received: Sequence[tuple[int, int]] = ()
     too_much_at: tuple[str, int] = ("", 0)
     """The last line after which a coin held more than 64 bits of a token."""
     paid_at: Sequence[tuple[Place, tuple[str, int]]] = ()
@@ -87,9 +99,30 @@ class PlainCall(Call):
                     gets = [had + sign * n for had, n in zip(gets, coin.holds, strict=True)]
         for _, place, amount in paid:
             gets[place] -= amount
+        for place, amount in self.received:
+            gets[place] += amount
         if self.changes_supply:
             gets[0] += int(self.minted) - int(self.burned)
         return gets
+
+    def tokens(self) -> tuple[int, ...]:
+        """Return the number of each token that `gets` counts after the app's own. Sats are 0."""
+        app, _, pool, _ = self.inputs
+        named = (pool.fields[at] for at in app.token_fields)
+        return *named, *app.more_tokens, *(self.moved.tokens if self.moved else ()), 0
+
+    def payments(self, own: int) -> list[tuple[int, int, int]]:
+        """Return `paid` with the number of each token, given that of the app's `own`."""
+        paid = self.paid if self.moved is None else self.moved.paid(self.paid)
+        tokens = (own, *self.tokens()) if paid else ()
+        return [(owner, tokens[place], units) for owner, place, units in paid]
+
+    def receive(self, place: int, amount: int) -> None:
+        """Change what the pool holds by an amount that the sender neither pays nor gets."""
+        units = self._units(self.pool)
+        units[place] = Unsigned(int(units[place]) + amount)
+        self.received = [*self.received, (-1 if place == self.places[SATS] else place, amount)]
+        self._moved(self.pool, place)
 
     def __dir__(self) -> list[str]:
         """An editor's debugger reads all that is listed, and this read would restart the count."""
@@ -189,6 +222,23 @@ class PlainCall(Call):
             self.paid.append(
                 (PlainOwner.assigned(to).number, 0 if ref == OWN else ref, int(amount))
             )
+
+    def _call(self, action: Any) -> object:
+        if not any(action is each for each in self.pending):
+            other_apps.not_an_action()
+        self.pending = [each for each in self.pending if each is not action]
+        return vars(self.pool)[action.field]._call(action)  # noqa: SLF001
+
+    def _collect(self, ref: int) -> Any:
+        if type(ref) is not int:
+            other_apps.unnamed_collect()
+        token = self.tokens()[ref - 1]
+        if self.around is None or token in self.collected:
+            return ZERO
+        taken = self.around.waiting.get(token, ())[: other_apps.MAX_COLLECTED]
+        self.collected = {**self.collected, token: len(taken)}
+        self.receive(ref, sum(taken))
+        return Unsigned(sum(taken))
 
     def _publish(self, name: str, given: Mapping[str, object]) -> None:
         classes, stored = [], []

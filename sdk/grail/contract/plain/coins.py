@@ -48,7 +48,16 @@ class Places(dict[object, int]):
     def __init__(self, tokens: Sequence[PlainToken]) -> None:
         super().__init__({token: at for at, token in enumerate([*tokens, SATS], 1)})
 
+    def find(self, token: object) -> int | None:
+        """Return a token's place, or None. Another app has its own object for the same token."""
+        if not isinstance(token, PlainToken):
+            return self.get(token)
+        same = (at for each, at in self.items() if getattr(each, "number", None) == token.number)
+        return next(same, None)
+
     def __missing__(self, token: object) -> int:
+        if (place := self.find(token)) is not None:
+            return place
         if not isinstance(token, PlainToken):
             misused(
                 f"{token!r:.40} is not a token that a field of the app names",

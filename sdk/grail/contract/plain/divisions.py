@@ -7,10 +7,11 @@ traced once, when it first computes such a result.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextvars import Context
 
 from grail.contract import branches
-from grail.contract.held import Layout
+from grail.contract.held import Layout, apps_of
 from grail.contract.values import DIVISION, misused
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -20,6 +21,9 @@ Line = tuple[str, int]
 
 class Divisions:
     """The lines at which an app's circuits divide."""
+
+    with_other_apps: Callable[[Layout], object] | None = None
+    """The compiler's function of this name. Without it, an app with app fields has the limit."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -43,7 +47,11 @@ class Divisions:
 
     def _traced(self, method: str) -> tuple[set[Line], set[Line]]:
         """Return the lines with a narrow division, and those with a division of any size."""
+        if apps_of(self._layout.app) and self.with_other_apps is None:
+            return set(), set()
         try:
+            if self.with_other_apps is not None:
+                self.with_other_apps(self._layout)
             found = branches.ways(self._layout, method, trial=True)
         except InvalidInput:  # the app has no circuit
             found = []

@@ -26,9 +26,11 @@ class Refusal(Exception):
     - `values`: the operands of the operation that failed, by their roles.
     - `field`: the field whose new value does not fit, if that is the cause.
     - `call`: the `PlainCall` that it ends.
+    - `callers`: if another app has refused, the lines that led to it, the innermost first.
     """
 
     field = ""
+    callers: tuple[tuple[str, int], ...] = ()
     _place: tuple[str, int] | None = None
 
     def __init__(
@@ -90,6 +92,9 @@ class Refusal(Exception):
             hidden = call.replay.hidden_message(self)
             text, values = (text, values) if hidden is None else (hidden, {})
         error = location.unsatisfied(text, *self._blamed(steps), values)
+        if self.callers:
+            lines = (f"called at {location.place(*each)}" for each in self.callers)
+            error.args = ("; ".join([error.args[0], *lines]),)
         if self.message == TOO_MUCH:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
         if call is not None:
