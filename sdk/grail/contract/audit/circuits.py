@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from grail.contract import branches
+from grail.contract.audit.other_apps import ChainOfApps
 from grail.contract.audit.simulation import Chain, Coin, Deed, Done, State, escrows, refs
 from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
@@ -16,7 +17,7 @@ from grail.contract.description import Method, Outcome
 from grail.contract.held import CARRIER, stored_types
 from grail.contract.language.list_parameters import Items
 from grail.contract.maps.tree import Tree
-from grail.contract.pooled_compiler import _asked
+from grail.contract.pooled_compiler import _asked, with_other_apps
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, Fact, Name
 
@@ -30,6 +31,8 @@ class Circuits:
 
     def _method(self, name: str) -> Method:
         if name not in self._methods:
+            if not self._methods:
+                with_other_apps(self._layout)
             ways = _asked(self._layout, branches.ways(self._layout, name, trial=True))
             self._methods[name] = Method(name, True, "", {}, {}, tuple(ways))
         return self._methods[name]
@@ -46,6 +49,10 @@ class Circuits:
         """Say where the circuits do not do what a story tells, or return an empty text."""
         state: State | None = None
         for deed, done in story:
+            if isinstance(self._chain, ChainOfApps):  # these runs lack the facts of other apps
+                if deed.action and not done.other and (fault := self.fault(deed.action)):
+                    return fault
+                continue
             before, state = state or self._chain.undeployed(deed), done.state
             if not deed.action:
                 continue

@@ -10,12 +10,14 @@ import ast
 import typing
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import count
 from random import Random
 from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit.messages import Message
+from grail.contract.audit.other_apps import APP, uses
 from grail.contract.audit.simulation import (
     HASH_CHAINS,
     KEYS,
@@ -29,6 +31,8 @@ from grail.contract.audit.simulation import (
     Left,
     Named,
     NumberedNote,
+    OtherCoin,
+    OtherDeployment,
     PlainText,
     Quote,
     State,
@@ -42,6 +46,7 @@ from grail.contract.escrow import escrows_of
 from grail.contract.held import (
     Pooled,
     actions_of,
+    coin_field,
     coins_of,
     defaults_of,
     fields_of,
@@ -92,6 +97,10 @@ MOVES = (30, 70, 90, 95, 100, 100, 105, 110, 140, 300)
 """Possible next prices, in percent of the last price."""
 
 
+ELSEWHERE = 0.25
+"""Fraction of calls that go to one of the apps in the app's fields."""
+
+
 class Players:
     """Chooses the steps of an audit, each as a `Deed`. The same seed chooses the same steps."""
 
@@ -102,9 +111,21 @@ class Players:
         }
         types = [(n, t) for given in self.actions.values() for n, t in given.items()]
         self.priced = sorted({name for name, type_ in types if _is_price(type_)})
+        self.direct = [
+            name
+            for name, given in self.actions.items()
+            if not any(_is_price(type_) or escrows_of(type_) for type_ in given.values())
+        ]
+        """The actions that users call if this is the app in another app's field."""
+        self._collects = uses(chain.app, "collect")
+        self._may_own = self._collects or uses(chain.app, "call")
         number = chain.layout.number
+
+        def own_coins(type_: object) -> Sequence[Any]:
+            return [kind for kind in coins_of(type_) if not coin_field(chain.app, kind)]
+
         self.takes = {
-            name: {number(kind) for type_ in given.values() for kind in coins_of(type_)}
+            name: {number(kind) for type_ in given.values() for kind in own_coins(type_)}
             for name, given in self.actions.items()
         }
         self.worked: Counter[str] = Counter()
@@ -127,9 +148,9 @@ class Players:
         }
         self._brought = {
             name: [
-                (each, tuple(map(number, coins_of(t))), typing.get_origin(t) is tuple)
+                (each, tuple(map(number, own_coins(t))), typing.get_origin(t) is tuple)
                 for each, t in given.items()
-                if coins_of(t) or _is_price(t)
+                if own_coins(t) or _is_price(t)
             ]
             for name, given in self.actions.items()
         }
@@ -152,7 +173,44 @@ class Players:
             for n, t in types.items()
         }
         given |= {name: self._first_entries(of) for name, of in maps.items()}
+        for field, forms in chain.others.items():
+            given[field] = self._other_deployment(cast(Named, given[field]), forms)
         return Deed(OWNERS[0], DEPLOY, given)
+
+    def _other_deployment(self, token: Named, forms: Sequence[Chain]) -> OtherDeployment:
+        """Return a deployment of the app in a field. This app is often an owner of it."""
+        chain = forms[-1] if self.random.random() < 0.2 else forms[0]
+        deed = self._of(chain).deployment()
+        owners = [name for name in deed.given if chain.types[0].get(name) is Owner]
+        if owners and self._may_own and self.random.random() < 0.6:
+            owner = getattr(self.chain, "owner", APP)
+            deed = replace(deed, given={**deed.given, self.random.choice(owners): owner})
+        made = OtherDeployment(token, token.name)
+        made.chain, made.deed = chain, deed
+        return made
+
+    def _of(self, chain: Chain) -> Players:
+        players: Players = chain.players or Players(chain, self.random)
+        chain.players, players.random = players, self.random
+        return players
+
+    def at(self, path: str, state: State) -> Players:
+        """Return the players of the app in a field, such as `pair` or `vault.pair`."""
+        field, _, rest = path.partition(".")
+        chain, other = state.others[field]
+        return self._of(chain).at(rest, other) if rest else self._of(chain)
+
+    def _elsewhere(self, state: State) -> str:
+        """Return an action of another app, such as `pair.sell`, or an empty text."""
+        field = self.random.choice([*state.others])
+        chain, other = state.others[field]
+        players = self._of(chain)
+        if other.others and self.random.random() < 0.5:
+            action = players._elsewhere(other)  # noqa: SLF001 -- of this class
+        else:
+            possible = [name for name in players.possible(other) if name in players.direct]
+            action = self.random.choice(possible or [""])
+        return action and f"{field}.{action}"
 
     def _first_entries(self, of: Declared) -> FirstEntries:
         """Return a few entries for a map. Some users are usually left out."""
@@ -205,6 +263,8 @@ class Players:
         """Return a step: a call, or time passing. Prefers actions that have rarely succeeded."""
         if self.random.random() < 0.2:
             return self.wait(state)
+        if state.others and self.random.random() < ELSEWHERE and (name := self._elsewhere(state)):
+            return self.use(name, state)
         if not (names := self.possible(state)):
             return self.wait(state)
         weights = [1 / (3 + self.worked[name]) for name in names]
@@ -217,6 +277,10 @@ class Players:
 
     def use(self, name: str, state: State) -> Deed:
         """Return a call of this action, usually by an owner of the coins that the action takes."""
+        if "." in name:
+            field, _, action = name.partition(".")
+            chain, other = state.other(field)
+            return replace(self._of(chain).use(action, other), action=name)
         by = self.random.choice(OWNERS)
         given: dict[str, Value] = {}
         taken: list[Coin] = []
@@ -269,7 +333,12 @@ class Players:
             else self._price(state)
             for name, price in state.prices.items()
         }
-        return Deed(None, blocks=blocks, prices=prices)
+        gifts = [0] * len(self.chain.units) if self._collects else []
+        if gifts:
+            gifts[self.random.randrange(1, len(gifts))] = (
+                self._number(OWNERS[0], state, ()) % 10**12
+            )
+        return Deed(None, blocks=blocks, prices=prices, gifts=tuple(gifts))
 
     def _quote(self, name: str, state: State) -> Quote:
         """Return the current price, or sometimes an old price or a price that a stranger signed."""
@@ -307,6 +376,10 @@ class Players:
                 return self._escrow(numbers, by, state)
             count = self.random.choice((1, 1, 2, 3))
             return tuple(self._escrow(numbers, by, state) for _ in range(count))
+        if state and (kinds := coins_of(type_)) and (field := coin_field(self.chain.app, kinds[0])):
+            chain, other = state.others[field]
+            [ref] = self._of(chain)._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
+            return OtherCoin(field, ref)
         if type_ is Hash:  # often a hash that the app has stored
             kept = self._in_maps(state).get(Hash, ())
             n = self.random.choice((*HASHES, *kept, *kept))
@@ -414,6 +487,8 @@ class Players:
             near: list[int] = []
             for coin in (state.pool, *taken):
                 near += (*self.chain.values(coin), *coin.holds)
+            for _, other in state.others.values():
+                near += other.pool.holds
             for type_ in (Number, Wide, Signed) if in_maps else ():
                 near += in_maps.get(type_, ())
             known = [*self.constants, state.height, *state.got.get(by, ()), *near, *near]

@@ -13,19 +13,20 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from operator import add
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from grail.contract import source
 from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
 from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
-from grail.contract.held import SATS, FieldClass, Pooled, coins_of, fields_of
+from grail.contract.held import SATS, FieldClass, Pooled, coin_field, coins_of, fields_of
 from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.plain import refusal
 from grail.contract.plain.app import PlainApp
+from grail.contract.plain.around import Around, Waiting
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import ESCROW
@@ -82,6 +83,10 @@ class Named(int):
         return self.name
 
     __str__ = __repr__
+
+
+class AppOwner(Named):
+    """An app as an owner."""
 
 
 class PlainText(Named):
@@ -188,6 +193,28 @@ class CoinRef:
 
 
 @dataclass(frozen=True, slots=True)
+class OtherCoin:
+    """Identifies a coin of the app in a field."""
+
+    field: str
+    ref: CoinRef
+
+
+class OtherDeployment(Named):
+    """The value of a field that names an app: that app's token, its chain and its deployment."""
+
+    chain: Chain
+    deed: Deed
+
+
+class OtherState(NamedTuple):
+    """The app in a field."""
+
+    chain: Chain
+    state: State
+
+
+@dataclass(frozen=True, slots=True)
 class Left:
     """An escrow that a user leaves for an action, such as an order.
 
@@ -207,6 +234,7 @@ Value = (
     | Note
     | FirstEntries
     | CoinRef
+    | OtherCoin
     | Left
     | tuple[Any, ...]
     | list[Any]
@@ -221,7 +249,8 @@ Value = (
 class Deed:
     """One step: somebody calls an action. If `action` is empty, time passes and prices change.
 
-    The app sees a height that is `late` blocks older than the newest height.
+    The app sees a height that is `late` blocks older than the newest height. While time passes,
+    other apps may pay the app `gifts`, in the order of `Coin.holds`.
     """
 
     by: Named | None
@@ -230,6 +259,7 @@ class Deed:
     blocks: int = 0
     prices: Mapping[str, int] = field(default_factory=dict)
     late: int = 0
+    gifts: Numbers = ()
 
 
 @dataclass(slots=True, eq=False)
@@ -250,6 +280,8 @@ class State:
     maps: Sequence[Content] = ()
     traded: Mapping[int, Numbers] = field(default_factory=dict)
     messages: tuple[Message, ...] = ()
+    others: Mapping[str, OtherState] = field(default_factory=dict)
+    waiting: Waiting = field(default_factory=dict)
     seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
     """The last result of `Chain.now`."""
     view: Any = field(default=None, init=False, repr=False)
@@ -258,8 +290,13 @@ class State:
     def at(self, height: int, prices: Mapping[str, int] | None = None) -> State:
         """Return the same state at another height, and perhaps with other prices."""
         prices = self.prices if prices is None else prices
-        rest = self.maps, self.traded, self.messages
+        rest = self.maps, self.traded, self.messages, self.others, self.waiting
         return State(height, self.pool, self.coins, self.got, prices, *rest)
+
+    def other(self, name: str) -> OtherState:
+        """Return the app in a field, at this state's height."""
+        chain, state = self.others[name]
+        return OtherState(chain, state if state.height == self.height else state.at(self.height))
 
 
 @dataclass(slots=True)
@@ -335,6 +372,9 @@ class Done:
     in the order of `Coin.holds`. `has_found` says whether the call found a key in a map. `taken`
     and `left` are the guarded coins that the call took, and those that it left. `messages` are the
     signed messages that it read.
+
+    Only a `ChainOfApps` sets the rest. `sent` has each payment's owner, token and units. If the
+    deed called another app, `other` is its result there, and `beside` has what the sender got.
     """
 
     state: State
@@ -345,6 +385,9 @@ class Done:
     taken: Sequence[Coin] = ()
     left: Sequence[Coin] = ()
     messages: Sequence[Message] = ()
+    sent: Sequence[tuple[int, int, int]] = ()
+    other: Done | None = None
+    beside: Numbers = ()
 
 
 class _Quoted(PlainPrice):
@@ -363,8 +406,16 @@ class Chain:
     """A simulated chain with one app. `act(deed, state)` returns `Done`, or raises `Refusal`."""
 
     first_block = 1_000
+    others: Mapping[str, Sequence[Chain]] = {}
+    """For each field that names an app, the chains on which that app may be deployed."""
+    shares: Named | None = None
+    """For the app in a field, its own token."""
+    players: Any = None
+    """For the app in a field, its `Players`. They are slow to make."""
 
-    def __init__(self, app: type[Pooled], whole: Chain | None = None) -> None:
+    def __init__(
+        self, app: type[Pooled], whole: Chain | None = None, tokens: Sequence[Named] | None = None
+    ) -> None:
         """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
         self.app, self.plain = app, PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
         if whole is not None:  # it would be slow to trace each copy
@@ -376,8 +427,10 @@ class Chain:
         count = len(own)
         own += [name for name in OTHER_TOKENS if self.layout.any_token]
         self.tokens = tuple(Named(201 + i, name) for i, name in enumerate(own))
+        if tokens is not None:  # the app in another app's field
+            self.tokens = (*tokens, *(Named(50 + each, each.name) for each in self.tokens[count:]))
         self.plain.more_tokens = tuple(map(int, self.tokens[count:]))
-        self.units = ("shares", *own, "sats")
+        self.units = ("shares", *(token.name for token in self.tokens), "sats")
         """What each number of `Coin.holds` counts."""
         keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
         self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
@@ -416,9 +469,18 @@ class Chain:
         """Return the parameters of an action or of `start`, with their types."""
         return self.plain.methods[DEPLOY if method.__name__ == "start" else method.__name__].types
 
+    def types_of(self, action: str) -> Mapping[str, type]:
+        """Return the parameters of an action, also of one like `pair.sell`, with their types."""
+        name, _, rest = action.partition(".")
+        return self.others[name][0].types_of(rest) if rest else self.plain.methods[name].types
+
+    def around(self, _: State) -> Around | None:
+        """Return what the app finds beside its own coins."""
+        return None
+
     def number_type(self, deed: Deed, name: str) -> type[Number]:
         """Return the type of a deed's argument if it is `U128` or `I64`, else `Number`."""
-        type_ = self.plain.methods[deed.action].types.get(name) or self.types[0].get(name)
+        type_ = self.types_of(deed.action).get(name) or self.types[0].get(name)
         return type_ if type_ is Wide or type_ is Signed else Number
 
     def values(self, coin: Coin) -> list[int]:
@@ -453,7 +515,8 @@ class Chain:
             return state
         if state.seen is None or state.seen[0] is not self:
             try:
-                tx = self.plain.run(STATE, state.pool, (), state.maps, height=state.height)
+                around, maps = self.around(state), state.maps
+                tx = self.plain.run(STATE, state.pool, (), maps, height=state.height, around=around)
             except (refusal.Refusal, InvalidInput):
                 return state  # nobody can use the app now: show the stored state
             seen = state.at(state.height)
@@ -491,10 +554,16 @@ class Chain:
             return Done(state.at(state.height + deed.blocks, deed.prices), {})
         state = state or self.undeployed(deed)
         height = state.height - deed.late
-        given = self.arguments(deed, state)
+        given, around = self.arguments(deed, state), self.around(state)
         try:
             tx = self.plain.run(
-                deed.action, state.pool, given, state.maps, height=height, sender=deed.by
+                deed.action,
+                state.pool,
+                given,
+                state.maps,
+                height=height,
+                sender=deed.by,
+                around=around,
             )
         except refusal.Refusal as exc:
             sides = exc.compared[::2] if exc.compared else exc.values.values()
@@ -551,6 +620,8 @@ class Chain:
                 return lambda one, *_: _escrow(one)
             return lambda several, *_: [*map(_escrow, several)]
         if kinds := coins_of(hint):
+            if coin_field(self.app, kinds[0]):
+                return lambda coin, state, _: _other_coin(state, coin)
             if hint in kinds:
                 return lambda ref, state, _: self.coin(state, ref)
             return lambda several, state, _: [self.coin(state, ref) for ref in several]
@@ -584,7 +655,7 @@ class Chain:
         got, traded, coins = {**state.got}, state.traded, state.coins
         for who, numbers in gets.items():
             got[who] = tuple(map(add, got.get(who, self.nothing), numbers))
-        if got[by][0] < 0:
+        if got[by][0] < 0 and not isinstance(by, AppOwner):  # an app holds what it pays
             raise Refusal(f"{by} has too few shares")
         if self._owners[0] and min(gets[by]) < 0 < max(gets[by]):
             self._add(traded := {**traded}, by, gets[by])
@@ -603,6 +674,7 @@ class Chain:
             has_found = any(any(reads_of(each).values()) for each in tx.maps)
         used: Any = [deed.given[name] for name, each in tx.arguments.items() if was_used(each)]
         after = State(state.height, pool, coins, got, state.prices, maps, traded, state.messages)
+        after.others, after.waiting = state.others, state.waiting
         if used and (any(map(any, gets.values())) or self._stored(state) != self._stored(after)):
             after.messages, after.seen = (*state.messages, *used), None
         return Done(after, gets, paid, tx.events, has_found, taken, made, used)
@@ -622,6 +694,11 @@ def _written(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:
     if not any(writes := [*map(writes_of, tx.maps)]):
         return maps
     return [{**old, **new} if new else old for old, new in zip(maps, writes, strict=True)]
+
+
+def _other_coin(state: State, coin: OtherCoin) -> Coin:
+    chain, other = state.others[coin.field]
+    return chain.coin(other, coin.ref)
 
 
 def _escrow(left: Left) -> Coin:

@@ -13,11 +13,14 @@ from grail.contract.audit.random_steps import TEXTS, Players
 from grail.contract.audit.simulation import (
     KEYS,
     OWNERS,
+    Chain,
     CoinRef,
     Deed,
     FirstEntries,
     Named,
     NamedBytes,
+    OtherCoin,
+    OtherDeployment,
     Quote,
     Value,
 )
@@ -38,13 +41,14 @@ class Plan:
     """A theft in which each transaction also swaps in a pool, so that zoe holds only `money`.
 
     `swaps` has an amount for each move: she sells so much `goods`, or pays so much `money` if it is
-    negative. `capital` is the money that she needs to begin with.
+    negative. `capital` is the money that she needs to begin with. Without `reserves`, her moves
+    trade in a pool that the app names, and she needs no other.
     """
 
     theft: Theft
     money: int
     goods: int
-    reserves: tuple[int, int]
+    reserves: tuple[int, int] | None
     swaps: Sequence[int]
     capital: int
     profit: int
@@ -87,12 +91,37 @@ def _bought(paid: int, reserve: int, other: int) -> int:
     return paid * KEPT * other // (reserve * SCALE + paid * KEPT)
 
 
+_NO_WAIT = "net.mine()  # she need not wait: operators accept the last two heights"
+
+
+def _name(token: str) -> str:
+    return re.sub(r"[^A-Z0-9]", "", token.upper())
+
+
+def _variable(path: str) -> str:
+    """Return the variable for the app in a field, such as `vault.pair`, or for the app itself."""
+    return f"the_{path.replace('.', '_')}" if path else "app"
+
+
+def _deployments(deed: Deed, above: str = "") -> Iterator[tuple[str, OtherDeployment]]:
+    """Yield the apps in a deployment's fields, each after those in its own fields."""
+    for field, value in deed.given.items():
+        if isinstance(value, OtherDeployment):
+            yield from _deployments(value.deed, f"{above}{field}.")
+            yield _variable(above + field), value
+
+
 class Program:
-    """Writes the Python code of a plan. The code needs only the app's class."""
+    """Writes the Python code of a plan. The code needs only the classes of the apps."""
 
     def __init__(self, players: Players, plan: Plan) -> None:
         self.players, self.chain, self.plan = players, players.chain, plan
-        self.names = [re.sub(r"[^A-Z0-9]", "", unit.upper()) for unit in self.chain.units]
+        self.names = [*map(_name, self.chain.units)]
+        self._others = dict(_deployments(plan.theft.story[0].deed))
+        """The deployments of the apps in fields, by the names of their variables."""
+        self._shares = {int(each): f"{name}.token" for name, each in self._others.items()}
+        chains = [self.chain, *(each.chain for each in self._others.values())]
+        self._tokens = {t: _name(t.name) for c in chains for t in c.tokens if t not in self._shares}
 
     def __str__(self) -> str:
         return "\n".join((*self._network(), *self._story(), "", *self._theft()))
@@ -106,23 +135,20 @@ class Program:
         has_list = any(
             type(v) in (list, Message) or (type(v) is Named and v in KEYS) for v in values
         )
-        people = [*(each for each in OWNERS if has_map or has_list or each in given), ZOE]
+        has_all = has_map or has_list or self._others
+        people = [*(each for each in OWNERS if has_all or each in given), ZOE]
         yield "net = grail.local(proofs=False)"
         yield f"{', '.join(map(str, people))} = map(net.wallet, {[each.name for each in people]})"
-        for at in range(1, len(names) - 1):
-            yield f"alice.issue(10**19, {names[at]!r})"
+        for name in self._tokens.values():
+            yield f"alice.issue(10**19, {name!r})"
         yield "net.mine()"
         for who, at in ((who, at) for who in people for at in range(1, len(names))):
             need = sum(max(0, -m.gets[at]) for m in plan.theft.story if m.deed.by == who)
             if need and at == len(names) - 1:
                 yield f"net.faucet({who}, {need:_})"
-            elif need and who != OWNERS[0]:
+            elif need and who != OWNERS[0] and names[at] in self._tokens.values():
                 yield f"alice.transfer({names[at]!r}, {need:_}, {who})"
-        if plan.capital:
-            yield f"alice.transfer({names[plan.money]!r}, {plan.capital:_}, zoe)  # her capital"
-        cash, there = plan.reserves
-        reserves = f"{names[plan.goods]!r}, {there:_}, {names[plan.money]!r}, {cash:_}"
-        yield f"alice.create_pool({reserves}, name='POOL')"
+        yield from self._capital()
         yield (
             f"net.mine({self.chain.first_block} - net.height)"
             if self.players.ends
@@ -132,22 +158,47 @@ class Program:
         for key in self.chain.keys:
             yield f"{key}_signer = grail.{'Oracle' if Price in types else 'OracleGroup'}()"
 
-    def _story(self) -> Iterator[str]:
-        first, *others = (move.deed for move in self.plan.theft.story)
-        given = {name: self._value(first, name) for name in first.given}
-        for name, several in several_of(self.chain.app).items():
+    def _capital(self) -> Iterator[str]:
+        plan, names = self.plan, self.names
+        if plan.reserves is None:
+            for at in (plan.money, plan.goods):
+                if need := -min(0, *accumulate(move.gets[at] for move in plan.theft.moves)):
+                    yield f"alice.transfer({names[at]!r}, {need:_}, zoe)  # her capital"
+            return
+        if plan.capital:
+            yield f"alice.transfer({names[plan.money]!r}, {plan.capital:_}, zoe)  # her capital"
+        cash, there = plan.reserves
+        reserves = f"{names[plan.goods]!r}, {there:_}, {names[plan.money]!r}, {cash:_}"
+        yield f"alice.create_pool({reserves}, name='POOL')"
+
+    def _deploy(self, chain: Chain, first: Deed) -> str:
+        given = {name: self._value(chain, first, name) for name in first.given}
+        for name, several in several_of(chain.app).items():
             if all(item in given for item in several.names):
                 given[name] = f"[{', '.join(given.pop(item) for item in several.names)}]"
         arguments = ", ".join(f"{name}={value}" for name, value in given.items())
-        yield f"app = alice.deploy({self.chain.app.__name__}({arguments}))"
+        return f"alice.deploy({chain.app.__name__}({arguments}))"
+
+    def _story(self) -> Iterator[str]:
+        first, *others = (move.deed for move in self.plan.theft.story)
+        for name, each in self._others.items():
+            yield f"{name} = {self._deploy(each.chain, each.deed)}"
+            yield "net.mine()"
+        yield f"app = {self._deploy(self.chain, first)}"
         for deed in others:
             if deed.action:
-                yield f"{deed.by}.use({self._call(deed)})"
+                yield self._use(deed)
             elif deed.blocks:
                 yield f"net.mine({deed.blocks:_})" if deed.blocks > 1 else "net.mine()"
 
     def _theft(self) -> Iterator[str]:
         plan, money = self.plan, self.names[self.plan.money]
+        if plan.reserves is None:
+            yield "print(zoe.balance())"
+            for move in plan.theft.moves:
+                yield self._use(move.deed) if move.deed.action else _NO_WAIT
+            yield "print(zoe.balance())"
+            return
         yield "pool = net.app('POOL')"
         for move, swap in zip(plan.theft.moves, plan.swaps, strict=True):
             yield from self._transaction(move, swap)
@@ -155,20 +206,23 @@ class Program:
 
     def _transaction(self, move: Move, swap: int) -> Iterator[str]:
         if not move.deed.action:
-            yield "net.mine()  # she need not wait: operators accept the last two heights"
+            yield _NO_WAIT
             return
         yield "with zoe.together() as t:"
         yield f"    t.use({self._call(move.deed)})"
         if swap:
             yield f"    t.use(pool.swap({abs(swap):_}, a_to_b={swap > 0}))"
 
-    def _call(self, deed: Deed) -> str:
-        given = ", ".join(f"{name}={self._value(deed, name)}" for name in deed.given)
-        return f"app.{deed.action}({given})"
+    def _use(self, deed: Deed) -> str:
+        return f"{deed.by}.use({self._call(deed)}{', slippage=10_000' * bool(self._others)})"
 
-    def _value(self, deed: Deed, name: str) -> str:
-        method = getattr(self.chain.app, deed.action, self.chain.app.start)
-        type_ = self.chain.parameters(method).get(name) or self.chain.types[0].get(name)
+    def _call(self, deed: Deed) -> str:
+        given = ", ".join(f"{name}={self._value(self.chain, deed, name)}" for name in deed.given)
+        path, _, action = deed.action.rpartition(".")
+        return f"{_variable(path)}.{action}({given})"
+
+    def _value(self, chain: Chain, deed: Deed, name: str) -> str:
+        type_ = chain.types_of(deed.action).get(name) or chain.types[0].get(name)
         value = deed.given[name]
         return str(bool(value)) if type_ in FLAGS else self._code(value)
 
@@ -177,8 +231,12 @@ class Program:
         match value:
             case NamedBytes():
                 return value.name
-            case Named() if value in chain.tokens:
-                return repr(self.names[chain.place(value)])
+            case OtherDeployment():
+                return self._shares[value].removesuffix(".token")
+            case Named() if value in self._shares:
+                return self._shares[value]
+            case Named() if value in self._tokens:
+                return repr(self._tokens[value])
             case Named() if value in KEYS:
                 return f"{OWNERS[KEYS.index(value)]}.public_key({chain.app.__name__})"
             case Message(shape=shape, values=values, key=key):
@@ -196,7 +254,7 @@ class Program:
                 return f"net.wallet({value.name.replace(' ', '')!r})"
             case Quote(value=price, key=key):
                 return f"{self._code(key)}.sign(app, {price:_})"
-            case CoinRef(serial=serial):
+            case CoinRef(serial=serial) | OtherCoin(ref=CoinRef(serial=serial)):
                 return str(serial)
             case list():
                 return f"[{', '.join(map(self._code, value))}]"

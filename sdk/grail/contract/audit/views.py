@@ -58,8 +58,15 @@ class View:
         return made
 
     def __init__(
-        self, chain: Chain, coin: Coin, height: int = 0, maps: Sequence[Content] = ()
+        self,
+        chain: Chain,
+        coin: Coin,
+        height: int = 0,
+        maps: Sequence[Content] = (),
+        state: State | None = None,
     ) -> None:
+        """A view of the pool needs the `state` to show the apps in its fields."""
+        self._state = state
         self._chain, self._coin, self._height, self._maps = chain, coin, height, maps
         self._answers: dict[str, int] = {}
 
@@ -99,6 +106,10 @@ class View:
 def _attribute(chain: Chain, kind: int, name: str) -> Any:
     """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
     held, types, shown = chain.layout.classes[kind], chain.types[kind], chain.shown
+    if not kind and name in chain.others:
+        return property(lambda view: _other_view(view._state, name))
+    if name == "token" and not kind and chain.shares:
+        return property(lambda _: chain.shares)
     if name in types:
         at, type_ = chain.names[kind].index(name), types[name]
         if type_ is Number or type_ is Wide:
@@ -141,7 +152,8 @@ def _method(
     in_order = [hints.get(each) for each in names]
 
     def in_app(view: View, given: Sequence[Any], named: Mapping[str, Any]) -> Any:
-        tx, coin = app.asking(view._coin, chain.places, view._maps, view._height)
+        around = None if view._state is None else chain.around(view._state)
+        tx, coin = app.asking(view._coin, chain.places, view._maps, view._height, around)
         outer = in_python.set(tx)
         try:
             answer = getattr(coin, name)
@@ -227,9 +239,14 @@ def ordinary(value: object) -> Any:
 def view_of(chain: Chain, state: State) -> View:
     """Return the view of a state's pool. The steps before and after the state share it."""
     if state.view is None or state.view._chain is not chain:
-        state.view = View(chain, state.pool, state.height, state.maps)
+        state.view = View(chain, state.pool, state.height, state.maps, state)
     found: View = state.view
     return found
+
+
+def _other_view(state: State, field: str) -> View:
+    chain, other = state.other(field)
+    return view_of(chain, chain.now(other))
 
 
 class LeftView:
