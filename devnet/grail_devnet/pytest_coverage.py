@@ -151,15 +151,19 @@ class CoveragePlugin:
         runs.
         """
         from grail.contract.measure.coverage import items_of
+        from grail.contract.measure.other_apps import refused_by_callees
 
         deployed, imported = self._recorded.deployed, self._imported()
         with warnings.catch_warnings(action="ignore"):  # deploying has shown them
             apps = _distinct([*deployed, *imported])
+            endings = [*self._recorded.endings]
+            for app in {rules: each for each, rules in apps.items()}.values():
+                endings += refused_by_callees(app, self._recorded.endings)
             lines: dict[type, set[tuple[str, int]]] = {}
             for app in sorted(filter(self._is_measured, apps), key=lambda a: -len(a.__mro__)):
                 alike = [each for each in apps if apps[each] == apps[app]]
                 is_only = ([each for each in alike if each in deployed] or alike) == [app]
-                items = [*items_of(app, _home(app), self._recorded.endings, opened=is_only)]
+                items = [*items_of(app, _home(app), endings, opened=is_only)]
                 derived = [found for each, found in lines.items() if issubclass(each, app)]
                 ran = [item for item, _ in items if item.kind == "line"]
                 lines[app] = {(item.file, item.line) for item in ran}

@@ -12,6 +12,7 @@ from typing import Any
 
 from grail.contract.description import ExecutionPath
 from grail.contract.guarded import PooledApp
+from grail.contract.measure.other_apps import proofs_of, used_by
 from grail.contract.measure.proof_time import proof_seconds
 from grail.contract.measure.sizes import ASSUMED, Sizer
 from grail.contract.measure.traces import Tracer
@@ -40,7 +41,7 @@ class LineCost:
 
 @dataclass(frozen=True)
 class ActionCost:
-    """The costs of one action.
+    """The costs of one action, with those of the apps that it calls or reads.
 
     - `constraints`, `vbytes`: the lowest and the highest value among its execution paths.
     - `escrows`: the most escrows, such as orders, that `vbytes` includes.
@@ -150,24 +151,41 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
             step(name)
             paths = [way for way in method.ways if isinstance(way, ExecutionPath)]
             sizes = [sizer.vbytes(c, p.action) for c, p in zip(runs[name], paths, strict=True)]
-            counts = [circuits[path.action].constraints for path in paths]
-            largest = paths[counts.index(max(counts))]
+            callees = [{each.field: [*proofs_of(each)] for each in used_by(c)} for c in runs[name]]
+            counts = [
+                circuits[path.action].constraints + sum(n for each in of.values() for _, n in each)
+                for path, of in zip(paths, callees, strict=True)
+            ]
+            at = counts.index(max(counts))
+            largest, called = paths[at], callees[at]
+            proofs = [largest, *(path for each in called.values() for path, _ in each)]
             actions[name] = ActionCost(
                 len(paths),
                 (min(counts), max(counts)),
                 (min(sizes), max(sizes)),
                 max(len(call.answered) for call in runs[name]),
-                proof_seconds(largest.r1cs, largest.program) if timed else None,
-                _lines(largest, tracer.files),
+                sum(proof_seconds(each.r1cs, each.program) for each in proofs) if timed else None,
+                _lines(largest, tracer.files, called),
             )
     return Costs(app.__name__, actions)
 
 
-def _lines(path: ExecutionPath, files: Collection[str]) -> tuple[LineCost, ...]:
+def _lines(
+    path: ExecutionPath,
+    files: Collection[str],
+    called: Mapping[str, Sequence[tuple[ExecutionPath, int]]],
+) -> tuple[LineCost, ...]:
+    """All that another app adds counts for the line that uses it, its own proof too."""
     claims = [claim for claim in path.claims if claim.first < path.own]
     found = Counter[tuple[str, int]]()
     bounds = pairwise([*(claim.first for claim in claims), path.own])
     for claim, (first, end) in zip(claims, bounds, strict=True):
-        if claim.file in files:
-            found[claim.file, claim.line] += end - first
+        spans = [start for start, stop in path.links.spans if start <= first < stop]
+        of = path.claim_at(min(spans)) if spans else claim
+        if of.file in files:
+            found[of.file, of.line] += end - first
+        if spans and first == min(spans):
+            field, _, method = claim.message.partition(".")
+            if (proofs := called.get(field)) and proofs[0][0].action.partition(".")[0] == method:
+                found[of.file, of.line] += sum(count for _, count in proofs)
     return tuple(LineCost(*at, linecache.getline(*at).strip(), n) for at, n in found.most_common())

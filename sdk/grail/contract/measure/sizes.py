@@ -7,13 +7,19 @@ path computes counts with the longest encoding of its type. `ASSUMED` describes 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from hashlib import sha256
+from itertools import product
+from typing import Any
 
 from grail.bitcoin import sizes
 from grail.bitcoin.addresses import MAX_RECOVERY
 from grail.bitcoin.tx import Tx, TxIn
 from grail.contract.description import Description
 from grail.contract.held import Held, units_of
+from grail.contract.language.other_apps import MAX_COLLECTED
+from grail.contract.measure.other_apps import used_by
 from grail.contract.measure.traces import Trace
+from grail.contract.traced.call import TracedCall
 from grail.protocol.charms.app import App, Contract, Data
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Name
 from grail.protocol.charms.public_inputs import Inputs, Row
@@ -43,12 +49,16 @@ CONTRACT = Contract(bytes(32), bytes(32))
 class Sizer:
     """Sizes the transactions of one app. `calls` has a run of each path of each action."""
 
-    def __init__(self, description: Description, calls: Iterable[Trace]) -> None:
-        self._description = description
+    def __init__(
+        self, description: Description, calls: Iterable[Any], contract: Contract = CONTRACT
+    ) -> None:
+        self._description, self._contract = description, contract
         self._kinds = {coin.name: kind for kind, coin in enumerate(description.coins)}
-        self._tokens: dict[AppRef, App] = {OWN: CONTRACT.token}
+        self._tokens: dict[AppRef, App] = {OWN: contract.token}
         for i, ref in enumerate(description.tokens, 1):
-            self._tokens[ref] = Contract(i.to_bytes(32), bytes(32)).token
+            self._tokens[ref] = Contract(
+                sha256(contract.identity + bytes([i])).digest(), bytes(32)
+            ).token
         # A class of coins holds a token only if some path puts the token into such a coin.
         self._held = {
             (self._kind(coin), ref)
@@ -81,18 +91,49 @@ class Sizer:
         owed = sum(any(centered(by) < 0 for by in flow.terms.values()) for flow in flows.values())
         outs += [{token: LARGEST["u64"]} for token in chosen]
         owed += len(chosen)
-        sender = guarded + len(rows)
+        x, proofs = dict[Contract, Inputs](), list[tuple[Contract, int]]()
+        sender = guarded + len(rows) + self._add_others(call, outs, x, proofs)
         spent = [self._tokens[ref] for kind, ref in self._held if call.taken[kind]]
         spent += [self._tokens[ref] for ref in self._description.tokens if rows]
         signers = (sender,) if Name.SIGNER in call.known else ()
-        spell = Spell.build(outs, spent=spent, x={CONTRACT: Inputs((), tuple(rows), pays, signers)})
-        number = self._description.compiled.bundle.action(action).number
-        proof = ContractProof(0, number, bytes(PROOF_SIZE))
+        x[CONTRACT] = Inputs((), tuple(rows), pays, signers)
+        spell = Spell.build(outs, spent=spent, x=x)
+        proofs.append((CONTRACT, self._description.compiled.bundle.action(action).number))
+        numbers = sorted((spell.contracts.index(contract), n) for contract, n in proofs)
+        made = tuple(ContractProof(at, number, bytes(PROOF_SIZE)) for at, number in numbers)
         scripts = [TAPROOT] * (len(outs) + 1)  # one more for the change
-        scripts.append(Spell(spell.apps, spell.outs, spell.x, (proof,)).op_return())
+        scripts.append(Spell(spell.apps, spell.outs, spell.x, made).op_return())
         inputs = tuple(TxIn(OutPoint(Txid(bytes(32)), i)) for i in range(sender + 1 + owed))
         tx = Tx(2, inputs, tuple(TxOut(0, script) for script in scripts), 0)
         return sizes.vsize_with(tx, [sizes.KEY_PATH] * len(inputs))
+
+    def _add_others(
+        self,
+        call: TracedCall,
+        outs: list[dict[App, Data]],
+        x: dict[Contract, Inputs],
+        proofs: list[tuple[Contract, int]],
+    ) -> int:
+        """Add the apps that a run calls or reads. Returns their inputs and the collected ones."""
+        names = [name for name, _ in self._description.coins[0].fields]
+        refs: Any = self._description.tokens
+        fields = {names[ref.field]: self._tokens[ref] for ref in refs}
+        count = MAX_COLLECTED * sum(fact.number == Name.RECEIVED for fact in call._known)  # noqa: SLF001
+        for field, description, run, path, moved in used_by(call):
+            other = Sizer(description, [run], fields[field].contract)
+            mine = (token for name, token in fields.items() if name not in self._description.apps)
+            other._tokens |= zip(moved, mine, strict=False)
+            other._held |= {*product(other._kinds.values(), description.tokens)}
+            outs += [other._guarded(run, coin) for coin in run.live]
+            pays = tuple(range(len(outs), len(outs) + len(run.paid)))
+            outs += [other._units((r, n.element) for r, n in each.items()) for _, each in run.paid]
+            if path is not None:
+                x[other._contract] = Inputs((), (), pays, (0,) * (Name.SIGNER in run.known))
+                proofs += [
+                    (other._contract, description.compiled.bundle.action(path.action).number)
+                ]
+            count += sum(run.taken.values()) + other._add_others(run, outs, x, proofs)
+        return count
 
     def _add_chosen(self, call: Trace, outs: list[dict[App, Data]]) -> list[App]:
         """Add to the outputs the tokens that the call chooses, as if all differ. Returns them."""
@@ -106,12 +147,12 @@ class Sizer:
                     out[token] = LARGEST["u64"]
         return [*found.values()]
 
-    def _guarded(self, call: Trace, coin: Held) -> dict[App, Data]:
+    def _guarded(self, call: TracedCall, coin: Held) -> dict[App, Data]:
         kind = self._kind(coin)
         fields = zip(self._description.coins[kind].fields, call.state_of(coin), strict=True)
         state = [kind, *(_largest(type_, value) for (_, type_), value in fields)]
         held = [(ref, n.element) for ref, n in units_of(coin).items() if (kind, ref) in self._held]
-        return {CONTRACT.nft: state, **self._units(held)}
+        return {self._contract.nft: state, **self._units(held)}
 
     def _units(self, units: Iterable[tuple[object, Field]]) -> dict[App, Data]:
         """Return the tokens among these amounts that may be other than 0. Leaves out sats."""
@@ -129,6 +170,7 @@ class Sizer:
         coins = [coin for coin in call.live if (self._kind(coin), ref) in self._held]
         places = [*map(units_of, (*coins, *call.answered)), *(units for _, units in call.paid)]
         went = [units[ref].element for units in places if ref in units]
+        came += [call.gained[ref]] if ref in call.gained else []
         if ref == OWN:
             came.append(call.minted.element)
             went.append(call.burned.element)

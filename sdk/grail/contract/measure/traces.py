@@ -13,6 +13,7 @@ from grail.contract.description import OPPOSITE, Description
 from grail.contract.escrow import Escrow
 from grail.contract.formula_text import as_written
 from grail.contract.held import Layout, Pooled, TokenRef, units_of
+from grail.contract.pooled_compiler import with_other_apps
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import Condition, Number
 from grail.zk import location
@@ -86,6 +87,7 @@ class Tracer:
     def __init__(self, app: type[Pooled], description: Description) -> None:
         self._layout = Layout(app, description.journal)
         self._layout.any_token = description.any_token
+        with_other_apps(self._layout)
         self._codes: set[CodeType] = set()
         self._statements: dict[Place, Place] = {}
         for _, function in source.functions(app):

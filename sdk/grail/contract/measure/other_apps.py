@@ -1,0 +1,87 @@
+"""What the apps that an action calls or reads add to its costs and to their own coverage."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from grail.contract.description import Description, ExecutionPath, FailingPath
+from grail.contract.held import apps_of
+from grail.contract.measure.recording import Ending, circuits_of, origin
+from grail.contract.pooled_compiler import describe
+from grail.contract.traced.call import TracedCall
+from grail.contract.traced.other_apps import _released
+from grail.protocol.charms.fact_list import FieldRef
+
+
+class Used(NamedTuple):
+    """An app that a run calls or reads. `path` is the callee's, and None for a read.
+
+    `moved` has those of its tokens that may reach or leave the caller, so that names them too.
+    """
+
+    field: str
+    description: Description
+    run: TracedCall
+    path: ExecutionPath | None
+    moved: Sequence[FieldRef] = ()
+
+
+def used_by(call: TracedCall) -> Iterator[Used]:
+    """Yield the apps in the fields that a run calls or reads."""
+    others: Any = call.others
+    for of in others._fields.values() if others else ():
+        description = of.other.description
+        if of.called is not None:
+            _, run, use = of.called
+            ways = description.method(use.method).ways
+            [path] = [way for way in ways if way.answers == tuple(run.went)]
+            assert isinstance(path, ExecutionPath)
+            moved = [ref for ref in description.tokens if _released(run, ref).terms]
+            yield Used(of.name, description, run, path, moved)
+        elif of.read is not None:
+            yield Used(of.name, description, of.read[1], None)
+
+
+def proofs_of(used: Used) -> Iterator[tuple[ExecutionPath, int]]:
+    """Yield the path and the constraints of a callee's proof, and of its own callees' proofs."""
+    if used.path is not None:
+        yield used.path, used.description.compiled.circuits[used.path.action].constraints
+        for each in used_by(used.run):
+            yield from proofs_of(each)
+
+
+def refused_by_callees(app: Any, endings: Iterable[Ending]) -> Iterator[Ending]:
+    """Yield an ending of the other app for each call of `app` that another app's rule refused."""
+    if not apps_of(app):
+        return
+    description = describe(app)
+    rules = circuits_of(description)[1:]
+    for circuits, name, answers, constraint in endings:
+        if circuits[1:] != rules:
+            continue
+        [way] = [each for each in description.method(name).ways if each.answers == answers]
+        if isinstance(way, FailingPath):  # such as an `assert`: only its line says whose it is
+            yield from [*_endings(app, "", (way.file, way.line, way.message))][:1]
+        elif constraint is not None:
+            spans = [first for first, end in way.links.spans if first < constraint < end]
+            if spans:
+                claim, method = way.claim_at(constraint), way.claim_at(max(spans)).message
+                rule = claim.file, claim.line, claim.message
+                yield from [*_endings(app, method.partition(".")[2], rule)][:1]
+
+
+def _endings(app: Any, method: str, rule: tuple[str, int, str]) -> Iterator[Ending]:
+    """Yield the ways in which a rule refuses a method, or any method, of the apps in the fields."""
+    for other in apps_of(app).values():
+        description = describe(other)
+        circuits = origin(other), *circuits_of(description)[1:]
+        for name, each in description.methods.items():
+            for way in each.ways if method in ("", name) else ():
+                if isinstance(way, FailingPath):
+                    if (way.file, way.line, way.message) == rule:
+                        yield circuits, name, way.answers, None
+                    continue
+                claims = (c for c in way.claims if (c.file, c.line, c.message) == rule)
+                yield from ((circuits, name, way.answers, claim.first) for claim in claims)
+        yield from _endings(other, method, rule)
