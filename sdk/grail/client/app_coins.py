@@ -14,6 +14,7 @@ from typing import Any, cast
 
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
+from grail.client.apps import owners
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
 from grail.contract.app_bytes import UNSTATED
 from grail.contract.bytes32.halves import BYTES32, HIGH, HexBytes, whole_fields
@@ -281,7 +282,8 @@ class CoinViews:
     @cached_property
     def _wallets(self) -> dict[int, tuple[str, bytes | None]]:
         found = scripts(self._session.store, self._session.network.chain)
-        return {script_fe(script): (name, script) for script, name in found.items()}
+        apps = owners.by_number(self._session)
+        return apps | {script_fe(script): (name, script) for script, name in found.items()}
 
     def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
