@@ -198,6 +198,35 @@ class Other(PooledApp):
         self.calls += 1
 
 
+class Caller(PooledApp):
+    """Calls and reads the app M, and collects what that pays it."""
+
+    gold: Token
+    money: Money
+
+    @action
+    def pass_on(self, tx):
+        tx.call(self.money.token_out())
+        tx.pay_out(self.gold, 70)
+        return self.money.holds(self.gold)
+
+    @action
+    def pay(self, tx, to: Owner):
+        tx.call(self.money.token_to(to))
+
+    @action
+    def close(self, tx, box: Money.Box):
+        tx.call(self.money.close(box))
+
+    @action
+    def read(self, tx):
+        tx.pay_in(self.gold, self.money.opened)
+
+    @action
+    def collect(self, tx):
+        return tx.collect(self.gold)
+
+
 @dataclass(frozen=True)
 class NoteOf:
     """An argument: the caller's note with this number."""
@@ -268,6 +297,12 @@ EFFECTS = [
     Effect("close with sats", "M", "close", {"box": 2}, {"GOLD": 30, "sats": 6_000}),
     Effect("give", "M", "give", {"box": 1, "to": "bob"}),
     Effect("height", "M", "look"),
+    Effect("call", "C", "pass_on", {}, {"GOLD": 70}),
+    Effect("callee pays to=sender", "C", "pay", {"to": "alice"}, {"GOLD": 70}),
+    Effect("callee takes a coin", "C", "close", {"box": 1}, closes=1),
+    Effect("read", "C", "read", {}, {"GOLD": -2}),
+    Effect("token to=an app", "M", "token_to", {"to": "C"}, closes=-1),
+    Effect("collect", "C", "collect", closes=1),
     Effect("map write", "W", "write"),
     Effect("set, note in", "W", "hide", {"note": NoteOf(1)}, {"sats": -10_000}),
     Effect("note out", "W", "unhide", {"note": NoteOf(0)}, {"sats": 10_000}),
@@ -294,7 +329,7 @@ EFFECTS = [
     Effect("signed message", "W", "cash", {"key": ByBob(), "cheque": ByBob(900)}, {"sats": 900}),
 ]
 
-TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A")
+TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A", "C")
 
 
 @dataclass
@@ -317,7 +352,9 @@ class Stage:
         market = bob.deploy(Exchange(asset_a=usd, asset_b=eur, fee=30), a=10**7, b=10**7, name="X")
         bob.deploy(Other, name="O")
         offers = bob.deploy(Offers, name="A")
+        caller = bob.deploy(Caller(gold=gold, money=money), name="C")
         net.mine()
+        bob.use(money.token_to(caller))
         bob.use(offers.offer(eur, gold))
         for call in money.open(0), money.open(5_000), money.mint():
             alice.use(call)
@@ -343,6 +380,8 @@ class Stage:
                 return self.net.token(given)
             if name == "payments":
                 return [(self.net.wallet(to), amount) for to, amount in given]
+            if name == "to" and given in APPS:
+                return (net or self.net).app(self.net.contract(given))
             return self.net.wallet(given) if name == "to" else given
 
         return app.action(effect.action)(**{n: value(n, v) for n, v in effect.arguments.items()})

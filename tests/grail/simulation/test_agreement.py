@@ -42,7 +42,8 @@ def test_random_calls_of_the_gallery_agree(name):
 @pytest.mark.parametrize("name", NAMES)
 def test_each_story_of_the_gallery_replays(name):
     sim = grail.simulate(automine=False)
-    calls = len(story(name, sim).history()) - 1
+    story(name, sim)
+    calls = sum(step[0] == "use" for step in sim.world.steps)
     with grail.local(1, 1) as net:
         assert len(sim.replay(net).receipts) == calls
 
@@ -112,6 +113,6 @@ def test_orders_notes_and_coins_replay():
     market = stage.net.app("X")
     stage.alice.take_back(market, market.positions[0])
     with grail.local(1, 1, proofs=False, automine=True) as net:
-        assert len(stage.net.replay(net).receipts) == 10
+        assert len(stage.net.replay(net).receipts) == 11
         assert net.app("X").positions == []
         assert net.wallet("alice").balance().units("USD") == stage.alice.balance().units("USD")
