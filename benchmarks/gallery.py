@@ -34,8 +34,8 @@ class Row(NamedTuple):
 
 
 def app_in(name: str) -> type[grail.PooledApp]:
-    """Return the app's class in a file of the gallery."""
-    [app] = [
+    """Return the app's class in a file of the gallery: the last one that the file defines."""
+    *_, app = [
         each
         for each in vars(importlib.import_module(name)).values()
         if isinstance(each, type) and issubclass(each, grail.PooledApp) and each.__module__ == name

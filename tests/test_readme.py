@@ -98,6 +98,10 @@ def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) 
 def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
     apps = ["sdk/grail/apps/lending/bank.py", "sdk/grail/starter/fund.py", "docs/apps.md"]
     apps += ["tests/grail/apps/lending/test_losses.py", "tests/support/priced_apps.py"]
+    apps += [
+        "examples/apps/average_price_lender.py",
+        "tests/grail/contract/audit/test_other_apps.py",
+    ]
     there = " ".join(" ".join((ROOT / path).read_text() for path in apps).split())
     page = (ROOT / "docs" / "safe-apps.md").read_text()
     for snippet in PYTHON.findall(page):

@@ -19,7 +19,7 @@ TREES = {
             *("teaching", "../notebooks/course/*", "glossary"),
         ],
         "Write and test apps": [
-            *("apps", "calls", "maps", "privacy", "together", "batch"),
+            *("apps", "calls", "maps", "privacy", "together", "other-apps", "batch"),
             *("debugging", "testing", "audit", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
             *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),
