@@ -172,6 +172,11 @@ def amm_with(trades: int, folder: Path) -> Run:
     assert re.search(r"Surge: fees 0?[.\d]*[1-9]\d* %, loss -", text)
     assert "Surge earns most with a base fee of" in text
     assert "the network agrees with the simulation on 20 calls" in text
+    losses = re.findall(r"Surge's .*: measured (\S+)%, in theory (\S+)%", text)
+    assert len(losses) == 2
+    if trades >= 100_000:  # after a few steps, they are too small for the digits shown
+        for (measured, theory), tolerance in zip(losses, (0.01, 0.05), strict=True):
+            assert float(measured) == pytest.approx(float(theory), rel=tolerance)
     assert "image/png" in run.outputs
     return run
 

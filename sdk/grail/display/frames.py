@@ -18,10 +18,11 @@ PANEL = (8, 1.7)
 
 def pandas() -> Any:
     """Import pandas. Raises `Unavailable` if it is not installed."""
-    return _library("pandas", "a DataFrame")
+    return library("pandas", "a DataFrame")
 
 
-def _library(name: str, needed_by: str) -> Any:
+def library(name: str, needed_by: str) -> Any:
+    """Import an optional package. Raises `Unavailable` if it is not installed."""
     try:
         return import_module(name)
     except ImportError as exc:
@@ -83,7 +84,7 @@ def plot(table: Any, names: Iterable[str], *, x: str | None = None, **style: Any
     `DataFrame.plot`. Raises `InvalidInput` for a column that has no numbers, and `Unavailable`
     without matplotlib.
     """
-    _library("matplotlib", "a plot")
+    library("matplotlib", "a plot")
     names, usable = list(names), numeric_columns(table)
     wrong = [name for name in [*names, *[x] * (x is not None)] if name not in usable]
     if wrong or not names:
