@@ -14,13 +14,14 @@ Every constant here is part of the ids of the apps that use these functions.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
 from decimal import Context
 from fractions import Fraction
 from functools import cache
 from math import factorial
 from typing import NamedTuple, TypeAlias
 
-from grail.zk.circuit import Field, as_field
+from grail.zk.circuit import Field, as_field, circuit_of
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.bits import Bits, decompose, is_zero
 from grail.zk.location import centered
@@ -87,22 +88,24 @@ def _exp2(log: Value, inexact: Value, round_up: bool, /, **operands: Value) -> V
     # Below 2^-64 the whole part counts as -64. The result is the same: 0, or rounded up 1.
     doublings = _part(bits, 184, 185) * _part(bits, POINT, 184)
     _require(doublings, 0, 132, _TOO_LARGE, **operands)
-    mantissa = _series(_part(bits, 0, _PLACES[-1]), constants.exp_series, 1)
-    for at, powers in zip(_PLACES, constants.powers, strict=True):
-        mantissa = _part(_split(mantissa * _lookup(powers, bits, at), 2 * POINT + 2), POINT)
-    mantissa += inexact * (1 << 37 if round_up else -1 << 37)
-    result, point = _part(_split(mantissa * ONE, POINT + 62), POINT - 40), 40 + 64
-    bits = _split(doublings, 8)
-    for at in range(8):
-        result *= 1 + _part(bits, at, at + 1) * ((1 << (1 << at)) - 1)
-    result = _part(_split(result + round_up * ((1 << point) - 1), point + 130), point)
+    with _one_statement(log, inexact):
+        mantissa = _series(_part(bits, 0, _PLACES[-1]), constants.exp_series, 1)
+        for at, powers in zip(_PLACES, constants.powers, strict=True):
+            mantissa = _part(_split(mantissa * _lookup(powers, bits, at), 2 * POINT + 2), POINT)
+        mantissa += inexact * (1 << 37 if round_up else -1 << 37)
+        result, point = _part(_split(mantissa * ONE, POINT + 62), POINT - 40), 40 + 64
+        bits = _split(doublings, 8)
+        for at in range(8):
+            result *= 1 + _part(bits, at, at + 1) * ((1 << (1 << at)) - 1)
+        result = _part(_split(result + round_up * ((1 << point) - 1), point + 130), point)
     _require(result, 0, MOST, _TOO_LARGE, **operands)
     return result
 
 
 def _log2(x: Value) -> Value:
     """Return the logarithm of a number with 18 decimals, to within 26 u. That of `ONE` is 0."""
-    return _whole_log2(x) - _log2_of_one()
+    with _one_statement(x):
+        return _whole_log2(x) - _log2_of_one()
 
 
 @cache
@@ -184,6 +187,12 @@ def _require(value: Value, low: int, high: int, message: str, /, **operands: Val
             wide.narrowed(high - value, width, message, **shown)
     elif not low <= (centered(value.value) if isinstance(value, Field) else value) <= high:
         raise OutOfRange(message, {k: n for k, n in operands.items() if isinstance(n, int)})
+
+
+def _one_statement(*values: Value) -> AbstractContextManager[None]:
+    """Join steps that cannot fail. A description lists each statement with its operands."""
+    circuit = circuit_of(*(each for each in values if isinstance(each, Field)))
+    return nullcontext() if circuit is None else circuit.statement("is not the fixed-point result")
 
 
 def _split(value: Value, width: int) -> int | Bits:

@@ -188,3 +188,10 @@ def test_an_app_and_its_simulation_agree(statement):
         simulated = simulation_says(method, state, {"a": a, "b": b})
         assert simulated == found[-1] or (found[-1] == Refused(None) and type(simulated) is Refused)
     assert not all(isinstance(each, Refused) for each in found)
+
+
+@pytest.mark.parametrize("function", GADGETS)
+def test_a_function_takes_few_statements_so_that_wallets_open_an_app_with_many(function):
+    circuit = Circuit()
+    GADGETS[function](*map(circuit.private, "xy"[: len(EDGES[function][0])]), round_up=False)
+    assert len(circuit.statements) < 30
