@@ -3,6 +3,13 @@
 For an atomic swap, both parties lock coins under one digest. A claim publishes the preimage, with
 which the other party claims in turn. So the party who chose the preimage must lock for longer. As
 in Bitcoin, the receiver can still claim after the deadline, until the sender has taken a refund.
+
+Two rules keep a swap safe:
+
+- The Bitcoin script must check the preimage's length, as Lightning's does: `OP_SIZE 32
+  OP_EQUALVERIFY`. A longer or shorter preimage would open that script, but no lock here.
+- Claim many blocks before the deadline. The operators see the preimage before a block has the
+  claim, and all locks share one pool, which a stranger can keep busy for as long as he pays fees.
 """
 
 import hashlib

@@ -15,7 +15,7 @@ from grail_devnet import Devnet
 
 PREIMAGE = bytes(range(255, 223, -1))  # as a number, it is above the field's prime
 DIGEST = hashlib.sha256(PREIMAGE).digest()
-OP_SHA256 = 0xA8
+OP_SIZE, OP_SHA256 = 0x82, 0xA8
 
 
 def test_the_receiver_claims_with_the_preimage_and_the_sender_refunds_after_the_deadline():
@@ -46,7 +46,8 @@ def test_the_secret_of_a_claim_opens_a_bitcoin_script(tmp_path, monkeypatch):
     """Bob has the secret, and locks bitcoin in a script. Alice locks sats in the app."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     key, op = KeyPair.generate(), script.Op
-    hashlock = bytes([OP_SHA256, *script.push(DIGEST), op.EQUALVERIFY])
+    hashlock = bytes([OP_SIZE, *script.push(bytes([32])), op.EQUALVERIFY])
+    hashlock += bytes([OP_SHA256, *script.push(DIGEST), op.EQUALVERIFY])
     hashlock += bytes([*script.push(bytes(key.public)), op.CHECKSIG])
     output = taproot.output(NUMS, taproot.TapScript(hashlock))
     [leaf], locked = output.leaves, TxOut(60_000, output.script_pubkey)
