@@ -1,15 +1,20 @@
 """Refuses a class whose circuits are too large while it is traced, and names its costliest lines.
 
-Wallets open no description beyond these limits, so such a class could not be deployed.
+Wallets open no description beyond these limits, so such a class could not be deployed. A
+description of too many values gets only a warning: its app works for those who have the class, and
+released versions deployed such apps.
 """
 
 from __future__ import annotations
 
+import warnings
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import cache
 from itertools import pairwise
 
+from grail import codec
 from grail.contract import compression, source
 from grail.contract.held import Pooled
 from grail.contract.maps import compact
@@ -24,6 +29,23 @@ _HINT = (
     "do less in one action, and hash fewer values; give maps less room, as in Map(capacity=4_000); "
     "each `if` repeats the work of its action, so use where(condition, a, b) in its place"
 )
+
+_CLAIM_ITEMS = 4
+"""The least number of CBOR items that a statement takes in a description."""
+
+
+def count_items(parts: Iterable[bytes]) -> int:
+    """Count the items of valid CBOR at all depths. Only a string's content may span parts."""
+    count = at = 0
+    for part in parts:
+        while at < len(part):
+            major, argument = divmod(part[at], 32)
+            width = 1 << argument - 24 if argument > 23 else 0
+            if major in (2, 3):  # bytes and text
+                at += int.from_bytes(part[at + 1 : at + 1 + width]) if width else argument
+            count, at = count + 1, at + 1 + width
+        at -= len(part)
+    return count
 
 
 class Sizes:
@@ -46,6 +68,9 @@ class Sizes:
             if excess := self._excess(len(circuit.constraints), circuit.sizes):
                 growing.append(circuit)
                 raise TooLarge(excess)
+            if len(circuit.statements) == codec.MAX_ITEMS // _CLAIM_ITEMS:
+                at = location.place(*location.app_line())
+                self._warn(f"{at} is in a loop of {method} that is very long, or never ends")
 
         token = size_check.set(check)
         try:
@@ -69,6 +94,19 @@ class Sizes:
         self._bytes += sizes[0] if self._is_short else sum(sizes)
         self._constraints += constraints
 
+    def check_items(self, description: Iterable[bytes]) -> None:
+        """Warn if wallets would refuse these parts of a description for the number of values."""
+        if (count := count_items(description)) > codec.MAX_ITEMS:
+            self._warn(f"it has {count:,}")
+
+    def _warn(self, why: str) -> None:
+        warnings.warn(
+            f"{self._app.__name__} is too large for wallets that lack its class. They open no "
+            f"description of more than {codec.MAX_ITEMS:,} values: {why}. Write fewer rules, "
+            "shorter loops, or where(condition, a, b) in place of an `if`",
+            stacklevel=1,
+        )
+
     def _excess(self, constraints: int, sizes: tuple[int, int]) -> str:
         """Return which limit one more circuit would pass, or an empty text."""
         most = compact.MAX_EXPANDED if self._is_short else compression.MAX_UNPACKED
@@ -82,13 +120,14 @@ class Sizes:
         """Return the error that says what is too large, with the lines that take most bytes."""
         files = {function.__code__.co_filename for _, function in source.functions(self._app)}
         counts, sizes = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+        place = cache(location.place)
         for method, traced in self._circuits:
             circuit = traced()
             stated, before = circuit.stated(), circuit.constraints.sizes_before()
             bounds = pairwise([*(first for first, _ in stated), len(circuit.constraints)])
             for (first, end), (_, said) in zip(bounds, stated, strict=True):
                 at = said.file, said.line
-                key = method, location.place(*at) if said.file in files else "inputs and outputs"
+                key = method, place(*at) if said.file in files else "inputs and outputs"
                 counts[key] += end - first
                 sizes[key] += before[end] - before[first]
         lines = [

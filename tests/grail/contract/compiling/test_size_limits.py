@@ -5,11 +5,14 @@
 import inspect
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 import grail
-from grail import U64, Hash, Map, PooledApp, action
+from grail import U64, Hash, Map, PooledApp, action, codec
 from grail.contract import compression, pooled_compiler
 from grail.contract.compiler import Files
+from grail.contract.compiling.size_limits import count_items
 from grail.contract.maps import compact
 from grail.errors import TooLarge
 
@@ -53,9 +56,24 @@ def test_a_runaway_loop_is_stopped(monkeypatch):
             for i in range(10**12):
                 tx.require(number > i, "too small")
 
-    with pytest.raises(TooLarge, match="10,000 constraints") as refused:
+    monkeypatch.setattr(codec, "MAX_ITEMS", 64)
+    line = line_of(Endless.spin, "tx.require")
+    with (
+        pytest.warns(UserWarning, match=line.partition(" ")[0]),  # long before the refusal
+        pytest.raises(TooLarge, match="10,000 constraints") as refused,
+    ):
         grail.compile_app(Endless)
-    assert line_of(Endless.spin, "tx.require") in str(refused.value)
+    assert line in str(refused.value)
+
+
+@settings(max_examples=50, derandomize=True, deadline=None)
+@given(st.recursive(st.integers(0, 2**64 - 1) | st.text() | st.binary(max_size=300), st.lists))
+def test_items_are_counted_at_all_depths_and_across_parts(value):
+    def items(each):
+        return 1 + sum(map(items, each)) if isinstance(each, list) else 1
+
+    raw = codec.encode([value, bytes(300)])
+    assert count_items([raw[:-300], raw[-300:-7], raw[-7:]]) == items(value) + 2
 
 
 def test_the_limits_hold_for_all_actions_together_and_for_cached_ones(monkeypatch):
