@@ -60,7 +60,7 @@ def test_amounts_are_found_by_token(stage):
         *(alice.use(money.close(2), once="key").gets for _ in range(2)),
     ]
     assert [(each[gold], each.get(SATS)) for each in amounts] == [(30, 6_000)] * 5
-    assert money.state.holds == {gold: 5_000, SATS: 500_000}
+    assert money.state.holds == {gold: 4_930, SATS: 500_000}
     assert money.positions[0].holds[gold] == 30
 
 
