@@ -175,8 +175,6 @@ def test_an_app_that_uses_others_offers_their_coins_and_shows_what_waits_for_it(
         saver = calling_apps.Saver(usd="USD", gold="GOLD", box=box, vault=apps.vault)
         apps.alice.deploy(saver, name="SAVER")
         net.mine()
-        apps.alice.use(apps.governor.name_payee(apps.governor))
-        net.mine()
         tab.goto(served.url + "apps/SAVER")
         sent(previewed(tab, "save_and_buy", sats="7,000", amount="5,000"))
         expect(tab.locator("form#use-unlock")).to_contain_text("7,000 sats")
@@ -185,6 +183,8 @@ def test_an_app_that_uses_others_offers_their_coins_and_shows_what_waits_for_it(
         tab.locator("#others").get_by_role("link", name="BOX").click()
         expect(tab.locator("h1")).to_have_text("BOX")
         tab.goto(served.url + "apps/GOVERNOR")
+        sent(previewed(tab, "name_payee", to="GOVERNOR"))
+        expect(tab.locator("#state")).to_contain_text("toGOVERNOR")
         sent(previewed(tab, "execute"))
         expect(tab.locator("#others")).to_contain_text("not collected700 USD")
         assert served.get("apps/GOVERNOR/state")["waiting"] == {"USD": "700"}
