@@ -138,6 +138,26 @@ def test_no_field_is_shown_as_something_else(jar: Description, raw: bytes, type_
         app_bytes.parse(odd, bundle)
 
 
+@pytest.mark.parametrize(
+    "edit",
+    [
+        lambda coins: coins.clear(),
+        lambda coins: coins.reverse(),
+        lambda coins: coins[1][1].pop(),
+        lambda coins: coins[1].__setitem__(0, 7),
+    ],
+    ids=["no coins", "the pool last", "a field too few", "an unknown kind"],
+)
+def test_a_path_leaves_only_coins_that_the_classes_describe(jar: Description, raw, edit) -> None:
+    value = codec.decode(raw, max_bytes=len(raw))
+    [ways] = (method[5] for method in value[5] if method[0] == "take")
+    edit(next(way for way in ways if len(way) > 2)[6])
+    odd = codec.encode(value)
+    bundle = dataclasses.replace(jar.compiled.bundle, about=hashlib.sha256(odd).digest())
+    with pytest.raises(DecodeError):
+        app_bytes.parse(odd, bundle)
+
+
 @pytest.mark.parametrize("value", [None, [], {}, [1, "x", [], [], [], 3], [2, "x", [], [], [], []]])
 def test_an_author_may_write_nonsense(jar: Description, value: object) -> None:
     odd = codec.encode(value)
