@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 
 import grail
 from grail import U64, Hash, Map, PooledApp, action, codec
-from grail.contract import compression, pooled_compiler
+from grail.contract import app_bytes, compression, pooled_compiler
 from grail.contract.compiler import Files
 from grail.contract.compiling.size_limits import count_items
 from grail.contract.maps import compact
-from grail.errors import TooLarge
+from grail.errors import DecodeError, TooLarge
 
 
 def line_of(method, text: str) -> str:
@@ -64,6 +64,27 @@ def test_a_runaway_loop_is_stopped(monkeypatch):
     ):
         grail.compile_app(Endless)
     assert line in str(refused.value)
+
+
+def test_the_compiler_warns_of_a_description_that_wallets_refuse(monkeypatch):
+    class Wordy(PooledApp):
+        last: U64 = 0
+
+        @action
+        def note(self, tx, number: U64):
+            self.last = number + 72
+
+    monkeypatch.setattr(codec, "MAX_ITEMS", 100)
+    with pytest.warns(UserWarning, match="100 values") as warned:
+        described = pooled_compiler.describe(Wordy)
+    raw, bundle = app_bytes.serialize(described), described.compiled.bundle
+    count = count_items([raw])
+    assert f"{count:,}" in str(warned[0].message)
+    monkeypatch.setattr(codec, "MAX_ITEMS", count)
+    app_bytes.parse(raw, bundle)
+    monkeypatch.setattr(codec, "MAX_ITEMS", count - 1)
+    with pytest.raises(DecodeError):
+        app_bytes.parse(raw, bundle)
 
 
 @settings(max_examples=50, derandomize=True, deadline=None)
