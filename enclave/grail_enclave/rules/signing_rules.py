@@ -33,7 +33,7 @@ from grail.protocol.charms import case as spell_case
 from grail.protocol.charms import rules as spell_rules
 from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.fact_list import OWN, Name
-from grail.protocol.charms.guarded_coins import PORT
+from grail.protocol.charms.guarded_coins import PORT, RECEIVED
 from grail.protocol.charms.rule import SpellRule, refuse, rule
 from grail.protocol.charms.rules import CheckedTx
 from grail.protocol.charms.spell import Spell, vks
@@ -223,11 +223,13 @@ def _check_joined(case: RequestCase, checked: CheckedTx) -> None:
 
     After a transaction of several apps, each app's chain includes those of the others. Anybody can
     deploy an app and give it a long chain. So the total has the limit for a user's own coins
-    (`parent_unsafe`), unless all the apps have the same chain already.
+    (`parent_unsafe`), unless all the apps have the same chain already. A payment that an app
+    collects counts as another app, because anybody can pay an app from such a chain.
     """
-    parents = defaultdict[Contract, list[Txid]](list)
+    parents = defaultdict[Contract | int, list[Txid]](list)
     for spend in checked.quorum_inputs:
-        parents[spend.contract].append(checked.tx.inputs[spend.index].outpoint.txid)
+        of = spend.index if spend.kind == RECEIVED else spend.contract
+        parents[of].append(checked.tx.inputs[spend.index].outpoint.txid)
     if len(parents) < 2:
         return
     chains = [case.got(Spent).history.unconfirmed(txids) for txids in parents.values()]

@@ -271,7 +271,7 @@ class CoinViews:
         if not number:
             return OwnerName("nobody", 0)
         if number not in self._owners:
-            name, script = self._wallets.get(number, ("", None))
+            name, script = self._wallets.get(number) or self._apps.get(number, ("", None))
             script, address = script or self._session.ledger.owner_script(number), ""
             if script is not None:
                 with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
@@ -284,6 +284,20 @@ class CoinViews:
         found = scripts(self._session.store, self._session.network.chain)
         apps = owners.by_number(self._session)
         return apps | {script_fe(script): (name, script) for script, name in found.items()}
+
+    @cached_property
+    def _apps(self) -> dict[int, tuple[str, bytes | None]]:
+        """The apps that can be owners, and that have a name on this machine."""
+        ledger, found = self._session.ledger, dict[int, tuple[str, bytes | None]]()
+        owning = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
+        for contract in (
+            (each for each in ledger.contracts() if each.vk in owning) if owning else ()
+        ):
+            if "/" not in (name := self._app.shown(contract.token)):
+                script = self._app.context.guard(contract).script_pubkey
+                is_taken = any(name == wallet for wallet, _ in self._wallets.values())
+                found[script_fe(script)] = f"app {name}" if is_taken else name, script
+        return found
 
     def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""

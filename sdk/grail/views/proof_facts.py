@@ -184,6 +184,16 @@ class Words:
                 yield f"signer {i + 1}" if i else "signed by", AFTER, values[0]
             case Name.ARG, (int() as i,):
                 yield f"number {i + 1} that the sender chose", AFTER, values[0]
+            case Name.RECEIVED, _:
+                what = self._units(fact.refs[0]) if fact.refs else "sats"
+                yield f"collected: {what}", AFTER, values[0]
+            case Name.CALL | Name.READ, (int() as field, *_):
+                what = "calls" if fact.number == Name.CALL else "reads"
+                yield (
+                    f"facts of the app that it {what}, {self._kinds[0].fields[field][0]}",
+                    AFTER,
+                    len(values),
+                )
             case _:
                 words = {Name.FRESH: "the app is new", Name.HEIGHT: "block", Name.SELF: "this app"}
                 yield words.get(fact.number, "this network"), AFTER, values[0]

@@ -121,12 +121,21 @@ def _payments(session: Session, app: AppOnChain) -> list[tuple[App | None, int, 
 
 
 def to_collect(session: Session, app: AppOnChain) -> tuple[Coin, ...]:
-    """Return the largest payments of each token that the operators would sign for now."""
+    """Return the largest payments of each token that the operators would sign for now.
+
+    A payment waits for a block if its unconfirmed ancestors would make the app's chain long.
+    """
+    ledger, most = session.ledger, session.configuration.places(1)
+    chain = ledger.unconfirmed_below([app.pool.outpoint] if app.pool else [])
     by_token: dict[App | None, list[Coin]] = defaultdict(list)
     for token, _, coin in sorted(_payments(session, app), key=lambda each: -each[1]):
-        if coin.spendable(app.context.height, unconfirmed=False):
+        if len(by_token[token]) == MAX_COLLECTED:
+            continue
+        joined = chain | ledger.unconfirmed_below([coin.outpoint])
+        if len(joined) <= most and coin.spendable(app.context.height, unconfirmed=False):
             by_token[token].append(coin)
-    return tuple(coin for coins in by_token.values() for coin in coins[:MAX_COLLECTED])
+            chain = joined
+    return tuple(coin for coins in by_token.values() for coin in coins)
 
 
 def waiting(session: Session, app: AppOnChain) -> Gets:

@@ -43,7 +43,7 @@ async def check(session: SendContext, built: Assembled) -> None:
         _upgraded.add(session)
     elif old:  # if operators are only silent, the next steps report that
         raise InvalidInput(
-            f"{names[0]} works with other apps, but {len(old)} of this network's {scope.n} "
-            "operators run a release that has no calls between apps: nothing was paid",
+            f"{names[0]} works with other apps, but too many of this network's operators run a "
+            "release that has no calls between apps: nothing was paid",
             hint="upgrade the operators: on a devnet, `grail devnet upgrade`",
         )

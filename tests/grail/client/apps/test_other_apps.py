@@ -10,10 +10,12 @@ from calling_apps import Box, Governor, Saver, Vault
 
 import grail
 from grail import U64, Call, action
+from grail.client.apps import others
 from grail.contract.language import limits
 from grail.errors import DecodeError, InvalidInput, LimitMissed, Unsatisfied
 from grail.payments import block_state
 from grail.payments.checks import operators_rules
+from grail.types import OutPoint
 from grail_enclave import enclave
 
 
@@ -104,6 +106,7 @@ def test_slippage_covers_a_price_that_an_app_reads_or_gets(w, monkeypatch):
 
 def test_three_apps_deep_the_last_one_pays_a_person(w):
     assert w.treasury.state.owner == w.governor
+    assert str(w.treasury.state.owner) == "GOVERNOR"
     assert w.board.preview(w.alice, w.board.execute()).paid == {"bob": {"USD": 700}}
     assert w.bob.use(w.board.execute()).gets == {"USD": 700}
     assert (w.board.state.seen, w.governor.state.last) == (701, 701)
@@ -140,6 +143,23 @@ def test_a_payment_to_an_app_waits_until_it_is_collected(w):
     assert w.bob.use(w.governor.collect_sats()).returned == 5_000
     assert w.bob.use(w.governor.collect()).returned == 0
     assert (w.governor.waiting, w.governor.state.holds) == ({}, {"USD": 1_400, "sats": 5_000})
+
+
+def test_G19_a_payment_from_a_long_chain_waits_for_a_block(w, monkeypatch):
+    session = w.alice.inner.session
+    for _ in range(session.configuration.places(1)):
+        w.alice.use(w.treasury.tip(w.bob))
+    last = w.alice.use(w.treasury.tip(w.governor))
+    thief = Thief(w.bob)
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            others, "to_collect", lambda *_: (session.ledger.coin(OutPoint(last.txid, 1)),)
+        )
+        [part] = thief.parts(w.governor, "collect_sats")
+    assert thief.answer(thief.build(part)) == "ParentUnsafe"
+    assert w.bob.use(w.governor.collect_sats()).returned == 0
+    w.net.mine()
+    assert w.bob.use(w.governor.collect_sats()).returned == 5_000
 
 
 def test_an_app_that_can_use_nothing_is_no_owner(w):
