@@ -13,8 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 import grail
-from grail import U64, Call, Token, action
-from grail.apps.pool.rules import Pool
+from grail import U64, Call, Pool, Token, action
 
 ROUNDS = 7
 
@@ -33,8 +32,7 @@ class Vault(grail.PooledApp):
     @action
     def buy(self, tx: Call, amount: U64) -> None:
         """Buy gold from the pool."""
-        pool: Any = self.pool
-        tx.call(pool.swap(amount, a_to_b=True))
+        tx.call(self.pool.swap(amount, a_to_b=True))
 
     @action
     def trade(self, tx: Call, dollars: U64, gold: U64) -> None:
@@ -57,8 +55,8 @@ def main(net: grail.Connection) -> None:
     net.mine()
     alice.create_pool("USD", 2 * 10**9, "GOLD", 10**9, name="POOL")
     net.mine()
-    pool: Any = net.app("POOL")
-    vault: Any = alice.deploy(Vault(usd="USD", gold="GOLD", pool=pool))
+    pool = net.app("POOL", Pool)
+    vault = alice.deploy(Vault(usd="USD", gold="GOLD", pool=pool))
     net.mine()
 
     def together() -> list[Any]:

@@ -73,12 +73,15 @@ def coupons(alice: grail.Wallet) -> None:
 
 class Saver(PooledApp):
     lockers: Lockers
+    pool: grail.Pool
 
     @action
     def save(self, tx: Call, locker: Lockers.Locker) -> U64:
         assert_type(tx.call(self.lockers.lock(self.lockers.locked, blocks=3)), int)
         tx.call(self.lockers.give(locker, to=locker.owner))
         tx.call(self.lockers.lock("much"))  # type: ignore[call-overload]
+        tx.call(self.pool.swap(self.pool.fee, a_to_b=True))
+        tx.call(self.pool.swap(5))  # type: ignore[call-overload]
         tx.call(self.lockers.lokc(1))  # type: ignore[attr-defined]
         tx.call(self.lockers.left(locker))  # type: ignore[arg-type]
         return tx.collect(self.lockers.token) + self.lockers.holds(grail.SATS)
@@ -101,7 +104,8 @@ def right(net: grail.Connection, alice: grail.Wallet, oracle: grail.Oracle) -> N
     alice.use(app.preview(alice, app.lock(5)))
     alice.transfer(app, 5, "bob")
     alice.transfer(app.state.token, 5, app.positions[0].owner)
-    alice.use(alice.deploy(Saver(lockers=app)).save(app.positions[0]))
+    saver = alice.deploy(Saver(lockers=app, pool=net.app("POOL", grail.Pool)))
+    alice.use(saver.save(app.positions[0]))
     alice.place(app, {"GOLD": 5})
     stall = alice.deploy(Stall, goods="GOLD", oracle=oracle, stock=5)
     assert_type(stall, Stall)

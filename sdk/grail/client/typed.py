@@ -116,6 +116,25 @@ if TYPE_CHECKING:
         holds: ClassVar[Holds]  # pyright: ignore[reportIncompatibleMethodOverride]
         start: ClassVar[Callable[..., object]]  # type: ignore[assignment]  # see `Started`
 
+    class Pool(PooledApp):
+        """The exchange that `wallet.create_pool` deploys, as the type of another app's field."""
+
+        asset_a: Token
+        asset_b: Token
+        fee: int
+
+        @action
+        def add(self, tx: Call, shares: int) -> None:
+            """Pay in both tokens for so many shares, in the proportion of the reserves."""
+
+        @action
+        def remove(self, tx: Call, shares: int) -> None:
+            """Give shares back for their part of both reserves."""
+
+        @action
+        def swap(self, tx: Call, amount: int, a_to_b: bool) -> None:
+            """Pay in units of one token for the other."""
+
     class Started(Protocol):
         """An app with its own `start`. The inherited one differs by its return type."""
 
