@@ -35,10 +35,10 @@ class Vault(grail.PooledApp):
         tx.call(self.pool.swap(amount, a_to_b=True))
 
     @action
-    def trade(self, tx: Call, dollars: U64, gold: U64) -> None:
-        """Buy gold from the sender, at his price."""
+    def trade(self, tx: Call, gold: U64) -> None:
+        """Buy gold from the sender, for two dollars each."""
         tx.pay_in(self.gold, gold)
-        tx.pay_out(self.usd, dollars)
+        tx.pay_out(self.usd, 2 * gold)
 
     @action
     def trade_at_price(self, tx: Call, gold: U64) -> None:
@@ -62,7 +62,7 @@ def main(net: grail.Connection) -> None:
     def together() -> list[Any]:
         with alice.together() as steps:
             gold = steps.use(pool.swap(10**6, True)).gets["GOLD"]
-            steps.use(vault.trade(10**6, gold))
+            steps.use(vault.trade(gold))
         return [steps.receipt]
 
     ways: dict[str, Callable[[], list[Any]]] = {
@@ -70,10 +70,10 @@ def main(net: grail.Connection) -> None:
         "two calls with together": together,
         "two transactions": lambda: [
             alice.use(pool.swap(10**6, True)),
-            alice.use(vault.trade(10**6, 490_000)),
+            alice.use(vault.trade(490_000)),
         ],
         "the vault reads the pool": lambda: [alice.use(vault.trade_at_price(490_000))],
-        "the same without a read": lambda: [alice.use(vault.trade(10**6, 490_000))],
+        "the same without a read": lambda: [alice.use(vault.trade(490_000))],
     }
     seconds: dict[str, list[float]] = {name: [] for name in ways}
     receipts = {}

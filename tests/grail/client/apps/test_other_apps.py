@@ -15,6 +15,7 @@ from grail.contract.language import limits
 from grail.errors import DecodeError, InvalidInput, LimitMissed, Unsatisfied
 from grail.payments import block_state
 from grail.payments.checks import operators_rules
+from grail.storage.store import APPS
 from grail.types import OutPoint
 from grail_enclave import enclave
 
@@ -145,21 +146,24 @@ def test_a_payment_to_an_app_waits_until_it_is_collected(w):
     assert (w.governor.waiting, w.governor.state.holds) == ({}, {"USD": 1_400, "sats": 5_000})
 
 
+@pytest.mark.nightly
 def test_G19_a_payment_from_a_long_chain_waits_for_a_block(w, monkeypatch):
     session = w.alice.inner.session
+    other = w.alice.deploy(Governor(usd="USD", treasury=w.treasury, to=w.bob))
+    w.net.mine()
     for _ in range(session.configuration.places(1)):
-        w.alice.use(w.treasury.tip(w.bob))
-    last = w.alice.use(w.treasury.tip(w.governor))
+        w.alice.use(w.governor.execute())
+    last = w.alice.use(w.treasury.tip(other))
     thief = Thief(w.bob)
     with monkeypatch.context() as patch:
         patch.setattr(
             others, "to_collect", lambda *_: (session.ledger.coin(OutPoint(last.txid, 1)),)
         )
-        [part] = thief.parts(w.governor, "collect_sats")
+        [part] = thief.parts(other, "collect_sats")
     assert thief.answer(thief.build(part)) == "ParentUnsafe"
-    assert w.bob.use(w.governor.collect_sats()).returned == 0
+    assert w.bob.use(other.collect_sats()).returned == 0
     w.net.mine()
-    assert w.bob.use(w.governor.collect_sats()).returned == 5_000
+    assert w.bob.use(other.collect_sats()).returned == 5_000
 
 
 def test_an_app_that_can_use_nothing_is_no_owner(w):
@@ -174,10 +178,14 @@ def test_an_app_field_takes_only_an_app_of_its_class(w, other):
 
 
 def test_descriptions_are_enough_for_calls_at_any_depth(w):
-    saver = w.net.app(w.saver.contract)
-    w.bob.use(saver.save_and_buy(20_000, 10_000))
-    assert w.bob.use(saver.unlock(1)).returned == 1
-    assert w.bob.use(saver.visit(saver)).returned == 5
+    store = w.alice.inner.session.store
+    for app in (w.saver, w.box, w.vault):  # the next machine must fetch them from the host
+        store.remove(f"{APPS}/{app.contract.vk.hex()}.about")
+    with w.net.connect() as machine:
+        saver, carol = machine.app(w.saver.contract), machine.wallet("carol")
+        carol.use(saver.save_and_buy(20_000, 10_000))
+        assert carol.use(saver.unlock(1)).returned == 1
+        assert carol.use(saver.visit(saver)).returned == 5
 
 
 def test_operators_of_an_earlier_release_are_noticed_before_a_coin_is_reserved(w, monkeypatch):
