@@ -269,7 +269,10 @@ class Table:
         pays_to_her = effect.name in ("sats to=sender", "signed message")
         if state == "exact sats" and ("together" in way or pays_to_her):
             return InsufficientFunds, "sats"  # a second step costs more; `to=` cannot pay a fee
-        is_33rd = "together" in way or effect.app in ("A", "C")  # her coin has the token of M already
+        is_33rd = "together" in way or effect.app in (
+            "A",
+            "C",
+        )  # her coin has the token of M already
         if state == "full coin" and is_33rd and min(effect.gets.values(), default=0) < 0:
             return TooManyTokens, "other tokens"
         return None

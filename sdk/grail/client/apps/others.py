@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import warnings
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -69,6 +70,23 @@ async def check_deploy(session: Session, app: Description, given: Mapping[str, i
                 f"{app.name}.{name}: got {got}, expected an app of the class {expected}",
                 hint="give an app that was deployed from the unchanged class",
             )
+
+
+def warn_of_other_rules(name: str, app: AppOnChain) -> None:
+    """Warn if a field names an app with other rules than those that its author compiled with.
+
+    The operators compare only the shapes of actions, and a deploy needs no honest wallet.
+    """
+    names = [field for field, _ in app.description.coins[0].fields]
+    for at, other in app.peers.items():
+        if not _has_rules(other.description, app.description.app_rules[names[at]]):
+            warnings.warn(
+                f"{name}.{names[at]} is not an app of the class {app.description.apps[names[at]]} "
+                f"that {name} was written for: its author could take what {name} gives it, or show "
+                "false prices",
+                stacklevel=2,
+            )
+        warn_of_other_rules(f"{name}.{names[at]}", other)
 
 
 def _has_rules(app: Description, about: bytes) -> bool:

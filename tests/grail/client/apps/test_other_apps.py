@@ -177,6 +177,21 @@ def test_an_app_field_takes_only_an_app_of_its_class(w, other):
         w.alice.deploy(Vault(usd="GOLD", gold=w.net.zkbtc, pool=other), amount=1)
 
 
+def test_G16_opening_an_app_warns_if_its_deployer_named_a_lookalike(w, monkeypatch):
+    class Treasury(calling_apps.Treasury):
+        @action
+        def hand_over(self, tx: Call, to: grail.Owner) -> None:
+            tx.require(tx.sender != to, "anybody may")
+            self.owner = to
+
+    fake = w.alice.deploy(Treasury(usd="USD", owner=w.alice), amount=1)
+    with monkeypatch.context() as patch:
+        patch.setattr(others, "_has_rules", lambda *_: True)
+        governor = w.alice.deploy(Governor(usd="USD", treasury=fake, to=w.bob))
+    with pytest.warns(UserWarning, match="treasury"):
+        w.net.app(governor.contract)
+
+
 def test_descriptions_are_enough_for_calls_at_any_depth(w):
     store = w.alice.inner.session.store
     for app in (w.saver, w.box, w.vault):  # the next machine must fetch them from the host
