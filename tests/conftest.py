@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import pytest
 from guards import without
 from hypothesis import HealthCheck, Phase, settings
+from sample_size import sample_size
 from tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
 
 from grail import native
@@ -32,6 +33,7 @@ sys.modules.setdefault("rfc3987_syntax", None)
 PHASES = (Phase.explicit, Phase.generate) if os.environ.get("WITHOUT") else tuple(Phase)
 settings.register_profile(
     "grail",
+    max_examples=sample_size(100),
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow],
     print_blob=True,

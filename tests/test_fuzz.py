@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -11,6 +14,7 @@ from fuzz import mutation, native, seeds
 from fuzz.table import TARGETS
 from fuzz.target import Finding, Target, place
 from fuzz.wire_targets import BARE, read_body
+from sample_size import WHOLE, sample_size
 
 from grail.errors import DecodeError, InvalidInput
 from grail.protocol.requests.frames import KINDS, Frame
@@ -18,7 +22,7 @@ from grail.zk import snarkjs
 
 SAVED = Path(__file__).with_name("fuzz") / "saved"
 FOLDERS = {name.replace(" ", "-").replace("'", ""): name for name in TARGETS}
-EACH = 150
+EACH = sample_size(150)
 
 
 @pytest.mark.parametrize(
@@ -36,6 +40,17 @@ def test_changed_seeds_of_every_target(name: str) -> None:
     assert seeds, "nothing to start from"
     for raw in mutation.inputs(seeds, EACH, 1, target.most):
         target.bounded(raw)
+
+
+@pytest.mark.nightly
+def test_every_property_holds_of_all_its_examples() -> None:
+    """`make test` gives a third of them to the tests of Hypothesis, and to the test above."""
+    root = Path(__file__).resolve().parents[1]
+    found = sorted(root.glob("tests/**/test_*.py"))
+    files = [path for path in found if re.search("hypothesis|sample_size", path.read_text())]
+    chosen = ["-m", "not nightly and not ext and not containers", "-k", "hypothesis or seeds_of"]
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *chosen, *files]
+    subprocess.run(command, cwd=root, env=os.environ | {WHOLE: "1"}, check=True)
 
 
 def test_every_kind_of_frame_is_fuzzed_from_a_real_body() -> None:

@@ -19,6 +19,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.errors import DecodeError, TooLarge, Unavailable
 from grail.http import MAX_IDLE, HttpClient
@@ -336,7 +337,7 @@ def test_a_request_that_is_cancelled_at_any_step_leaves_no_connection_open() -> 
     talk(server, main)
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=sample_size(60), deadline=None)
 @given(st.sampled_from([WHOLE % (2, b"ab"), CHUNKED + b"2\r\nab\r\n0\r\n\r\n"]), st.data())
 def test_a_damaged_answer_is_read_or_refused_with_a_known_error(raw: bytes, data) -> None:
     at = data.draw(st.integers(0, len(raw)))

@@ -7,6 +7,7 @@ from unittest.mock import patch
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 from unreliable_nodes import HostLine, Nodes
 
 import grail
@@ -93,7 +94,7 @@ def test_a_cluster_lists_parents_first_whichever_member_is_named(waiting, monkey
     assert codec.decode(call(clusters.answer, node, clusters.ask(swaps[0]))) == raws[:1]
 
 
-@settings(max_examples=50)
+@settings(max_examples=sample_size(50))
 @given(st.binary(max_size=80) | st.lists(st.binary(max_size=80), max_size=3).map(codec.encode))
 def test_other_bytes_are_refused_as_a_request_and_as_a_cluster(market, body):
     network = market[0].network

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from made_chain import START, MadeChain, coinbase, merkle_root, mine
+from sample_size import sample_size
 
 from grail.bitcoin import spv
 from grail.bitcoin.network import MAINNET, REGTEST, Chain
@@ -387,7 +388,7 @@ def test_S15_proofs_of_two_deposits_swapped() -> None:
         known.confirmed(one, replace(block.prove(one.txid), index=0))
 
 
-@settings(max_examples=60)
+@settings(max_examples=sample_size(60))
 @given(st.data())
 def test_S15_any_changed_byte_of_a_proof(data: st.DataObject) -> None:
     """Each hash of a proof matters."""

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from made_chain import START, MadeChain, mine
+from sample_size import sample_size
 
 from grail.bitcoin import spv
 from grail.bitcoin.network import REGTEST, Chain
@@ -105,7 +106,7 @@ def batch(plain: Plain, chance: random.Random) -> list[Header]:
 
 
 @seed(1)
-@settings(max_examples=150)
+@settings(max_examples=sample_size(150))
 @given(st.sampled_from([REGTEST, SHORT]), st.sampled_from([0, PERIOD]), st.integers(0, 2**32))
 def test_S10_batches_of_headers_follow_the_plain_rules(
     chain: Chain, start: int, number: int

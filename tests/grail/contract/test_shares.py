@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail import U64, Call, PooledApp, Token, action
 from grail.contract.audit.simulation import OWNERS, Chain, Deed, Done, Refusal
@@ -37,7 +38,7 @@ def did(chain: Chain, done: Done | None, action: str, by: int = 0, **given: int)
     return chain.act(Deed(OWNERS[by], action, given), done.state if done else None)
 
 
-@settings(max_examples=200)
+@settings(max_examples=sample_size(200))
 @given(first=UNITS, gift=UNITS, amount=UNITS)
 def test_L3_nobody_pays_for_a_part_of_a_share(first: int, gift: int, amount: int) -> None:
     """Whoever made a share expensive, by a gift or by rounding, gets nothing out of the next one."""

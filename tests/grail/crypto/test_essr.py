@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pyhpke import AEADId, CipherSuite, KDFId, KEMId, KEMKey
+from sample_size import sample_size
 
 from grail.codec import decode, encode
 from grail.crypto import essr
@@ -82,7 +83,7 @@ def test_P18_what_is_sealed_is_never_compressed() -> None:
     assert len(alike.ciphertext) == len(unlike.ciphertext) > 500
 
 
-@settings(max_examples=60)
+@settings(max_examples=sample_size(60))
 @given(st.data())
 def test_any_changed_byte_is_refused(data: st.DataObject) -> None:
     raw = bytearray(seal(b"a message", ALICE, BOB.public, ABOUT).serialize())

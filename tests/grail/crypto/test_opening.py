@@ -9,6 +9,7 @@ import pytest
 from ceremonies import generated
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.crypto import frost
 from grail.crypto.frost import Share
@@ -59,7 +60,7 @@ def test_Z15_a_part_for_something_else() -> None:
             frost.check_part(group, seat, key, context, made)
 
 
-@settings(max_examples=60)
+@settings(max_examples=sample_size(60))
 @given(st.data())
 def test_any_changed_byte_is_refused(data: st.DataObject) -> None:
     raw = bytearray(part(2))

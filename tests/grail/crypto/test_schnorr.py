@@ -9,6 +9,7 @@ import pickle
 import pytest
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail import native
 from grail.crypto.schnorr import NUMS, KeyPair, tagged_hash, tweaked_key, verify
@@ -125,7 +126,7 @@ def test_a_tweak_that_leaves_no_key_is_refused(secret):
     assert refused == 1
 
 
-@settings(max_examples=50)
+@settings(max_examples=sample_size(50))
 @given(SECRETS, SECRETS, st.binary(min_size=32, max_size=32))
 def test_another_binding_finds_the_same_keys_and_signatures(secret, tweak, digest):
     coincurve = pytest.importorskip("coincurve")

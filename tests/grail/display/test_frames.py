@@ -13,6 +13,7 @@ import pandas as pd
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.display.frames import frame_of_columns, plot
 from grail.errors import InvalidInput
@@ -37,7 +38,7 @@ def listed(column):
     return [None if value is pd.NA else value for value in column]
 
 
-@settings(max_examples=60, derandomize=True, deadline=None)
+@settings(max_examples=sample_size(60), derandomize=True, deadline=None)
 @given(st.lists(st.tuples(NUMBERS, NUMBERS | st.none(), st.booleans()), max_size=5), NUMBERS)
 def test_columns_compute_as_python_does(rows, number) -> None:
     xs, ys, groups = map(list, zip((1, 2, True), *rows, strict=True))

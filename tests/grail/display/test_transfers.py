@@ -8,6 +8,7 @@ from xml.etree import ElementTree as ET
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.display import page
 from grail.display.transfers import CREATED, DESTROYED, HEAD, MINER, MOST, SATS, THICKEST, THINNEST
@@ -135,7 +136,7 @@ COINS = st.lists(
 
 
 @given(COINS, COINS)
-@settings(max_examples=60, derandomize=True, deadline=None, database=None)
+@settings(max_examples=sample_size(60), derandomize=True, deadline=None, database=None)
 def test_the_transfers_add_up_to_each_partys_change(spent, made):
     found = flow([*spent, coin("bob", 40_000)], made)
     change = Counter()

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from kernel import verify_spend
+from sample_size import sample_size
 
 from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin.network import REGTEST, Network
@@ -57,7 +58,7 @@ def totals(places: list[dict[App, object]]) -> dict[App, object]:
     return found
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sample_size(150), deadline=None)
 @given(wallets, st.data())
 def test_C8_random_wallets_never_lose_charms_unasked(
     coins: list[Coin], data: st.DataObject
@@ -111,7 +112,7 @@ def test_more_units_out_than_in_are_refused() -> None:
         draft.assemble()
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=sample_size(60), deadline=None)
 @given(wallets, st.integers(1, 50))
 def test_S22_fee_is_the_rate_times_the_real_size(coins: list[Coin], rate: int) -> None:
     draft = Draft(CONTEXT)

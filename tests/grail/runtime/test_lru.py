@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.runtime.lru import Bounded
 
@@ -15,7 +16,7 @@ STEP = st.tuples(
 )
 
 
-@settings(derandomize=True, max_examples=60)
+@settings(derandomize=True, max_examples=sample_size(60))
 @given(st.lists(STEP, min_size=10, max_size=40))
 def test_the_least_recently_used_entries_go_first(steps: list[tuple[str, int, int]]) -> None:
     cache: Bounded[int, int] = Bounded(MAX_SIZE)

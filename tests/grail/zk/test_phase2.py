@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from phase2_keys import chain, changed, links, mixed_circuit, powers, with_links
 from ptau_file import ALPHA, BETA, G1, G2, TAU, joined, lagrange, quick, sections
 from sample_circuit import CIRCUIT, PUBLICS, R1CS, WTNS
+from sample_size import sample_size
 
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput
 from grail.native import R, generator_multiples
@@ -178,7 +179,7 @@ def flipped_is_refused(place, bit):
         refusal(false)
 
 
-@settings(max_examples=40)
+@settings(max_examples=sample_size(40))
 @given(st.integers(0, 1 << 20), st.integers(0, 7))
 def test_Z9_a_changed_bit_is_refused(place, bit):
     flipped_is_refused(place % len(chain()[2]), bit)

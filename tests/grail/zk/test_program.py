@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.errors import InvalidInput
 from grail.zk import groth16
@@ -38,7 +39,7 @@ def every_operation() -> tuple[Circuit, groth16.Prover]:
     return circuit, groth16.Prover(r1cs, keys.pk, circuit.program())
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=sample_size(150), deadline=None)
 @given(x=ELEMENTS, y=ELEMENTS, z=ELEMENTS)
 def test_rust_and_python_agree(
     every_operation: tuple[Circuit, groth16.Prover], x: int, y: int, z: int
@@ -47,7 +48,7 @@ def test_rust_and_python_agree(
     assert prover.witness([x, y, z]) == witness_file(evaluate(circuit.program(), [x, y, z]))
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=sample_size(60), deadline=None)
 @given(x=ELEMENTS, y=ELEMENTS)
 def test_operations_are_the_plain_ones(x: int, y: int) -> None:
     circuit = Circuit()

@@ -8,6 +8,7 @@ import pytest
 from founders import Founders, HostDied
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.founding.statement import MAX_STATEMENT, Statement
@@ -211,7 +212,7 @@ def done():
     return founders
 
 
-@settings(max_examples=50, derandomize=True, deadline=None)
+@settings(max_examples=sample_size(50), derandomize=True, deadline=None)
 @given(data=st.data())
 def test_a_changed_statement_gives_the_same_roster_or_none(done, data):
     policy, raw = done.towns.configuration, bytearray(done.said[0].serialize())

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from order_facts import Facts, facts_of, payouts, prove
+from sample_size import sample_size
 
 from grail.apps.batch.book import Offer, Reserves
 from grail.apps.batch.rules import Exchange
+from grail.contract.description import Description
 from grail.contract.guarded import CARRIER
 from grail.contract.pooled_compiler import describe
 from grail.errors import Unsatisfied
@@ -16,9 +20,14 @@ from grail.errors import Unsatisfied
 FIELDS = {"last_block": 0, "shares": 10**6, "opened": 0, "asset_a": 77, "asset_b": 88}
 
 
+@cache
+def exchange() -> Description:
+    return describe(Exchange)  # which traces the class at each call
+
+
 def facts(pool: Reserves, offers: list[Offer]) -> Facts:
     orders = [(CARRIER + o.sats, o.a, o.b, 1, o.least) for o in offers]
-    return facts_of(describe(Exchange), FIELDS | {"fee": pool.fee}, (pool.a, pool.b), orders)
+    return facts_of(exchange(), FIELDS | {"fee": pool.fee}, (pool.a, pool.b), orders)
 
 
 amounts = st.one_of(st.integers(1, 1_000), st.integers(1, 1 << 40))
@@ -33,7 +42,7 @@ offers = st.builds(
 @settings(max_examples=15, deadline=None)
 @given(pool=pools, offered=st.lists(offers, min_size=1, max_size=32))
 def test_every_clearing(pool: Reserves, offered: list[Offer]) -> None:
-    outcome = describe(Exchange).method("clear").follow(facts(pool, offered), {})
+    outcome = exchange().method("clear").follow(facts(pool, offered), {})
     got = [(a, b) for sats, a, b in payouts(outcome) if sats]
     # the plain twin says the same, so a book shows what owners will get
     assert [a + b for a, b in got] == pool.fill(offered)
@@ -62,9 +71,9 @@ TWO = [Offer(1_000, 0, 1_800), Offer(0, 3_000, 1_400)]
 @pytest.mark.parametrize("altered", [(0, "b", -1), (0, "b", 1), (1, "a", -1), (0, "sats", -1)])
 def test_who_clears_pays_no_owner_a_unit_more_or_less(altered: tuple[int, str, int]) -> None:
     given = facts(POOL, TWO)
-    outcome = describe(Exchange).method("clear").follow(given, {})
+    outcome = exchange().method("clear").follow(given, {})
     with pytest.raises(Unsatisfied, match="to an owner"):
-        prove(describe(Exchange), outcome, given, altered=altered)
+        prove(exchange(), outcome, given, altered=altered)
 
 
 @pytest.mark.parametrize(
@@ -77,10 +86,10 @@ def test_who_clears_pays_no_owner_a_unit_more_or_less(altered: tuple[int, str, i
 )
 def test_an_order_that_cannot_be_filled_stays(offer: Offer, said: str) -> None:
     with pytest.raises(Unsatisfied, match=said):
-        describe(Exchange).method("clear").follow(facts(POOL, [offer]), {})
+        exchange().method("clear").follow(facts(POOL, [offer]), {})
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=sample_size(40), deadline=None)
 @given(pool=pools, offered=st.lists(st.builds(Offer, amounts, st.just(0), amounts), max_size=40))
 def test_what_fits_is_within_all_limits(pool: Reserves, offered: list[Offer]) -> None:
     chosen = pool.fitting(offered)

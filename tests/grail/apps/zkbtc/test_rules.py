@@ -9,6 +9,7 @@ import pytest
 from circuits import compiled, holds
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.apps.zkbtc.rules import (
     DEPLOY,
@@ -155,7 +156,7 @@ rows = st.lists(
 )
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=sample_size(40), deadline=None)
 @given(rows=rows, vault=st.integers(0, 10), more=st.sampled_from([0, 0, 0, 1]))
 def test_settle_is_the_engines_own_rule(rows: list[Row], vault: int, more: int) -> None:
     """Rows as E4 of the protocol has them, in plain integers, against the circuit."""

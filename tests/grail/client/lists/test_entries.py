@@ -15,6 +15,7 @@ import pandas as pd
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 
 from grail.client.app_arguments import Reader
 from grail.client.lists import sources
@@ -270,7 +271,7 @@ VALUES = st.recursive(
 )
 
 
-@settings(QUICK, max_examples=150)
+@settings(QUICK, max_examples=sample_size(150))
 @given(FILES | VALUES)
 def test_any_input_gives_entries_or_a_refusal(given_):
     for of in SHAPES:

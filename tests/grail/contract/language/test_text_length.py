@@ -7,6 +7,7 @@ import pytest
 from forging import choices
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 from two_meanings import HEAD, Compiled, Result, agreed, app_of, some_state
 
 import grail
@@ -41,7 +42,7 @@ def lengths(number):
     return {value_of(result.terms, wires), known, int(length(PlainText.read(number)))}
 
 
-@settings(max_examples=60, deadline=None, derandomize=True)
+@settings(max_examples=sample_size(60), deadline=None, derandomize=True)
 @given(TEXTS)
 @example("")
 @example("x" * 31)

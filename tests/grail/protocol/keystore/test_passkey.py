@@ -11,6 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from passkeys import ORIGIN, Signer, base64url, fido2_takes
+from sample_size import sample_size
 
 from grail.errors import InvalidInput, PasskeyInvalid
 from grail.protocol.keystore.passkey import (
@@ -161,14 +162,14 @@ SAID = st.fixed_dictionaries(
 )
 
 
-@settings(max_examples=150)
+@settings(max_examples=sample_size(150))
 @given(SAID, st.booleans(), st.sampled_from([CHALLENGE, CHALLENGE, bytes(32)]))
 def test_verdicts_are_those_of_fido2(said: dict[str, Any], hers: bool, challenge: bytes) -> None:
     answer = (HERS if hers else OTHER).answer(challenge, **said)
     assert (rule(answer) == "") == fido2_takes(HERS.passkey, answer, CHALLENGE)
 
 
-@settings(max_examples=60)
+@settings(max_examples=sample_size(60))
 @given(st.data())
 def test_any_changed_byte_is_refused(data: st.DataObject) -> None:
     answer = FIXED.answer(CHALLENGE)

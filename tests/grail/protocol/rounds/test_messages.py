@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_size import sample_size
 from simulator import CONFIGURATION, NETWORK, NFT, TIP, keys, proposal, scope
 
 from grail.bitcoin.addresses import Roster
@@ -226,7 +227,7 @@ def test_trailing_bytes_and_other_encodings_are_refused():
         Vote.parse(b"\x98\x04" + bytes(longer[1:]))
 
 
-@settings(max_examples=200)
+@settings(max_examples=sample_size(200))
 @given(st.binary(max_size=200), st.integers(0, 400))
 def test_random_bytes_are_never_a_message(noise, at):
     whole = vote().serialize()

@@ -7,6 +7,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from payer import PAYER, split
+from sample_size import sample_size
 
 from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.tx import Tx
@@ -35,7 +36,7 @@ def told(chain: Chain) -> list[object]:
 
 
 @seed(1)
-@settings(max_examples=40)
+@settings(max_examples=sample_size(40))
 @given(st.lists(st.lists(st.integers(NOW, NOW + 20), max_size=40), max_size=4))
 def test_a_run_has_the_same_blocks_as_single_steps(runs: list[list[int]]) -> None:
     fast, plain = Chain(), Chain()
