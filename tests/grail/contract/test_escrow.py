@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ from order_facts import Facts, facts_of, payouts, prove
 
 from grail.contract import app_bytes
 from grail.contract.call import Call
+from grail.contract.description import Description
 from grail.contract.escrow import Escrow
 from grail.contract.guarded import CARRIER, SATS, PooledApp, action
 from grail.contract.pooled_compiler import describe
@@ -55,9 +57,14 @@ class Change(PooledApp):
 FIELDS = {"last_block": 5, "shares": 0, "opened": 0, "usd": 77, "eur": 88}
 
 
+@cache
+def change() -> Description:
+    return describe(Change)  # which traces the class at each call
+
+
 def facts(*orders: tuple[int, ...], sender: bytes = ALICE) -> Facts:
     """A pool with 1,000 euros, and orders of (sats, usd, eur, mark, least)."""
-    found = facts_of(describe(Change), FIELDS, (0, 1_000), orders)
+    found = facts_of(change(), FIELDS, (0, 1_000), orders)
     return found | {Fact(Name.SIGNER, (0,)): script_fe(sender)}
 
 
@@ -65,8 +72,8 @@ def proven(
     name: str, given: Facts, altered: tuple[int, str, int] | None = None
 ) -> list[tuple[int, ...]]:
     """What each owner gets, after the circuit held of that."""
-    outcome = describe(Change).method(name).follow(given, {})
-    prove(describe(Change), outcome, given, altered=altered)
+    outcome = change().method(name).follow(given, {})
+    prove(change(), outcome, given, altered=altered)
     return [paid for paid in payouts(outcome) if any(paid)]
 
 
@@ -87,7 +94,7 @@ def test_no_owner_gets_anything_else(altered: tuple[int, str, int]) -> None:
 
 
 def test_a_stranger_reads_the_same_from_the_description() -> None:
-    ours = describe(Change)
+    ours = change()
     theirs = app_bytes.parse(app_bytes.serialize(ours), ours.compiled.bundle)
     assert theirs.escrow == ours.escrow
     answered, paid = (each.method("serve").follow(facts(*ORDERS), {}) for each in (ours, theirs))
@@ -99,7 +106,7 @@ def test_an_order_that_wants_more_names_the_line() -> None:
     with pytest.raises(
         Unsatisfied, match=r"less than the order asks for.* 66, expected at least 67"
     ):
-        describe(Change).method("serve").follow(facts((CARRIER, 100, 0, 2, 67)), {})
+        change().method("serve").follow(facts((CARRIER, 100, 0, 2, 67)), {})
 
 
 def test_only_its_owner_has_an_order_given_back() -> None:

@@ -32,8 +32,6 @@ from grail.protocol.rounds.voting import Acceptor
 
 SCHEDULES = 24
 """From seed 1 on: enough to reach every fault. `make nightly` plays thousands, each time others."""
-LARGE = 3
-"""Of those by sixteen operators."""
 LIVING = 40
 """Of those with a roster, which has more that can befall it."""
 
@@ -60,10 +58,13 @@ def test_S16_S17_K1_P1_schedules_of_rounds_alone_hold_every_invariant():
     assert str(found).startswith(f"{SCHEDULES} schedules from seed 1: ")
 
 
-def test_S16_K1_P1_up_to_seven_of_sixteen_lie_forget_or_are_cloned():
+@pytest.mark.parametrize(
+    ("first", "count"), [(2, 2), pytest.param(1, 3, marks=pytest.mark.nightly)]
+)
+def test_S16_K1_P1_up_to_seven_of_sixteen_lie_forget_or_are_cloned(first, count):
     """No two rivals are signed. Where it is four at most, requests complete, too."""
-    found = campaign(1, LARGE, draw=drawn)
-    assert sum(found.bad.values()) >= 2 * LARGE, found.bad
+    found = campaign(first, count, draw=drawn)
+    assert sum(found.bad.values()) >= 2 * count, found.bad
 
 
 @pytest.mark.nightly
