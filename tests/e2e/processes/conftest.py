@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import partial
+import shutil
+from collections.abc import Callable, Iterator
+from functools import cache, partial
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,8 @@ from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bitcoin_core import bitcoind_binary
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.devnet import Devnet
+from grail_devnet.image import launch
+from grail_devnet.image.measure import Image, measure
 from grail_devnet.network.restart import start_node_again
 
 
@@ -24,6 +27,25 @@ from grail_devnet.network.restart import start_node_again
 def binary() -> Path:
     """A fit bitcoind, found before any test changes the environment."""
     return bitcoind_binary.find()
+
+
+@pytest.fixture(scope="session")
+def _copy_image(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[Path], Image]]:
+    """Stands for `launch.made`: the image is built once, and each network measures its own copy."""
+    home, made = tmp_path_factory.mktemp("image"), cache(launch.made)
+
+    def copy(folder: Path) -> Image:
+        return measure(shutil.copytree(made(home / "image").folder, folder))
+
+    yield copy
+    launch.removed(home)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _one_build(_copy_image: Callable[[Path], Image]) -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(launch, "made", _copy_image)
+        yield
 
 
 @pytest.fixture
