@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from grail import codec
 from grail.bitcoin.tx import Tx
+from grail.client.app_reader import AppReader
 from grail.client.app_results import spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.draft.app_call import AppOnChain
@@ -20,6 +21,7 @@ from grail.payments import hints
 from grail.payments.operation import intent_of, key_of
 from grail.payments.send import Payer
 from grail.protocol.charms import spell
+from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
@@ -65,11 +67,18 @@ def as_found(app: AsyncDeployedApp, tx: Tx) -> Iterator[AsyncDeployedApp]:
 class _AsFound(AsyncDeployedApp):
     """An app whose only coins are those that a transaction spent."""
 
-    def __init__(self, app: AsyncDeployedApp, tx: Tx, height: int) -> None:
+    def __init__(self, app: AppReader, tx: Tx, height: int) -> None:
         vars(self).update(vars(app))
         self._spent, self._height = spent_coins(app.session, tx), height
         spelled = spell.parse(tx)
         self._rows = spelled.inputs(app.contract).rows if spelled else ()
+        self._others = {  # the apps in its fields, if the transaction called or read them
+            contract: _AsFound(other, tx, height) if self._has_spent(contract) else other
+            for contract, other in self._others.items()
+        }
+
+    def _has_spent(self, contract: Contract) -> bool:
+        return any(contract.nft in coin.charms for coin in self._spent.values())
 
     def _on_chain(self, pool: Coin | None) -> AppOnChain:
         chain = super()._on_chain(pool)
