@@ -66,6 +66,7 @@ def test_the_council_decides_only_after_its_timelock():
 
 
 def by_page(net, wallet, app, action, **arguments):
+    app = app.replace("/", ":")
     with Served(net) as served:
         assert served.http.get(f"apps/{app}").status_code == 200
         body = {"wallet": wallet, "arguments": arguments}

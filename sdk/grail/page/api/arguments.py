@@ -72,8 +72,6 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
             "." in type_ and type_.partition(".")[0] in description.apps
         ):
             kind = "coin"
-        elif "." in type_:  # a coin of another app, such as `box.Locker`, by its serial number
-            kind = "number"
         elif description.escrow is not None and description.escrow.name == type_:
             kind = "escrow"
         default = _default(type_, method.defaults[name]) if name in method.defaults else None
