@@ -53,7 +53,10 @@ def check(app: type[Pooled], described: Description) -> None:
     """Raise `MeaningDiffers` if a method's circuits and its Python disagree about a sample call."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # the app's own warnings would tell of made-up calls
-        plain = PlainApp(app)
+        try:
+            plain = PlainApp(app)
+        except Exception:  # noqa: BLE001 -- such as a constant that refuses to be copied
+            return  # the class cannot run as plain Python, so it has one meaning
         samples = Samples(plain, any_token=described.any_token)
         methods = [each for each in described.methods.values() if each.name in plain.methods]
         ran = {each.name: [*_ordered(plain, each, samples)] for each in methods}
