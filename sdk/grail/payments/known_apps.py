@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import random
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import MappingProxyType
 
 import anyio
@@ -28,6 +28,12 @@ from grail.wallet.ledger import Ledger
 SECONDS = 10.0
 """Timeout for a host's answer."""
 
+HEAD_START = 0.5
+"""Number of seconds after which the next host is asked too."""
+
+MAX_BACK_OFF = 144
+"""Maximum number of blocks after which `look_for` asks again for a description."""
+
 OFFER_SECONDS = 1.0
 """Maximum number of seconds for uploading an app to the hosts."""
 
@@ -42,6 +48,7 @@ class KnownApps:
         self._store = store
         self._shipped = shipped
         self._asked: dict[bytes, int] = {}
+        self._missed: dict[bytes, range] = {}
 
     def bundles(self) -> list[Bundle]:
         """Return all stored bundles. A damaged bundle is deleted, and fetched again later."""
@@ -102,14 +109,14 @@ class KnownApps:
     async def fetch_bundles(self, wanted: Iterable[bytes], hosts: HostTransport) -> list[Bundle]:
         """Fetch and store the bundles with these vks. Returns those that a host has."""
         found = []
-        for vk in wanted:
-            async for raw in _answers(hosts, apps.ask(vk, "bundle"), vk):
-                with contextlib.suppress(GrailError):
-                    bundle = Bundle.parse(raw)
-                    if bundle.vk == vk:
-                        self.keep(bundle)
-                        found.append(bundle)
-                        break
+
+        def take(vk: bytes, raw: bytes) -> bool:
+            if (bundle := Bundle.parse(raw)).vk == vk:
+                self.keep(bundle)
+                found.append(bundle)
+            return bundle.vk == vk
+
+        await _fetch(hosts, "bundle", [*wanted], take)
         return found
 
     async def fetch_description(self, bundle: Bundle, hosts: HostTransport) -> bytes:
@@ -122,16 +129,40 @@ class KnownApps:
                 "this app has no description of how to use it",
                 hint="ask the app's author for a program that uses it",
             )
-        async for raw in _answers(hosts, apps.ask(bundle.vk, "description"), bundle.vk):
-            with contextlib.suppress(GrailError):
-                if compression.digest(raw) == bundle.about:
-                    self.keep(bundle, raw)
-                    return raw
+        if found := await self._fetch_descriptions([bundle], hosts):
+            return found[bundle.vk]
         raise Unavailable(
             "no operator's host has this app's description",
             hint="use the app once from the wallet that deployed it: that wallet then uploads the "
             "description",
         )
+
+    async def look_for(self, bundles: Iterable[Bundle], hosts: HostTransport, height: int) -> None:
+        """Fetch the missing descriptions of apps that the user has not named.
+
+        Anybody can deploy an app and withhold its description. So each miss doubles the number of
+        blocks until the next attempt (back-off).
+        """
+        due = {b.vk: b for b in bundles if b.about and height not in self._missed.get(b.vk, ())}
+        wanted = [bundle for vk, bundle in due.items() if self.description(vk) is None]
+        found = await self._fetch_descriptions(wanted, hosts)
+        for vk in {bundle.vk for bundle in wanted} - found.keys():
+            blocks = min(2 * len(self._missed.get(vk, ())) or 1, MAX_BACK_OFF)
+            self._missed[vk] = range(height, height + blocks)
+
+    async def _fetch_descriptions(
+        self, bundles: Iterable[Bundle], hosts: HostTransport
+    ) -> dict[bytes, bytes]:
+        wanted, found = {bundle.vk: bundle for bundle in bundles}, {}
+
+        def take(vk: bytes, raw: bytes) -> bool:
+            if compression.digest(raw) == wanted[vk].about:
+                self.keep(wanted[vk], raw)
+                found[vk] = raw
+            return vk in found
+
+        await _fetch(hosts, "description", [*wanted], take)
+        return found
 
     async def offer(self, vk: bytes, txid: Txid, hosts: HostTransport) -> int:
         """Upload an app's bundle and description to all hosts. Returns how many hosts stored them.
@@ -177,16 +208,42 @@ class KnownApps:
         return True
 
 
-async def _answers(hosts: HostTransport, body: bytes, vk: bytes) -> AsyncIterator[bytes]:
-    """Yield the hosts' answers, one after the other. The vk decides which host is asked first."""
-    count = len(hosts.hosts)
-    for step in range(count):
-        operator = (int.from_bytes(vk[:8], "big") + step) % count
-        found = None
-        with contextlib.suppress(GrailError, TimeoutError), anyio.fail_after(SECONDS):
-            found = apps.read_answer(await hosts.post(operator, apps.ASK, body))
-        if found is not None:
-            yield found
+async def _fetch(
+    hosts: HostTransport,
+    part: apps.Part,
+    wanted: Sequence[bytes],
+    take: Callable[[bytes, bytes], bool],
+) -> None:
+    """Ask the hosts for a part of each of these apps, until `take` has accepted an answer for it.
+
+    Each host goes through the list on its own, so a dead or slow one holds up no other. When half
+    of the hosts are through, the others have `SECONDS` left.
+    """
+    missing, count, through = {*wanted}, len(hosts.hosts), list[int]()
+    if not missing:
+        return
+
+    async def ask(step: int, done: anyio.Event) -> None:
+        operator = (int.from_bytes(wanted[0][:8], "big") + step) % count
+        start = step * len(wanted) // count
+        for vk in filter(missing.__contains__, (*wanted[start:], *wanted[:start])):
+            with contextlib.suppress(GrailError), anyio.move_on_after(SECONDS):
+                raw = apps.read_answer(await hosts.post(operator, apps.ASK, apps.ask(vk, part)))
+                if raw is not None and vk in missing and take(vk, raw):
+                    missing.remove(vk)
+            if not missing:
+                group.cancel_scope.cancel()
+        through.append(operator)
+        done.set()
+        if len(through) == (count + 1) // 2:
+            group.cancel_scope.deadline = anyio.current_time() + SECONDS
+
+    async with anyio.create_task_group() as group:
+        for step in range(count):
+            if missing:
+                group.start_soon(ask, step, done := anyio.Event())
+                with anyio.move_on_after(HEAD_START):
+                    await done.wait()
 
 
 def needed_bundles(known: Mapping[bytes, Bundle], txs: Iterable[Tx]) -> tuple[bytes, ...]:
