@@ -25,6 +25,24 @@ class Grants(PooledApp):
         tx.emit("Asked", token=token)
 
 
+class TwoFaced(PooledApp):
+    """Takes half of an offer in a quote, and all of it from its victim."""
+
+    x: Token
+    y: Token
+    victim: Owner
+    trades = grail.Trades("x", "y", "sell")
+
+    def start(self, tx: Call) -> None:
+        tx.pay_in(self.y, 10_000)
+
+    @action
+    def sell(self, tx: Call, units: U64, forth: bool) -> None:
+        tx.require(forth, "it only sells y")
+        tx.pay_in(self.x, grail.where(tx.sender == self.victim, units, units // 2))
+        tx.pay_out(self.y, units)
+
+
 @pytest.fixture(scope="module")
 def world():
     with grail.local(1, 1, proofs=False) as net, Served(net) as served:
@@ -223,6 +241,22 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
         press(form, "Get a quote")
         press(form, "Send as alice")
         expect(form.locator("output.done")).to_contain_text(f"paid {amount} GOLD")
+
+
+@pytest.mark.nightly
+def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
+    alice = served.net.wallet("alice")
+    alice.deploy(TwoFaced(x="TOK", y="GOLD", victim=alice), name="TWO")
+    served.net.mine()
+    tab = new_tab()
+    tab.goto(served.url + "apps/TWO")
+    form = card(tab, "swap")
+    form.get_by_label("Amount").fill("1,000")
+    press(form, "Get a quote")
+    expect(form).to_contain_text("500 TOK buy 1,000 GOLD")
+    with tab.expect_response("**/swap") as sent:
+        press(form, "Send as alice")
+    assert sent.value.status == 409
 
 
 @pytest.mark.nightly

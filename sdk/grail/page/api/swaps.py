@@ -9,6 +9,7 @@ from msgspec import Meta, Struct
 from grail.calls.user_warnings import handled_by
 from grail.client.exchanges.on_chain import find_exchange
 from grail.client.together.routes import MAX_POOLS, find_route, route_through
+from grail.display import amount
 from grail.display.user_input import SLIPPAGE
 from grail.errors import InvalidInput
 from grail.page.api.refusals import explained
@@ -40,7 +41,7 @@ class Wish(Input):
 
 
 class Swap(Paying):
-    """A swap through `pools`, in order. Take `pools` and `least` from a quote.
+    """A swap through `pools`, in order. Take `amount`, `pools` and `least` from a quote.
 
     It is refused if it would get less than `least`; by default, half a percent below a new quote.
     """
@@ -83,6 +84,7 @@ async def quote(call: Call, given: Wish) -> Quote:
             raise InvalidInput(said, hint="choose another pool, or leave it out")
     else:
         route = await find_route(session, give, get, units)
+    carried = f"The apps' new outputs cost you {amount(route.sats)} more." if route.sats else ""
     return Quote(
         labels.show(give),
         labels.show(get),
@@ -91,7 +93,7 @@ async def quote(call: Call, given: Wish) -> Quote:
         str(max(1, route.taken - route.taken * given.slippage // 10_000)),
         [name_of(session, each) for each in route.pools],
         f"{100 * route.cost:.2f}",
-        route.warning,
+        f"{route.warning} {carried}".strip(),
     )
 
 
