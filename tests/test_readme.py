@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 import readme_picture
 
+from grail.errors import Unsatisfied
+
 ROOT = Path(__file__).resolve().parents[1]
 README = (ROOT / "README.md").read_text()
 PYTHON = re.compile(r"```python\n(.*?)```", re.DOTALL)
@@ -65,8 +67,12 @@ def test_tests_that_pages_show_pass(page: str, tmp_path: Path) -> None:
 @pytest.mark.docs
 def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) -> None:
     names = run("docs/apps.md")
-    names["test_nobody_opens_anothers_locker"]()
-    net, alice = names["net"], names["alice"]
+    net, alice, lockers = names["net"], names["alice"], names["lockers"]
+    net.mine(10)
+    with pytest.raises(Unsatisfied, match="somebody else's locker"):
+        names["bob"].use(lockers.unlock(lockers.positions[0]))
+    assert alice.use(lockers.unlock(lockers.positions[0])).gets == {"GOLD": 1_000}
+    assert alice.use(net.app("LOCK").lock(100, blocks=5)).gets == {"GOLD": -100}
     silver = alice.issue(10_000, "SILVER").token
     stall = alice.deploy(
         names["Stall"], keeper=alice, money=names["gold"], goods=silver, stock=500, name="STALL"

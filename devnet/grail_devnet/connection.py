@@ -99,6 +99,10 @@ class DevnetConnection(Connection):
 
         All processes start again, which takes seconds. Wallets and tokens in variables stay valid.
         What other programs did on this devnet is undone too, and they have to connect again.
+
+        If a program started the devnet with `Devnet()`, only that program can revert it. One
+        program at a time saves or reverts; a second one waits, and raises `Unavailable` after ten
+        minutes. That lock does not cover the body of a `with net.undo()` block.
         """
         if not isinstance(to, DevnetSnapshot | str):
             raise InvalidInput(

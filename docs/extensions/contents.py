@@ -19,7 +19,8 @@ TREES = {
             *("teaching", "../notebooks/course/*", "glossary"),
         ],
         "Write and test apps": [
-            *("apps", "calls", "maps", "privacy", "together", "other-apps", "batch"),
+            *("apps", "calls", "maps", "privacy", "together", "other-apps"),
+            *("exchanges", "batch", "compare"),
             *("debugging", "testing", "audit", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
             *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),

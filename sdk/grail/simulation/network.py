@@ -55,7 +55,13 @@ class SimulatedState:
 class Simulation(Renderable):
     """A network whose apps run as plain Python. Its calls are those of `grail.Connection`.
 
-    It can be copied and pickled, together with its wallets and apps.
+    It can be copied and pickled, together with its wallets and apps. A wallet refuses the apps of
+    another copy. A pickle leaves out real notes and secrets, so it cannot replay their calls.
+
+    A deploy compiles nothing, and takes the class as it is at that moment. A receipt also has
+    `paid`, as a preview does, and shows the names that tokens have when you first read it. A
+    refusal's first line may name fewer values than on a chain. If all that follows a branch
+    refuses, it names the refusing line, where a circuit names the branch.
     """
 
     name = "simulation"
@@ -265,7 +271,12 @@ class Simulation(Renderable):
         """Send the history to a real network, and compare each result.
 
         With `first`, it ends after this many calls of apps' actions. Wallets, tokens and apps get
-        their names there too. Raises `SimulationDiffers` at the first difference.
+        their names there too, new oracles sign the prices, and blocks are mined up to each call's
+        height. For a network that is not new, begin with `grail.simulate(height=net.height)`.
+
+        It compares payments, results, events, writes and states; after a whole history, also
+        guarded coins and the wallets' tokens. Raises `SimulationDiffers` at the first difference,
+        or the network's own error if the node or too many operators are down.
         """
         return replay(self.world, net, None if first is None else whole(first, "calls"))
 

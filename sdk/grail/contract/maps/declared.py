@@ -72,6 +72,31 @@ else:
 
         A key may be a tuple, and a value a `typing.NamedTuple`. `Map(capacity=500)` is an empty map
         with a smaller tree, whose proofs are faster. The deployer fills `Map(..., capacity=500)`.
+        `capacity` is rounded up to 7, 63, 511, 4,095 and so on. `= {}` means `= Map()`.
+
+        The deployer gives the first entries of a map as a dict, a list of pairs or of dicts, a
+        `csv.reader`, a DataFrame, a Series with the keys as its index, or the path of a CSV or JSON
+        file. A set or a list field takes a list in place of the dict.
+
+        - CSV may have commas, semicolons or tabs, blank rows and columns, and titles above a
+          header. It is UTF-8 or UTF-16; in another encoding, only the header and unused columns may
+          have characters beyond ASCII. Save a workbook as CSV first.
+        - Numbers are digits, also as texts. `1,000`, `1.000` and `100.0` are refused. A bool is
+          `yes` or `no`, `true` or `false`, 1 or 0.
+        - Without a header, the keys come first, then the values, and there are no other columns.
+        - With a header, a column is found by its name: `key` (or `key 0`, `key 1`), `value`, or a
+          part of a `NamedTuple`. Else it is found by its type, and else by its order. Other columns
+          are left out, unless one has the type of a column that is needed, or says `no` to a set's
+          member. Names that suggest the wrong order, such as `price,seat`, are refused. So are
+          numbers that would be guessed from a column such as `id`, `rank` or `date`.
+        - A header over texts could be an entry. It counts as a header only if it is `key` or the
+          field's name (`code` or `codes` for the set `codes`).
+        - Row numbers are no keys. `frame["price"]` is refused; give `frame[["seat", "price"]]`.
+        - A file or a table without rows, and a used-up iterator, are refused. `{}` and `[]` give an
+          empty map, unless the deploy pays into the app; for a set, that is a warning.
+
+        `app.state` shows an owner by name or address. If the chain never showed the address, only
+        the deployer's machine knows it, and others show its hash.
         """
 
     class Set(_Default, Generic[K]):

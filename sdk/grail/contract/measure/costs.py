@@ -132,8 +132,12 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
 
     No network is needed. Proofs are timed on this machine; `timed=False` saves the seconds that
     their keys take. The vbytes are an upper bound for a sender who pays from one coin of sats and
-    one coin of each token, without other tokens in them. Raises
-    `InvalidInput` if the class does not compile.
+    one coin of each token, without other tokens in them. Each number counts with its longest
+    encoding, and a list of escrows as full. Each further coin adds 58 vB. Other tokens in a coin
+    add 43 vB, and up to 90 vB each. A private call that pays its own fee saves 58 vB.
+
+    A proof's time is the shortest of three, with its key loaded. Raises `InvalidInput` if the class
+    does not compile.
     """
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
