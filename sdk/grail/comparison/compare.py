@@ -6,8 +6,9 @@ import math
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from grail.calls.user_warnings import warn
 from grail.comparison.market import Traders, random_walk
-from grail.comparison.play import Play
+from grail.comparison.play import MAX_ARBITRAGES, Play
 from grail.comparison.prices import read_prices
 from grail.comparison.results import Comparison
 from grail.display.progress import showing
@@ -64,6 +65,12 @@ def compare(
                 for key, number in (play.measures() | {"depth": depth}).items():
                     columns[key].append(number)
             measured[name] = columns
+            if play.cut_short:
+                said = (
+                    f"{name} limits its trades, and {MAX_ARBITRAGES} in a row did not bring it to "
+                    "the market's price: its losses are too low. Use smaller steps of the price"
+                )
+                warn(UserWarning(said))
     return Comparison(measured, names, found.times)
 
 
@@ -93,6 +100,7 @@ def _plays(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Play], tuple[
     names, market = None, None
     for name, app in apps.items():
         sim = app._simulation.copy()  # noqa: SLF001 -- an app's public names are its methods
+        sim.world.automine = False  # a step is one block, however many trades it has
         pool = sim.pool(app.contract)
         if names is None:
             if token is not None and sim.token(token) not in pool.pair:
@@ -107,6 +115,11 @@ def _plays(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Play], tuple[
             )
         if not pool.price:
             raise InvalidInput(f"{name} trades nothing", hint="add liquidity to it first")
+        if not any(pool.reserves.values()):
+            raise InvalidInput(
+                f"{name} holds neither {' nor '.join(names)}, so it has no value to measure",
+                hint="compare the exchange that holds the reserves",
+            )
         price = pool.price if pool.names == names else 1 / pool.price
         market = market or price
         if abs(price / market - 1) > SAME_PRICE:

@@ -12,7 +12,7 @@ from typing import Any
 
 from grail.comparison.arbitrage import best_amount
 from grail.comparison.market import Order
-from grail.errors import InsufficientFunds, InvalidInput, Unsatisfied
+from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unsatisfied
 
 DEPTH = 0.02
 """Depth is what an exchange trades within this share of the market's price."""
@@ -25,7 +25,7 @@ MAX_ARBITRAGES = 20
 
 
 class Play:
-    """An exchange in a market. It changes the simulation, so give it a copy."""
+    """An exchange in a market. It changes the simulation, so give it a copy without `automine`."""
 
     def __init__(self, sim: Any, app: Any, tokens: Sequence[Any], market: float) -> None:
         self.sim, self.app, self.market = sim, app, market
@@ -40,6 +40,7 @@ class Play:
         self.growth = 1.0  # the factor by which fees have grown the reserves
         self.rebalancing_loss = 0.0
         self.volume = self.arbitrage = 0.0
+        self.cut_short = False  # whether the arbitrageur has ever stopped with a profit left
 
     def worth(self, token: Any, units: float, price: float | None = None) -> float:
         """The value of an amount, by default at the market's price."""
@@ -112,23 +113,31 @@ class Play:
                 if not (units := self.best(token, self.market)):
                     break
                 self.arbitrage += self.trade(token, self.offer(token, units))
+            else:
+                self.cut_short = True
 
     def trade(self, token: Any, offer: Any) -> float:
         """Make a trade, and return its value. Its fee is about half the loss of trading back."""
         before, price, other = self.pool.reserves, self.price(), self.other(token)
         try:
-            self.trader.swap(self.app, token, offer.paid, least=offer.taken)
+            done = self.trader.swap(self.app, token, offer.fill.offered, least=offer.taken)
+        except LimitMissed as exc:
+            raise InvalidInput(
+                f"{self.app.name} gives the market's wallet less than it quotes: {exc.args[0]}",
+                hint="one wallet makes all trades, so a price must not rise with the sender's past",
+            ) from exc
         except InsufficientFunds as exc:
             raise InvalidInput(
                 f"the wallets have too few tokens to trade on {self.app.name}: {exc}",
                 hint="the market trades with what wallets hold: issue 1,000 times the reserves",
             ) from exc
         self.pool = self.sim.pool(self.app)
-        fee = self.worth(token, offer.paid * self.fee_share(other, offer), price)
-        traded = {token: before[token] + offer.paid, other: before[other] - offer.taken}
+        fee = self.worth(token, done.gave * self.fee_share(other, offer), price)
+        fee -= self.worth(other, done.got - offer.taken, price)  # a discount for this sender
+        traded = {token: before[token] + done.gave, other: before[other] - done.got}
         paid_to_others = self.value(traded, price) - self.value(self.pool.reserves, price)
         self.growth *= 1 + (fee - paid_to_others) / self.value(before, price)
-        return self.worth(token, offer.paid)
+        return self.worth(token, done.gave)
 
     def fee_share(self, bought: Any, offer: Any) -> float:
         """The share of a payment that was a fee. Trading back undoes all but the two fees."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from grail.client.exchanges.market import Market, Run, fee_of, not_an_exchange, sales_of
+from grail.client.exchanges.market import Market, Run, not_an_exchange, sales_of
 from grail.client.exchanges.paths import PathQuote, hops_of, quote_path
 from grail.client.exchanges.prices import PricePoint, Prices
 from grail.client.pool_calls import check_deadline, read_order
@@ -154,7 +154,9 @@ class SimulatedSwap(SimulatedSum):
     @property
     def pool_fee(self) -> int:
         """The part of the payment that is the exchange's fee; 0 for several exchanges."""
-        return 0 if self.market is None else fee_of(self.gave, self.market.fee)
+        if self.market is None:
+            return 0
+        return self.market.fee_in(self.market.names.index(self.names[0]), self.gave, self.got)
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""

@@ -90,7 +90,7 @@ class PoolView(Table):
 
     @cached_property
     def fee(self) -> float | None:
-        """The fee of a tiny trade, such as 0.003; None unless both directions trade."""
+        """The fee of a tiny trade, such as 0.003; None unless both directions show it."""
         return self._market.fee if self.port is None else self.port.state.fee / SCALE
 
     def rate(self, give: Token) -> float:
@@ -108,7 +108,8 @@ class PoolView(Table):
         size, buying = read_size(amount, buy, 'quote("A", 1_000), or buy=1_000 for the amount')
         side = market.side(token)
         fill = market.buy(side, size) if buying else market.sell(side, size)
-        (a, b), fee = fill.run.reserves, fee_of(fill.paid, self.fee)
+        (a, b), paid = fill.run.reserves, fill.paid
+        fee = fee_of(paid, self.fee) if self.port else market.fee_in(side, paid, fill.taken)
         trade = (Side.A, Side.B)[side], fill.paid, fill.taken, fee, replace(self._state, a=a, b=b)
         return Quote(*trade, pool=self, buy=size if buying else None, fill=fill)
 
@@ -225,7 +226,8 @@ class Quote(Renderable, HasRoute, SwapQuote):
         ]
         [hop], [fill] = self._path.hops, self._path.fills
         before, after = hop.market.rate(hop.side), fill.run.then().rate(hop.side)
-        if before and after:
+        is_drawn = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
+        if before and after and is_drawn:  # `then` does not move the apps that this one calls
             moved = float(before / after) - 1
             rows.append(("the next pays", f"{100 * moved:,.2f} % more than the present price"))
         return rows

@@ -14,7 +14,7 @@ from stable_swap import StableSwap
 from weighted_pool import WeightedPool
 
 import grail
-from grail import U64, Call, Owner, Token, action
+from grail import U64, Call, Map, Owner, Token, action
 from grail.apps.pool.rules import Pool
 from grail.errors import InvalidInput
 
@@ -40,6 +40,37 @@ class Taxed(grail.PooledApp):
         tx.pay_in(token, amount)
         tx.pay_out(token, fee, to=self.keeper)
         tx.pay_out(other, y * (amount - fee) // (x + amount - fee))
+
+
+class Moody(grail.PooledApp):
+    """A constant product that takes `most`. Odd blocks and known senders have their own fees."""
+
+    one: Token
+    two: Token
+    most: U64
+    odd: U64
+    known: U64
+    seen: Map[Owner, U64] = Map()
+    trades = grail.Trades("one", "two", "sell")
+
+    def start(self, tx: Call) -> None:
+        tx.pay_in(self.one, X)
+        tx.pay_in(self.two, X)
+
+    @action
+    def sell(self, tx: Call, token: Token, offer: U64) -> None:
+        other = self.two if token == self.one else self.one
+        fee = grail.where(tx.height % 2 == 1, self.odd, 30)
+        fee = grail.where(self.seen[tx.sender] > 0, self.known, fee)
+        self.seen[tx.sender] = grail.where(self.known == 30, 0, 1)
+        paid = grail.where(offer > self.most, self.most, offer)
+        x, y, left = self.holds(token), self.holds(other), paid * (10_000 - fee) // 10_000
+        tx.pay_in(token, paid)
+        tx.pay_out(other, y * left // (x + left))
+
+
+def moody(alice, most=X, odd=30, known=30):
+    return alice.deploy(Moody(one="GOLD", two="USD", most=most, odd=odd, known=known))
 
 
 def provider(supply=10**16):
@@ -129,6 +160,22 @@ def test_a_fee_that_leaves_the_pool_is_neither_a_gain_nor_a_loss(alice):
     found = last(grail.compare([pool], walk_to(4)))
     assert found["impermanent loss"] == pytest.approx(-0.2, rel=0.01)
     assert abs(found["fees"]) < 0.0003
+
+
+@pytest.mark.parametrize("fees", [{"odd": 1_000}, {"known": 0}])
+def test_a_fee_that_depends_on_the_block_or_the_sender_is_no_impermanent_loss(alice, fees):
+    found = last(grail.compare([moody(alice, **fees)], [1, 1.2, 1.2, 1.44, 1.44], traders=None))
+    assert found["impermanent loss"] == pytest.approx(2 * 1.2 / 2.44 - 1, rel=0.01)
+
+
+def test_a_fee_that_rises_for_the_one_trader_is_refused(alice):
+    with pytest.raises(InvalidInput, match="Moody"):
+        grail.compare([moody(alice, known=100)], [1, 2, 3], traders=None)
+
+
+def test_an_arbitrageur_who_does_not_reach_the_price_says_so(alice):
+    with pytest.warns(UserWarning, match="Moody"):
+        grail.compare([moody(alice, most=X // 1_000)], [1, 2], traders=None)
 
 
 def test_all_meet_the_same_traders_who_prefer_the_cheap_and_the_deep(alice):

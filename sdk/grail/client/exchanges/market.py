@@ -5,10 +5,11 @@ Nothing here knows a formula of a curve, or believes what an app says about itse
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
-from math import ceil, inf, sqrt
+from math import ceil, gcd, inf, sqrt
 from typing import Any, NamedTuple, NoReturn
 
 from grail.apps.pool.quotes import MAX_AMOUNT
@@ -23,6 +24,12 @@ from grail.protocol.charms.app import App, Contract
 
 PRECISE = 1 << 19
 """A trial trade of so many units of both tokens is large enough to show a price."""
+
+FEW = 100
+"""A trade of fewer units of both tokens shows a price only to within a percent or more."""
+
+STEEP = 0.002
+"""A trial trade with a larger price impact has twice that of a constant product."""
 
 NOISE = 4
 """The units by which an app's roundings may change what a trade gives."""
@@ -59,6 +66,14 @@ class Fill(NamedTuple):
     run: Run
 
 
+class Rate(NamedTuple):
+    """The `units` that one unit buys in a tiny trade, and an offer that the app has `accepted`."""
+
+    units: Fraction
+    accepted: int
+    is_coarse: bool = False
+
+
 def sales_of(description: Description, name: str) -> tuple[Sale, Sale]:
     """Return how to sell each token of the app `name`. Raises `InvalidInput` for no exchange."""
     if description.trades is None:
@@ -91,9 +106,7 @@ class Market:
     _fills: dict[tuple[int, int], Fill] = field(
         default_factory=dict, init=False, compare=False, repr=False
     )
-    _rates: dict[int, tuple[Fraction, int]] = field(
-        default_factory=dict, init=False, compare=False, repr=False
-    )
+    _rates: dict[int, Rate] = field(default_factory=dict, init=False, compare=False, repr=False)
 
     def __getstate__(self) -> dict[str, Any]:
         """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
@@ -157,7 +170,7 @@ class Market:
 
     def buy(self, side: int, wanted: int) -> Fill:
         """The trade with the smallest offer that gives at least `wanted`. Raises `InvalidInput`."""
-        rate, accepted = self._measured(side)
+        rate, accepted, _ = self._measured(side)
         if rate and 1 <= wanted <= MAX_AMOUNT:
             guess = min(ceil(wanted / rate), MAX_AMOUNT)
             for _ in range(4):  # each step leaves only the price impact's part of the error
@@ -193,61 +206,84 @@ class Market:
 
     def rate(self, side: int) -> Fraction:
         """The units that one unit buys in a tiny trade, after the fee. 0 if nothing is bought."""
-        return self._measured(side)[0]
+        return self._measured(side).units
 
     @property
     def price(self) -> float | None:
         """Units of the second token for one of the first, midway between buying and selling.
 
-        If the exchange trades in one direction only, it is the price of that direction.
+        If only one direction trades, or trades enough units to show a price, it is that one's.
         """
-        there, back = float(self.rate(0)), float(self.rate(1))
-        if there and back:
-            return sqrt(self.rate(0) / self.rate(1))
-        return there or (1 / back if back else None)
+        there, back = self._measured(0), self._measured(1)
+        if there.units and back.units and there.is_coarse == back.is_coarse:
+            return sqrt(there.units / back.units)
+        if there.units and not (back.units and there.is_coarse):
+            return float(there.units)
+        return float(1 / back.units) if back.units else None
 
     @property
     def fee(self) -> float | None:
-        """The part that a tiny trade loses against `price`; None unless both directions trade."""
-        both = self.rate(0) * self.rate(1)
+        """The part that a tiny trade loses against `price`; None unless both directions show it."""
+        there, back = self._measured(0), self._measured(1)
+        both = 0 if there.is_coarse or back.is_coarse else there.units * back.units
         return round(1 - sqrt(both), 5) + 0.0 if both else None
 
-    def _measured(self, side: int) -> tuple[Fraction, int]:
-        """The rate, and an offer that the app accepts."""
+    def cost(self, side: int, paid: int, taken: int) -> float:
+        """The part that a trade loses against `price`, by its fee and its price impact."""
+        fair = float(paid * self.rate(side))
+        return max(1 - taken / fair * (1 - (self.fee or 0)), 0.0) if fair else 0.0
+
+    def fee_in(self, side: int, paid: int, taken: int) -> int:
+        """The units of a payment that the fee takes, rounded up; at most what the trade loses."""
+        return fee_of(paid, min(self.fee or 0, self.cost(side, paid, taken)))
+
+    def _measured(self, side: int) -> Rate:
         if not self._rates:
             self._rates.update(self._as_constant_product())
         if side not in self._rates:
             self._rates[side] = self._measure(side)
         return self._rates[side]
 
-    def _as_constant_product(self) -> dict[int, tuple[Fraction, int]]:
-        """Both rates, if three trades fit a constant product with a fee to the unit; else none.
+    def _as_constant_product(self) -> dict[int, Rate]:
+        """Both rates, if trades fit a constant product with a fee to the unit; else none.
 
-        This shortcut saves dozens of runs where a reserve has few units.
+        This takes three runs. If both reserves have few units, it takes more to find the fee.
         """
         side = int(self.reserves[0] > self.reserves[1])  # its output is the more precise one
-        held = self.reserves[side], self.reserves[1 - side]
-        large = self.tried(side, held[0] // 2)
-        if large is None or large.taken >= held[1]:
+        few, many = self.reserves[side], self.reserves[1 - side]
+
+        def narrowed(kept: range, side: int, units: int) -> range:
+            """Those of the parts that a fee may leave which explain a trade."""
+            fill, held_in, held_out = self.tried(side, units), *self.reserves[:: 1 - 2 * side]
+            paid, taken = (units, 0) if fill is None else (fill.paid, fill.taken)
+
+            def gives(part: int) -> int:
+                return held_out * part * paid // (held_in * SCALE + part * paid)
+
+            return kept[bisect_left(kept, taken, key=gives) : bisect_right(kept, taken, key=gives)]
+
+        large, other, back = few // 2, max(few >> 10, 1), many // 2
+        if few <= 10:  # halves would buy next to nothing
+            large, other, back = 2 * few, 100 * few, 2 * many
+        if not few or self.tried(side, large) is None:
             return {}
-        seen = SCALE * (large.taken + 0.5) * held[0] / (large.paid * (held[1] - large.taken))
+        kept = range(1, SCALE + 1)
+        for trade in ((side, large), (side, other), (1 - side, back)):
+            kept = kept and narrowed(kept, *trade)
+        while len(kept) > 1:  # the payment that buys all but one unit shows the fee best
+            edge = -(-(many - 1) * few * SCALE // kept[len(kept) // 2])
+            before, kept = kept, narrowed(kept, side, edge)
+            if kept == before:
+                break
+        if not kept or (few > 1 and self.tried(1 - side, back) is None):
+            return {}
+        part = Fraction(max(kept, key=lambda part: (gcd(part, 100), part)), SCALE)  # the roundest
+        return {
+            side: Rate(part * many / few, large),
+            1 - side: Rate(part * few / many, back) if few > 1 else Rate(Fraction(0), 0),
+        }
 
-        def fits(kept: int, fill: Fill | None, held_in: int, held_out: int) -> bool:
-            paid = 0 if fill is None else kept * fill.paid
-            return fill is not None and fill.taken == held_out * paid // (held_in * SCALE + paid)
-
-        small, back = max(held[0] >> 10, 1), held[1] // 2
-        for kept in (round(seen / 10) * 10, round(seen)):
-            if (
-                fits(kept, large, *held)
-                and fits(kept, self.tried(side, small), *held)
-                and fits(kept, self.tried(1 - side, back), *held[::-1])
-            ):
-                there, part = Fraction(held[1], held[0]), Fraction(kept, SCALE)
-                return {side: (part * there, small), 1 - side: (part / there, back)}
-        return {}
-
-    def _measure(self, side: int) -> tuple[Fraction, int]:
+    def _measure(self, side: int) -> Rate:
         """Extrapolate the prices of two trial trades to a trade of size 0.
 
         Small trades suffer from rounding, and large ones from the curve's bend. So the trials grow
@@ -255,6 +291,10 @@ class Market:
         """
         trials, low, high = list[Fill](), 0.0, inf
         for fill in self._trials(side):
+            if trials and _is_cheaper(fill, trials[-1]):  # by a fixed fee, or by a discount
+                if (beyond := self._beyond_fixed_fee(side, trials[-1])) is not None:
+                    return beyond
+                trials, low, high = [], 0.0, inf
             if trials:
                 cost, error = _cost_at_zero(trials[-1], fill), _error(trials[-1])
                 low, high = max(low, cost * (1 - error)), min(high, cost * (1 + error))
@@ -264,36 +304,67 @@ class Market:
             if len(trials) > 1 and _error(trials[-2]) <= NOISE / PRECISE:
                 break
         if not trials:
-            return Fraction(0), 0
+            return Rate(Fraction(0), 0)
         small, large = (self._unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
         held_in, held_out = self.reserves[side], self.reserves[1 - side]
-        if small.paid < large.paid and max(small.paid, small.taken) >= 100:
-            rate = 1 / _cost_at_zero(small, large)
+        if small.paid < large.paid and max(small.paid, small.taken) >= FEW:
+            rate = Fraction(1 / self._extrapolated(side, small, large))
         else:  # too few units to show a bend
-            rate = max(fill.taken / fill.paid for fill in (small, large))
+            rate = max(Fraction(fill.taken, fill.paid) for fill in (small, large))
         # Many exchanges have the price of their reserves, and a round fee. Then this is exact.
         if held_in and held_out:
             exact = Fraction(round(rate * held_in / held_out * SCALE) * held_out, held_in * SCALE)
-            if exact and abs(float(exact) / rate - 1) <= min(_error(small), 0.001):
-                return exact, small.offered
-        return Fraction(rate), small.offered
+            if exact and abs(exact / rate - 1) <= min(_error(small), 0.001):
+                rate = exact
+        return Rate(rate, small.offered, max(small.paid, small.taken) < FEW)
+
+    def _extrapolated(self, side: int, small: Fill, large: Fill) -> float:
+        """The cost at size 0. A smaller trade checks a steep rise, which may be a fee's step."""
+        cost = _cost_at_zero(small, large)
+        is_steep = cost < (1 - STEEP) * small.paid / small.taken
+        if is_steep and (half := self.tried(side, small.offered // 2)) and half.paid < small.paid:
+            below = _cost_at_zero(half, small)
+            if below > cost * (1 + _error(half)) and not _is_cheaper(small, half):
+                return below
+        return cost
+
+    def _beyond_fixed_fee(self, side: int, small: Fill) -> Rate | None:
+        """The rate of the first units after a fee for each trade, if the trades show such a fee."""
+        fills = [self.tried(side, n * small.offered) for n in (2, 3, 4)]
+        more = [
+            fill._replace(paid=fill.paid - small.paid, taken=fill.taken - small.taken)
+            for fill in fills
+            if fill is not None and fill.taken - small.taken >= 10 * FEW
+        ]
+        if len(more) < 3 or not 0 < more[0].paid < more[1].paid < more[2].paid:
+            return None
+        cost, again = (_cost_at_zero(more[0], each) for each in more[1:])
+        if abs(cost / again - 1) > _error(more[0]) + 10**-4:  # a discount begins between them
+            return None
+        bend = (more[0].paid / more[0].taken - again) / more[0].paid
+        return Rate(Fraction((1 + bend * small.taken) ** 2 / again), small.offered)
 
     def _trials(self, side: int) -> Iterator[Fill]:
         """Yield growing trades, from about a thousandth of the reserve or less."""
-        held = self.reserves[side]
+        held, stock = self.reserves[side], self.reserves[1 - side]
+
+        def drawn(fill: Fill) -> int:
+            """What a trade takes from the reserve. An app may buy its output from another."""
+            return stock - fill.run.reserves[1 - side]
+
         first = max(held >> 20, min(held >> 10, 2 * PRECISE), 1)
         upwards = (first << shift for shift in range(0, 65 - first.bit_length(), 2))
         downwards = (first >> shift for shift in range(4, first.bit_length(), 4))
         offers = (units for each in (upwards, downwards, [held // 2]) for units in each)
         fill = next(filter(None, (self.tried(side, units) for units in offers)), None)
-        while fill is not None and 64 * fill.taken > self.reserves[1 - side]:  # nearly sold out
+        while fill is not None and 64 * drawn(fill) > stock:  # nearly sold out
             if (smaller := self.tried(side, min(fill.offered, 4 * fill.paid) // 16)) is None:
                 break
             fill = smaller
         while fill is not None:
             yield fill
             last, fill = fill, self.tried(side, 4 * fill.offered)
-            if 2 * last.taken > self.reserves[1 - side] or (fill and fill.paid <= last.paid):
+            if 2 * drawn(last) > stock or (fill and fill.paid <= last.paid):
                 return
 
     def _unrounded(self, side: int, fill: Fill) -> Fill:
@@ -337,6 +408,11 @@ def fee_of(paid: int, fee: float | None) -> int:
 
 def _error(fill: Fill) -> float:
     return NOISE / min(fill.paid, fill.taken)
+
+
+def _is_cheaper(large: Fill, small: Fill) -> bool:
+    """Whether a trade has a better price than a smaller one, and not just by rounding."""
+    return large.taken * small.paid > (small.taken + NOISE) * large.paid * (1 + _error(small))
 
 
 def _cost_at_zero(small: Fill, large: Fill) -> float:

@@ -22,6 +22,9 @@ from grail.protocol.charms.app import App
 MAX_POOLS = 3
 """Maximum number of pools in a path that the search finds."""
 
+HIGH_FEE = 0.1
+"""A fee above this counts as a loss for the default limits of a swap."""
+
 SWAP_VSIZE, POOL_VSIZE = 400, 476
 """A swap's transaction has approximately `SWAP_VSIZE` vB, plus `POOL_VSIZE` for each pool."""
 
@@ -111,7 +114,17 @@ class PathQuote:
     @property
     def cost(self) -> float:
         """The part that the price impact and the fees take together."""
-        return 1 - (1 - self.price_impact) * prod(1 - (hop.market.fee or 0) for hop in self.hops)
+        trades = zip(self.hops, self.fills, strict=True)
+        return 1 - prod(1 - hop.market.cost(hop.side, f.paid, f.taken) for hop, f in trades)
+
+    @property
+    def high_fee(self) -> float:
+        """The part that those exchanges' fees take which are above `HIGH_FEE`."""
+        fees = (
+            min(market.fee or 0, market.cost(side, fill.paid, fill.taken))
+            for (market, side), fill in zip(self.hops, self.fills, strict=True)
+        )
+        return 1 - prod(1 - fee for fee in fees if round(fee, 3) > HIGH_FEE)
 
 
 def follow(hops: Sequence[Hop], offered: int) -> PathQuote:

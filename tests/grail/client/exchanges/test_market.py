@@ -125,6 +125,38 @@ def test_the_last_few_units_do_not_show_a_better_price_than_there_is(left):
     assert 0 < market((left, full), product(30, depth)).rate(1) <= (left + depth) / (full + depth)
 
 
+@EXAMPLES
+@given(st.integers(2, 3_000), st.integers(2, 3_000), st.sampled_from([0, 30, 1_000]))
+def test_a_constant_product_of_few_units_has_its_price(a, b, fee):
+    found = market((a, b), product(fee))
+    assert found.price == pytest.approx(b / a)
+    assert found.fee == pytest.approx(fee / 10_000, abs=2 / (min(a, b) * (max(a, b) - 1)))
+
+
+@pytest.mark.parametrize("left", [1, 3, 5, 10, 20])
+@pytest.mark.parametrize("order", [1, -1])
+def test_the_last_few_units_move_the_price_by_no_more_than_the_fee(left, order):
+    found = market((left, 2_130_000_000)[::order], product(30, 10**9))
+    assert (found.price, found.fee) == (pytest.approx(3.13**order, rel=0.0031), None)
+
+
+@pytest.mark.parametrize("fixed", [10**4, 10**6, 10**7])
+def test_a_fixed_fee_is_no_part_of_the_price(fixed):
+    found = market((10**9, 2 * 10**9), lambda s, n, *held: product(30)(s, max(n - fixed, 0), *held))
+    assert (found.price, found.fee) == (pytest.approx(2, rel=1e-3), pytest.approx(0.003, abs=1e-3))
+
+
+@pytest.mark.parametrize("fees", [(10, 500), (100, 10)])
+@pytest.mark.parametrize("step", [10**5, 2 * 10**6])
+def test_a_fee_that_depends_on_the_size_gives_true_costs(fees, step):
+    found = market((10**9, 10**9), lambda s, n, *held: product(fees[n >= step])(s, n, *held))
+    assert min(abs(found.fee - fee / 10_000) for fee in fees) < 1e-4
+    for paid in (10**4, 10**8):
+        quote = quote_path([Hop(found, 0)], paid)
+        assert quote.cost == pytest.approx(1 - quote.taken / paid, abs=1e-5)
+        assert found.fee_in(0, paid, quote.taken) <= paid - quote.taken + 1
+
+
 def test_the_curve_goes_on_where_an_app_limits_one_trade():
     points = market((10**9, 10**9), weighted).curve(20, 3.0)
     assert points == sorted(points)

@@ -65,6 +65,24 @@ class Reseller(grail.PooledApp):
         tx.pay_out(other, (self.holds(other) - had) * 99 // 100)
 
 
+class Toll(grail.PooledApp):
+    """Trades one for one, and keeps some percent."""
+
+    x: Token
+    y: Token
+    percent: U64
+    trades = grail.Trades("x", "y", "sell")
+
+    def start(self, tx: Call) -> None:
+        tx.pay_in(self.x, BILLION)
+        tx.pay_in(self.y, BILLION)
+
+    @action
+    def sell(self, tx: Call, token: Token, units: U64) -> None:
+        tx.pay_in(token, units)
+        tx.pay_out(self.y if token == self.x else self.x, units * (100 - self.percent) // 100)
+
+
 def opened(net):
     alice = net.wallet("alice")
     for name in "ABC":
@@ -235,6 +253,29 @@ def test_an_exchange_that_calls_another_trades_as_it_quotes(chain):
         quote = chain.pool(reseller).quote("A", MILLION)
         assert (quote.paid, quote.taken) == (MILLION, 999_499 * 99 // 100)
         assert alice.swap(quote).gets == quote.route.gets
+
+
+def test_an_exchange_without_reserves_has_the_fee_of_its_trades(sim):
+    reseller = sim.wallet("alice").deploy(Reseller(x="A", y="B", source=sim.app("SOLID")))
+    assert sim.pool(reseller).fee == pytest.approx(1 - 0.9995 * 0.99, abs=3e-5)
+    assert "next pays" not in str(sim.pool(reseller).quote("A", 10**8))
+    with pytest.raises(InvalidInput, match="Reseller"):
+        grail.compare([reseller], [1, 2])
+
+
+def test_a_ruinous_fee_is_refused_and_a_high_one_is_told(sim):
+    alice = sim.wallet("alice")
+    fair, high, ruinous = (alice.deploy(Toll(x="C", y="A", percent=n)) for n in (10, 20, 90))
+    assert alice.swap(fair, "A", MILLION).got == 900_000
+    with pytest.warns(UserWarning, match="20 %"):
+        alice.swap(high, "A", MILLION)
+    for pools, give in ((ruinous, "A"), (["SOLID", ruinous], "B")):
+        with pytest.raises(Refused) as refusal:
+            alice.swap(pools, give, MILLION)
+        assert refusal.value.rule == "PriceUnfair"
+    with pytest.warns(UserWarning, match="90 %"):
+        alice.swap(ruinous, "A", MILLION, least=1)
+    assert alice.swap(ruinous, "A", MILLION, least=100_000).pool_fee == 900_000
 
 
 def test_a_large_trade_is_told_whatever_its_parameter_is_called(chain):
