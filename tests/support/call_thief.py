@@ -47,6 +47,11 @@ class Part:
         """The part with its one payment sent to another script."""
         return replace(self, pays=(replace(self.pays[0], script=script),))
 
+    def adding(self, token):
+        """The part with one unit of a further token in its one payment."""
+        [paid] = self.pays
+        return replace(self, pays=(replace(paid, charms={**paid.charms, token: 1}),))
+
     def spending(self, *coins):
         """The part with further coins at the app's address among its inputs."""
         return replace(self, coins=(*self.coins, *coins))

@@ -119,6 +119,7 @@ def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
         if spend.contract == checked.record.zkbtc and spend.kind == PORT:
             _check_roster(case, checked.named)
     _check_orders(case, checked)
+    _check_payments(case, checked)
     _check_unsigned(checked)
     _check_joined(case, checked)
     return checked
@@ -200,6 +201,27 @@ def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
             if OWN not in counted and entry.contract.token in checked.prevouts[row.input].charms:
                 at = f"input {row.input} has shares of the app itself, which it does not count"
                 raise Refused("RowCharm", at, got=str(entry.contract.token), expected="none")
+
+
+def _check_payments(case: RequestCase, checked: CheckedTx) -> None:
+    """Raise `Refused` PayInvalid if the builder has added a token or a state to a payment.
+
+    An app with a description for wallets pays either sats or one token, and its circuit does not
+    see other charms. The payee may be an app, which can collect a payment only as a whole.
+    """
+    for entry in checked.contracts:
+        bundle = case.got(Spent).bundles.get(entry.contract.vk)
+        if bundle is None or bundle.about is None:
+            continue
+        for at in checked.spell.inputs(entry.contract).pays:
+            sats, charms = checked.tx.outputs[at].sats, len(checked.charms[at])
+            if charms + (sats > spell_case.CARRIER) > 1:
+                raise Refused(
+                    "PayInvalid",
+                    f"output {at} holds more than the app pays",
+                    got=f"{sats} sats and {charms} charms",
+                    expected=f"only sats, or one token and {spell_case.CARRIER} sats",
+                )
 
 
 def _check_unsigned(checked: CheckedTx) -> None:

@@ -262,6 +262,7 @@ def honest_parts(w, thief):
         parts(w.pool, "swap", *g) for g in ((10**6 + 1, True), (10**6, False))
     )
     p.top, p.execute, p.grant = parts(w.board, "execute")
+    [p.tip] = parts(w.treasury, "tip", w.governor)
     [p.rename], p.see = parts(w.governor, "name_payee", alice), parts(w.board, "see_governor")
     [p.stolen] = parts(w.treasury, "grant", alice, 700, sender=w.governor)
     p.as_governor = replace(p.stolen, signer=w.governor.contract)
@@ -303,6 +304,7 @@ HONEST = {
     "a read": lambda p: [p.borrow, p.read],
     "a read of an app with coins": lambda p: [p.look, p.lender],
     "collecting": lambda p: [p.collect],
+    "a payment to an app": lambda p: [p.tip],
 }
 
 CALLS = {
@@ -382,6 +384,8 @@ PAYMENTS = {
         "ProofInvalid",
         lambda p: [replace(p.collect, coins=p.collect.coins[:1])],
     ),
+    "sats frozen by an added token": ("PayInvalid", lambda p: [p.tip.adding(p.gold)]),
+    "a token frozen by another": ("PayInvalid", lambda p: [p.execute, p.grant.adding(p.gold)]),
 }
 
 
