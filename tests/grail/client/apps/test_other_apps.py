@@ -15,6 +15,7 @@ from grail.contract.language import limits
 from grail.errors import DecodeError, InvalidInput, LimitMissed, Unsatisfied
 from grail.payments import block_state
 from grail.payments.checks import operators_rules
+from grail.protocol.charms.fact_list import Fact, Name
 from grail.storage.store import APPS
 from grail.types import OutPoint
 from grail_enclave import enclave
@@ -233,6 +234,14 @@ class Pest(grail.PooledApp):
     @action
     def look(self, _tx: Call) -> None:
         self.seen = self.treasury.opened
+
+
+def test_G18_an_app_that_mints_only_for_a_signature_is_not_open_to_reads(w):
+    bundle, scope = w.pool.inner.description.compiled.bundle, Fact(Name.SELF, ())
+    signed = {n: replace(each, facts=(scope, *each.facts)) for n, each in bundle.actions.items()}
+    assert bundle.may_be_read
+    assert not replace(bundle, actions=signed).may_be_read
+    assert replace(bundle, actions=signed, readable=True).may_be_read
 
 
 def honest_parts(w, thief):
