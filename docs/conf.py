@@ -7,8 +7,8 @@ added while a page is read; the pages stay plain Markdown.
 
 from __future__ import annotations
 
-import re
 import sys
+from importlib import import_module
 from importlib.metadata import version as version_of
 from pathlib import Path
 
@@ -34,16 +34,11 @@ extensions = [
 root_doc = "docs/index"
 include_patterns = ["*.md", "docs/**.md", "examples/**.md", "notebooks/**.ipynb"]
 
-# A reference into a module that docs/reference lists must lead somewhere. Other modules, ours or
-# not, have no page here.
-_PAGES = "".join(page.read_text() for page in (ROOT / "docs" / "reference").glob("*.md"))
-_LISTED = "|".join(re.findall(r"^- \[`(grail[\w.]*)`\]", _PAGES, re.MULTILINE))
+# A reference to a name that docs/reference lists must lead somewhere. Other names, ours or not,
+# have no place here.
+_LISTED = "|".join(map(".".join, import_module("contents").listed()))
 nitpicky = True
-nitpick_ignore_regex = [
-    (r"py:.*", rf"(?!({_LISTED})\.).*"),
-    # private classes, type variables
-    (r"py:.*", r"grail[\w.]*\.(_\w+|[AKMTV]|AGuarded|AHeld|Inner_co|Method|Promise)"),
-]
+nitpick_ignore_regex = [(r"py:.*", rf"(?!({_LISTED})$).*")]
 
 myst_enable_extensions = ["html_image"]  # the README's picture has a width
 myst_heading_anchors = 4

@@ -1,15 +1,17 @@
 """The tree of contents and the reference, added to plain pages while they are read.
 
-An item of a list in `docs/reference` that is a module's name with a link to its file becomes the
-module's own section there, made from its docstrings.
+An item of a list in `docs/reference` has a module, a link to its file, and names. It becomes the
+module's own section there, made from the docstrings of these names.
 """
 
 from __future__ import annotations
 
 import re
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
+from typing import TYPE_CHECKING
 
-from sphinx.application import Sphinx
+if TYPE_CHECKING:
+    from sphinx.application import Sphinx
 
 TREES = {
     "docs/index": {
@@ -42,7 +44,15 @@ TREES = {
 }
 """For each page that has others below it: their names from there, by the caption of their group."""
 
-MODULE = re.compile(r"^- \[`(grail[\w.]*)`\]\((\S+)\)$", re.MULTILINE)
+MODULE = re.compile(r"^- \[`(grail[\w.]*)`\]\((\S+)\):(.*(?:\n  .*)*)$", re.MULTILINE)
+NAME = re.compile(r"`(\w+)`")
+
+
+def listed() -> list[tuple[str, str]]:
+    """Each name that the reference lists, after its module."""
+    pages = sorted((Path(__file__).parents[1] / "reference").glob("*.md"))
+    items = [item for page in pages for item in MODULE.finditer(page.read_text())]
+    return [(item[1], name) for item in items for name in NAME.findall(item[3])]
 
 
 def tree(caption: str, pages: list[str]) -> str:
@@ -54,10 +64,9 @@ def tree(caption: str, pages: list[str]) -> str:
 
 def reference(module: re.Match[str]) -> str:
     """A module's section."""
-    name = module[1]
-    return (
-        f"\n## `{name}`\n\n[Source]({module[2]})\n\n```{{eval-rst}}\n.. automodule:: {name}\n```\n"
-    )
+    name, members = module[1], ", ".join(NAME.findall(module[3]))
+    shown = f".. automodule:: {name}\n   :members: {members}"
+    return f"\n## `{name}`\n\n[Source]({module[2]})\n\n```{{eval-rst}}\n{shown}\n```\n"
 
 
 def add(_app: Sphinx, page: str, source: list[str]) -> None:
