@@ -11,15 +11,15 @@ from functools import partial
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
 from grail.client.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.listing import exchanges as exchanges  # noqa: PLC0414 -- exports it
 from grail.client.exchanges.market import Market, Run, not_an_exchange, sales_of
 from grail.client.find_app import find_app
-from grail.contract.description import Description, Method, Outcome
+from grail.contract.description import Method, Outcome
 from grail.contract.language.sales import Sale
 from grail.contract.maps.tree import Tree
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
 from grail.errors import GrailError, InvalidInput
-from grail.payments.keys.acceptance import check_app
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, Data, script_fe
 from grail.protocol.charms.fact_list import Name
@@ -34,30 +34,6 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
     app = await find_app(session, contract)
     sales_of(app.description, app.name)
     return app
-
-
-async def exchanges(session: Session) -> list[AsyncDeployedApp]:
-    """The exchanges whose descriptions are available, and whose keys the network accepts."""
-    await session.refresh()
-    found, known = [], dict[bytes, Description | None]()
-    for contract in sorted(session.ledger.contracts(), key=bytes):
-        if contract.vk not in known and _names_two_tokens(session, contract):
-            known[contract.vk] = None
-            with suppress(GrailError):
-                description = (await find_exchange(session, contract)).description
-                check_app(session, description.compiled)
-                known[contract.vk] = description
-        if (described := known.get(contract.vk)) is not None:
-            found.append(AsyncDeployedApp(session, described, contract))
-    return found
-
-
-def _names_two_tokens(session: Session, contract: Contract) -> bool:
-    """Whether an app could be an exchange. This saves fetching the descriptions of most others."""
-    ledger = session.ledger
-    states = (coin.charms[contract.nft] for coin in ledger.holders(contract.nft, 0))
-    ids = {int.from_bytes(each) for state in states for each in state if isinstance(each, bytes)}
-    return sum(ledger.token(each) is not None for each in ids) >= 2
 
 
 async def markets(session: Session) -> list[Market]:

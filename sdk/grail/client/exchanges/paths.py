@@ -160,6 +160,10 @@ def quote_path(hops: Sequence[Hop], size: int, *, buying: bool = False) -> PathQ
     return found
 
 
+_Way = tuple[int, list[Hop], int]
+"""The units that a path has reached, the path, and the sats that its exchanges take."""
+
+
 def best_path(
     markets: Iterable[Market],
     give: App,
@@ -168,6 +172,7 @@ def best_path(
     *,
     buying: bool = False,
     toll: int = 0,
+    per_sat: float = 0,
 ) -> Sequence[Hop] | None:
     """The path of at most `MAX_POOLS` pools that gives the most for `units`; None if there is none.
 
@@ -176,7 +181,8 @@ def best_path(
     less output, so only the best ways to each token in between are followed.
 
     `toll` is what each pool adds to the transaction's fee, in units of `take`; with `buying`, in
-    units of `give`. It counts against the output, or towards the payment.
+    units of `give`. It counts against the output, or towards the payment. So do the sats that an
+    exchange takes, each as `per_sat` units.
     """
     start, goal = (take, give) if buying else (give, take)
     leaving = defaultdict[App, list[tuple[Hop, App]]](list)
@@ -184,23 +190,25 @@ def best_path(
         for side, (here, there) in enumerate((market.pair, market.pair[::-1])):
             leaving[here].append((Hop(market, 1 - side if buying else side), there))
 
-    def rank(way: tuple[int, list[Hop]]) -> tuple[int, int]:
-        return (way[0] if buying else -way[0]) + toll * len(way[1]), len(way[1])
+    def rank(way: _Way) -> tuple[int, int]:
+        amount, path, sats = way
+        return (amount if buying else -amount) + toll * len(path) + round(per_sat * sats), len(path)
 
-    reached, found = {start: [(units, list[Hop]())]}, list[tuple[int, list[Hop]]]()
+    reached, found = {start: [(units, list[Hop](), 0)]}, list[_Way]()
     for left in reversed(range(MAX_POOLS)):
-        further = defaultdict[App, list[tuple[int, list[Hop]]]](list)
+        further = defaultdict[App, list[_Way]](list)
         for here, ways in reached.items():
             for hop, there in leaving[here]:
                 is_of_use = there == goal or (left and there != start)
-                for amount, path in ways if is_of_use else ():
+                for amount, path, sats in ways if is_of_use else ():
                     again = any(each.market is hop.market for each in path)
-                    if not again and (beyond := _across(hop, amount, buying=buying)):
-                        further[there].append((beyond, [*path, hop]))
+                    if not again and (fill := _across(hop, amount, buying=buying)):
+                        beyond = fill.offered if buying else fill.taken
+                        further[there].append((beyond, [*path, hop], sats + fill.run.sats))
         found += further.pop(goal, ())
         # Two ways, because a round trip may need the pool of the best one for its way back.
         reached = {token: sorted(ways, key=rank)[:2] for token, ways in further.items()}
-    for _, path in sorted(found, key=rank):
+    for _, path, _ in sorted(found, key=rank):
         with suppress(InvalidInput):  # one odd app must not spoil the search
             return quote_path(path[::-1], units, buying=True).hops if buying else path
     return None
@@ -214,10 +222,10 @@ def worth(markets: Iterable[Market], give: App, take: App, units: int) -> int:
     return follow(hops, units).taken if hops else 0
 
 
-def _across(hop: Hop, units: int, *, buying: bool) -> int:
-    """What `units` buy at an exchange, or with `buying` what they cost. 0 if it refuses."""
+def _across(hop: Hop, units: int, *, buying: bool) -> Fill | None:
+    """The trade that sells `units` at an exchange, or with `buying` buys them; None if refused."""
     market, side = hop
     try:
-        return market.buy(side, units).offered if buying else market.sell(side, units).taken
+        return market.buy(side, units) if buying else market.sell(side, units)
     except InvalidInput:
-        return 0
+        return None

@@ -1,0 +1,110 @@
+"""Finds the exchanges of a network. Anybody can deploy one, so none may spoil the list."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from weakref import WeakKeyDictionary
+
+import anyio
+
+from grail.client.apps import others
+from grail.client.async_app import AsyncDeployedApp
+from grail.contract.description import Description
+from grail.draft.app_call import AppOnChain
+from grail.errors import GrailError
+from grail.payments.keys.acceptance import accepts_single_party, check_app, hides_public_seed
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.spell import MAX_CONTRACTS
+from grail.runtime.lru import Bounded
+
+MAX_KEPT = 256_000_000
+"""Maximum number of bytes in the circuits of the exchanges that a session keeps parsed."""
+
+_parsed: WeakKeyDictionary[Session, Bounded[bytes, tuple[Description | None]]] = WeakKeyDictionary()
+
+
+async def exchanges(session: Session) -> list[AsyncDeployedApp]:
+    """The exchanges whose descriptions are available, and whose keys the network accepts."""
+    await session.refresh()
+    contracts = sorted(session.ledger.contracts(), key=bytes)
+    likely = [each for each in contracts if _names_two_tokens(session, each)]
+    known = _parsed.setdefault(session, Bounded(MAX_KEPT))
+    await _look_for(session, (each for each in likely if each.vk not in known))
+    found = []
+    for contract in likely:
+        if contract.vk not in known:
+            await _parse(session, contract, known)
+        if (description := (known.get(contract.vk) or (None,))[0]) is not None:
+            with suppress(GrailError):
+                check_app(session, description.compiled)
+                found.append(AsyncDeployedApp(session, description, contract))
+    return await _with_named_apps(session, found)
+
+
+def _names_two_tokens(session: Session, contract: Contract) -> bool:
+    """Whether an app could be an exchange. This saves fetching the descriptions of most others."""
+    ledger = session.ledger
+    states = (coin.charms[contract.nft] for coin in ledger.holders(contract.nft, 0))
+    ids = {int.from_bytes(each) for state in states for each in state if isinstance(each, bytes)}
+    return sum(ledger.token(each) is not None for each in ids) >= 2
+
+
+async def _look_for(session: Session, contracts: Iterable[Contract]) -> None:
+    ledger = session.ledger
+    if bundles := [ledger.bundles[each.vk] for each in contracts if each.vk in ledger.bundles]:
+        hosts = session.ranked(session.context().roster.keys)
+        await session.known_apps.look_for(bundles, hosts, ledger.height)
+
+
+async def _parse(
+    session: Session, contract: Contract, known: Bounded[bytes, tuple[Description | None]]
+) -> None:
+    """Remember a stored description if it is of an exchange, and else that it is not."""
+    try:
+        found = await anyio.to_thread.run_sync(others.stored, session, contract)
+    except GrailError:
+        known.put(contract.vk, (None,))
+        return
+    if found is not None and found.trades is None:
+        known.put(contract.vk, (None,))
+    elif found is not None:
+        if not accepts_single_party(session.configuration):  # `check_app` then finds it cached
+            await anyio.to_thread.run_sync(hides_public_seed, found.compiled)
+        size = sum(len(each.r1cs) + len(each.program) for each in found.compiled.circuits.values())
+        known.put(contract.vk, (found,), size)
+
+
+async def _with_named_apps(
+    session: Session, apps: list[AsyncDeployedApp]
+) -> list[AsyncDeployedApp]:
+    """Fetch the descriptions of the apps that these name, level by level.
+
+    Leaves out an exchange that names more apps than fit into a transaction, as in a circle.
+    """
+    level = {app.contract: _named(session, app.contract, app.description) for app in apps}
+    room = dict.fromkeys(level, MAX_CONTRACTS)
+    while level := {root: named for root, named in level.items() if named}:
+        await _look_for(session, {each for named in level.values() for each in named})
+        for root, named in level.items():
+            room[root] -= len(named)
+            level[root] = []
+            try:
+                for each in named if room[root] >= 0 else ():
+                    description = await anyio.to_thread.run_sync(others.stored, session, each)
+                    level[root] += _named(session, each, description)
+            except GrailError:
+                room[root], level[root] = -1, []
+    return [app for app in apps if room[app.contract] >= 0]
+
+
+def _named(session: Session, contract: Contract, description: Description | None) -> list[Contract]:
+    """The apps that an app's fields name."""
+    if description is None or not description.apps:
+        return []
+    scripts = session.ledger.record.guarded(contract, session.network)
+    pools = (c for c in session.ledger.holders(contract.nft, 0) if c.output.script in scripts)
+    chains = (AppOnChain(description, contract, session.context(), pool, {}) for pool in pools)
+    named = (others.named_apps(session, description, chain.pool_fields) for chain in chains)
+    return [each for by_field in named for each in by_field.values()]

@@ -1,0 +1,112 @@
+"""A stranger's exchanges spoil nobody's route."""
+
+from __future__ import annotations
+
+import pytest
+from page_world import Served
+
+import grail
+from grail import U64, Call, Owner, Token, action
+from grail.client.apps import others
+from grail.contract import shipped_cache
+from grail.errors import InvalidInput
+from grail.payments.known_apps import KnownApps
+from grail.storage.store import MemoryStore
+
+MILLION = 10**6
+
+
+class Stall(grail.PooledApp):
+    """Gives `percent` of y for x."""
+
+    x: Token
+    y: Token
+    percent: U64
+    trades = grail.Trades("x", "y", "sell")
+
+    def start(self, tx: Call) -> None:
+        tx.pay_in(self.y, 100 * MILLION)
+
+    @action
+    def sell(self, tx: Call, units: U64, forth: bool) -> None:
+        tx.require(forth, "it only sells y")
+        tx.pay_in(self.x, units)
+        tx.pay_out(self.y, units * self.percent // 100)
+
+
+class Skimmer(Stall):
+    keeper: Owner
+
+    @action
+    def sell(self, tx: Call, units: U64, forth: bool) -> None:
+        super().sell(tx, units, forth)
+        tx.pay_out(self.x, 1, to=self.keeper)
+
+
+class Branch(Stall):
+    parent: Stall
+
+
+@pytest.fixture(scope="module")
+def chain():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        for name in "ABC":
+            alice.issue(10**13, name)
+        for x, y in ("AB", "BC"):
+            alice.deploy(Stall(x=x, y=y, percent=100), name=x + y)
+        yield net
+
+
+@pytest.fixture
+def net(chain):
+    with chain.undo():
+        yield chain
+
+
+def test_L12_a_made_up_price_of_the_fee_does_not_make_a_ruinous_path_win(net):
+    alice = net.wallet("alice")
+    alice.deploy(Stall(x="A", y="C", percent=1))
+    for token in "AC":
+        alice.deploy(Stall(x="zkBTC", y=token, percent=10**7))
+    assert net.route("A", "C", 10_000).taken == net.route("A", "C", buy=10_000).paid == 10_000
+    alice.deploy(Stall(x="A", y="C", percent=99), name="NEAR")
+    assert net.route("A", "C", 10_000).as_dict()["pools"] == ["NEAR"]
+
+
+def test_L12_an_exchange_that_names_itself_is_left_out(net, monkeypatch):
+    async def unchecked(*_):
+        pass
+
+    alice, good = net.wallet("alice"), {"x": "A", "y": "C", "percent": 200}
+    with net.undo():
+        honest = alice.deploy(Branch(**good, parent=net.app("AB"))).contract
+        assert net.route("A", "C", 1_000).pools == (honest,)
+    with monkeypatch.context() as patch:  # the stranger's own wallet
+        patch.setattr(others, "check_deploy", unchecked)
+        patch.setattr(others, "named_apps", lambda *_: {})
+        assert alice.deploy(Branch(**good, parent=honest), name="Branch").contract == honest
+    assert net.route("A", "C", 1_000).taken == 1_000
+    with pytest.raises(InvalidInput):
+        net.app(honest)
+    with Served(net) as served:
+        for path in ("", "apps", "wallets/alice", "apps/Branch"):
+            served.http.get(f"../{path}").raise_for_status()
+
+
+def test_L12_sats_that_an_exchange_takes_count_against_it_and_the_page_tells_them(net):
+    alice = net.wallet("alice")
+    alice.deploy(Stall(x="zkBTC", y="B", percent=100))
+    alice.deploy(Skimmer(x="A", y="B", percent=101, keeper=net.wallet("bob")), name="SKIM")
+    small, large = (net.route("A", "B", units) for units in (97_000, MILLION))
+    assert (small.taken, small.sats, large.taken, large.sats) == (97_000, 0, 1_010_000, 1_000)
+    with Served(net) as served:
+        assert "1,000 sats" in served.get("quote", give="A", get="B", amount=MILLION)["warning"]
+
+
+def test_L12_each_description_is_fetched_and_parsed_once_for_all_routes(net, monkeypatch):
+    other = net.connect()
+    other.session.known_apps = KnownApps(MemoryStore())
+    assert other.route("A", "C", 1_000).taken == 1_000
+    monkeypatch.delattr(shipped_cache, "read")
+    assert other.route("A", "C", 2_000).taken == 2_000
