@@ -1,6 +1,7 @@
 """Writes docs/reference/names.txt: each name that the reference lists, with its public members."""
 
 import runpy
+import sys
 from importlib import import_module
 from pathlib import Path
 
@@ -34,4 +35,5 @@ def lines():
 
 
 if __name__ == "__main__":
+    del sys.path[0]  # beside a script in this folder, `tests/grail` would stand for `grail`
     FILE.write_text("\n".join([*lines(), ""]))
