@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from math import isqrt
+from types import SimpleNamespace
 from typing import Any
 
 from grail import codec
@@ -20,6 +22,7 @@ from grail.contract.call import DEPLOY
 from grail.contract.compiler import CompiledApp, Private, compile_app
 from grail.contract.keys.zkeys import rekeyed
 from grail.contract.pooled_compiler import describe
+from grail.display import Html
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
@@ -28,6 +31,7 @@ from grail.payments.block_state import charms_at, in_block
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, Contract, Data, identity_of
 from grail.protocol.charms.bundle import Bundle
+from grail.views import pool_curve
 from grail.wallet.account import Account
 
 BLOCK_PAUSE, LAST_SECONDS, TIP_SECONDS, REBASES = 0.1, 1.0, 10.0, 5
@@ -152,6 +156,32 @@ def quote_swap_out(state: PoolState, amount_out: int, side: Side) -> SwapQuote:
 def warn_of_locked(shares: int, locked: int = LOCKED) -> None:
     """Warn if more than a tenth of a pool's first reserves can never be withdrawn."""
     fairness.warn_of_locked(shares, locked)
+
+
+def check_swap(
+    state: PoolState, quote: SwapQuote, names: fairness.Names, *, refuse: bool = True
+) -> None:
+    """Warn about a swap that is too large for its pool, or raise `Refused` (PriceUnfair)."""
+    held = state.reserves(quote.side)
+    fair = quote.paid * (SCALE - state.fee) * held[1] // (held[0] * SCALE)
+    ends = names if quote.side is Side.A else names[::-1]
+    accept = f"least={quote.taken}"
+    fairness.check_path(quote.paid, quote.taken, fair, ends, accept, reserves=held, refuse=refuse)
+
+
+def without_surplus(state: PoolState, quote: SwapQuote) -> SwapQuote:
+    """The quote for the smallest payment that buys the same, if that saves more than 10 %."""
+    reserve_in, reserve_out = state.reserves(quote.side)
+    after_fee = -(-quote.taken * reserve_in * SCALE // (reserve_out - quote.taken))
+    enough = -(-after_fee // (SCALE - state.fee))
+    return quotes.quote_swap(state, enough, quote.side) if enough * 10 < quote.paid * 9 else quote
+
+
+def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None) -> Html:
+    """Draw a constant product's curve, with its present state and its state after a trade."""
+    curve = partial(pool_curve.points, now)
+    market: Any = SimpleNamespace(names=names, reserves=(now.a, now.b), curve=curve)
+    return pool_curve.draw(market, after and (after.a, after.b))
 
 
 def warn_of_rounding(state: PoolState, quote: ShareQuote) -> None:

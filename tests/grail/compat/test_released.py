@@ -78,8 +78,9 @@ def loaded(path: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
     return module
 
 
-def test_the_surface_of_the_last_release(released: Path) -> None:
-    command = [sys.executable, "-B", "surface.py", "check", "surface.json"]
+@pytest.mark.parametrize("release", ["e46c316", "cb63ad4"])
+def test_the_surface_of_a_release(released: Path, release: str) -> None:
+    command = [sys.executable, "-B", "surface.py", "check", f"../{release}/surface.json"]
     done = subprocess.run(
         command, cwd=released / "e46c316", capture_output=True, text=True, check=False
     )
