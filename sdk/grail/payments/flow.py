@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from types import MappingProxyType
 
 from grail.bitcoin import addresses
@@ -22,6 +23,7 @@ from grail.protocol.charms.app import TOKEN, App, Contract, Data
 from grail.protocol.charms.history import COINBASE
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint, TxOut
+from grail.wallet.app_addresses import receiving_apps
 from grail.wallet.ledger import Ledger
 from grail.wallet.names import DEPOSIT_OF, Labels
 from grail.wallet.payee import learn_owners
@@ -47,6 +49,7 @@ class Part:
     - `locked`: whether an app guards it as a separate coin, such as the collateral of a loan. The
       coin with the app's main state does not count.
     - `kept`: whether only the operators can spend it.
+    - `waiting`: whether it is a payment to an app, which an action of that app has to collect.
 
     An output that contains only data is listed too, with `NOBODY` as its owner, so that the
     numbering of the outputs has no gap.
@@ -58,6 +61,7 @@ class Part:
     charms: Mapping[str, int | None]
     locked: bool = False
     kept: bool = False
+    waiting: bool = False
 
     @property
     def held(self) -> str:
@@ -340,6 +344,8 @@ def _amounts(net: Counter[str]) -> str:
 
 
 def _mark(part: Part, change: Collection[OutPoint]) -> str:
+    if part.waiting:
+        return " (waiting)"
     return " (locked)" if part.locked else " (change)" if part.outpoint in change else ""
 
 
@@ -440,8 +446,21 @@ class Outputs:
             kind_of(state) and self._is_guarded(output, app.contract)
             for app, state in charms.items()
         )
+        held = named(charms, self._labels)
+        may_wait = output.script not in self._labels.owners and None not in held.values()
+        if may_wait and (payee := self._receiving.get(output.script)) is not None:
+            return Part(at, self._app_name(payee), output.sats, held, kept=True, waiting=True)
         owner, kept = self._whose(output, charms, escrow=escrow)
-        return Part(at, owner, output.sats, named(charms, self._labels), locked, kept)
+        return Part(at, owner, output.sats, held, locked, kept)
+
+    @cached_property
+    def _receiving(self) -> Mapping[bytes, Contract]:
+        return receiving_apps(self._ledger)
+
+    def _app_name(self, contract: Contract) -> str:
+        """Return an app's name in a form that no wallet has, since both may have the same name."""
+        name = self._labels.show(contract.token)
+        return f"app {name}" if name in self._labels.owners.values() else name
 
     def _is_guarded(self, output: TxOut, contract: Contract) -> bool:
         return output.script in self._ledger.record.guarded(contract, self._ledger.network)
@@ -457,9 +476,7 @@ class Outputs:
         zkbtc = labels.find("zkBTC").contract
         for contract in {zkbtc, *(app.contract for app in charms)}:
             if self._is_guarded(output, contract):
-                app = labels.show(contract.token) if charms else VAULT
-                # a wallet and an app may have the same name
-                return f"app {app}" if app in labels.owners.values() else app, True
+                return self._app_name(contract) if charms else VAULT, True
         if escrow:
             return ORDER if charms else DEPOSIT, True
         return _address(output.script, self._ledger.network.chain.hrp), False

@@ -24,6 +24,7 @@ from grail.simulation.arguments import Owned, Parameters
 from grail.simulation.history import LoggedRows
 from grail.simulation.lacking import lacks
 from grail.simulation.options import split
+from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPreview
 from grail.simulation.views import Views
@@ -214,6 +215,7 @@ class SimulatedApp(Renderable):
         )
         plan = Plan(world, state, wanted.name, read, wallet.number)
         plan.balances()
+        check_collected(plan)
         return SimulatedPreview(plan)
 
     def __getattr__(self, name: str) -> Any:

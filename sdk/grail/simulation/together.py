@@ -18,6 +18,7 @@ from grail.simulation.arguments import Owned
 from grail.simulation.changes import Balances, balances_after, commit
 from grail.simulation.lacking import NoTransaction
 from grail.simulation.once import call_identity, paid_once
+from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan, effects_of, step_of
 from grail.simulation.receipts import SimulatedPreview, SimulatedReceipt, quoted
 from grail.simulation.views import Views
@@ -225,6 +226,7 @@ class SimulatedTogether(Renderable):
     def _checked(self, plans: Sequence[Plan]) -> Balances:
         for plan in plans:
             plan.show()
+            check_collected(plan)
         self._limits.check_least(_gains(plans))
         flows = [flow for plan in plans for flow in plan.flows()]
         return balances_after(self._world, flows, lambda: NAME)

@@ -45,6 +45,7 @@ from grail.simulation.log import Row
 from grail.simulation.once import call_identity, paid_once
 from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
 from grail.simulation.other_apps import check_apps
+from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan, effects_of, step_of
 from grail.simulation.receipts import (
     SimulatedIssue,
@@ -393,7 +394,9 @@ def _is_address(world: World, payee: Any) -> bool:
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:
     if plan.called or plan.others or plan.tx.collected:
-        commit(plan.world, step_of([plan]), plan.balances(), effects_of([plan]))
+        balances = plan.balances()
+        check_collected(plan)
+        commit(plan.world, step_of([plan]), balances, effects_of([plan]))
     else:  # the same, but faster
         commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
     plan.world.last = (plan,)

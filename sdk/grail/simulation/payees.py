@@ -1,0 +1,56 @@
+"""Checks a simulated call's payments to apps, as `client.apps.payees` does on a network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache
+from typing import Any
+
+from grail.client.apps.payees import collected_fields, report_loss
+from grail.contract.language.list_parameters import Items
+from grail.contract.pooled_compiler import describe
+from grail.display import amount
+from grail.errors import GrailError
+from grail.simulation.compiling import is_edited
+from grail.simulation.plans import Plan
+from grail.simulation.world import SATS_NUMBER, AppState, Deployed
+
+
+def check_collected(plan: Plan) -> None:
+    """Refuse, or warn of, a payment to an app that never collects its token. See `report_loss`."""
+    world = plan.world
+    for each in (plan, *plan.called):
+        for owner, token, units in each.payments():
+            payee = world.apps.get(world.directory.apps.get(owner, b""))
+            if units and payee is not None and not _collects(payee, token):
+                paid, is_given = amount(units, world.shown(token)), owner in _given(plan.arguments)
+                report_loss(plan.what(), world.app_name(payee.app), paid, is_given=is_given)
+
+
+def _given(arguments: Sequence[Any]) -> Iterator[Any]:
+    """Yield the arguments, and the numbers in those that are lists or messages."""
+    for each in arguments:
+        if isinstance(each, Items):
+            yield from (cell for row in each.rows for cell in row)
+        else:
+            yield from each.values() if isinstance(each, Mapping) else (each,)
+
+
+def _collects(state: AppState, token: int) -> bool:
+    if (names := _collected(state.app)) is None:
+        return True
+    fields = state.app.plain.kinds[0].fields
+    return token in {SATS_NUMBER if n is None else state.pool.fields[fields[n][0]] for n in names}
+
+
+@lru_cache(maxsize=64)
+def _collected(app: Deployed) -> frozenset[str | None] | None:
+    """Return the app's `collected_fields`, or None if its class cannot tell them any more."""
+    if not any("collect" in each.__code__.co_names for each in app.plain.code.functions):
+        return frozenset()
+    try:
+        if is_edited(app):
+            return None
+        return collected_fields(describe(app.plain.rules.app).compiled.bundle)
+    except GrailError:  # `sim.check()` reports a class that does not compile
+        return None
