@@ -100,7 +100,7 @@ def _has_rules(app: Description, about: bytes) -> bool:
 def as_owner(session: Session, given: object) -> bytes | None:
     """Return the address of an app, or None if `given` is no app's contract.
 
-    Raises `InvalidInput` for an app that could never use what it owns.
+    Raises `InvalidInput` for an app that is not on this network, or could never use what it owns.
     """
     if not isinstance(given, Contract):
         return None
@@ -110,6 +110,12 @@ def as_owner(session: Session, given: object) -> bytes | None:
             f"{session.labels.show(given.token)} cannot be an owner: it neither calls other apps "
             "nor collects payments, so what it owns would be lost",
             hint="give a wallet, or an app with an action that uses tx.call or tx.collect",
+        )
+    if session.ledger.token(given.token.fe) is None:
+        raise InvalidInput(
+            "got an app of another network as an owner, or one whose deployment was undone: what "
+            "it owns would be lost",
+            hint="give an app of this network: net.app(name)",
         )
     return session.context().guard(given).script_pubkey
 

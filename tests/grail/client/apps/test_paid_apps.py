@@ -121,3 +121,11 @@ def test_a_preview_of_several_steps_promises_no_payment_that_the_operators_refus
     with pytest.raises(grail.errors.SpellIncorrect):
         t.preview()
     t.cancel()
+
+
+def test_an_app_is_an_owner_from_its_deployment_until_that_is_undone(w):
+    with w.net.undo():
+        app = w.alice.deploy(Heir(gold="GOLD", will=bytes(32), usd="USD"))
+        w.alice.deploy(Payer(usd="USD", gold="GOLD", heir=app))
+    with pytest.raises(InvalidInput):
+        w.alice.use(w.payer.send("USD", [app]))
