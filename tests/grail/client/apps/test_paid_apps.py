@@ -14,7 +14,7 @@ from grail.errors import InvalidInput
 class Payer(PooledApp):
     usd: Token
     gold: Token
-    heir: Owner = grail.NOBODY
+    heir: Owner
 
     @action
     def send(self, tx: Call, token: Token, to: Annotated[list[Owner], grail.Length(1, 1)]) -> None:
@@ -53,7 +53,7 @@ def deployed(net):
     for name in ("USD", "GOLD"):
         alice.issue(1_000, name)
     net.mine()
-    payer = alice.deploy(Payer(usd="USD", gold="GOLD"), name="PAYER")
+    payer = alice.deploy(Payer(usd="USD", gold="GOLD", heir=alice), name="PAYER")
     heir = alice.deploy(Heir(gold="GOLD", will=bytes(32), usd="USD"), name="HEIR")
     net.mine()
     return SimpleNamespace(net=net, alice=alice, payer=payer, heir=heir)
@@ -101,6 +101,7 @@ def test_a_plain_payment_to_the_address_of_an_app_must_be_collectable(w):
     with pytest.raises(InvalidInput):
         w.alice.pay(5_000, address)
     w.alice.transfer("USD", 5, address)
+    w.net.mine()
     assert w.alice.use(w.heir.collect()).returned == 5
 
 
