@@ -105,6 +105,7 @@ def _asked() -> tuple[list[Frame], list[bytes]]:
     votes = [signed.Vote.parse(reply.unwrap()) for reply in later]
     asked = [
         Frame(kinds.STATUS),
+        Frame(kinds.STATUS, [14, 15, 16]),
         Frame(kinds.VOTE, raw),
         kinds.open_frame(1, raw),
         kinds.promise_frame(signed.Open.parse(opened.unwrap()), raw),

@@ -24,7 +24,7 @@ from grail.wire import asked
 from grail_enclave.enclave import RETIRED, Enclave
 from grail_enclave.system.serve import Server
 
-BARE = frames.STATUS, frames.LINK_DIAL, frames.ROSTER_VIEW, frames.KEYSTORE_ASK
+BARE = frames.LINK_DIAL, frames.ROSTER_VIEW, frames.KEYSTORE_ASK
 """The kinds of frames that have no body."""
 
 _BY_HAND: dict[str, Any] = {
