@@ -195,8 +195,9 @@ class SimulatedApp(Renderable):
     ) -> SimulatedPreview:
         """What an action of this wallet would do now. Nothing changes."""
         if not isinstance(wallet, Owned):
+            got = "an action" if isinstance(wallet, SimulatedCall) else as_given(wallet, 60)
             raise InvalidInput(
-                f"got {as_given(wallet, 60)}, expected a wallet of the simulation",
+                f"got {got}, expected a wallet of the simulation",
                 hint="give the wallet first: market.preview(alice, market.buy(5))",
             )
         own = action.method.parameters if isinstance(action, SimulatedAction) else ()
@@ -236,7 +237,10 @@ class SimulatedApp(Renderable):
         if name in ("proving_keys", "send_keys"):
             lacks(f"app.{name}")
         known = ", ".join(self._action_names())
-        raise AttributeError(f"{outline.name} has no {name!r}: it has {known}")
+        raise AttributeError(
+            f"{outline.name} has no {name!r}: it has {known}. Its fields and holdings are in "
+            "app.state"
+        )
 
     def _tell_if_old(self) -> None:
         if not self._is_checked:

@@ -170,6 +170,13 @@ def test_a_coin_of_an_undone_call_is_not_anothers(sim, alice, till):
         alice.use(till.fill(box))
 
 
+def test_a_preview_with_the_wallet_last_names_what_it_got(alice, till):
+    call = till.add(5)
+    with pytest.raises(InvalidInput, match="got an action, expected a wallet"):
+        till.preview(call, alice)
+    till.preview(alice, call)
+
+
 def test_a_preview_is_held_to_its_result(alice, till):
     alice.use(till.add(1_000))
     seen = till.preview(alice, till.take(2))
