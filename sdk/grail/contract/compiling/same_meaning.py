@@ -21,6 +21,7 @@ from grail.contract.debug.recorded import Effects
 from grail.contract.description import Description, ExecutionPath, FactKey, Method
 from grail.contract.held import CARRIER, Pooled, place
 from grail.contract.key_cache import Cache
+from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.tree import Tree
 from grail.contract.plain.app import PlainApp
@@ -51,6 +52,8 @@ class MeaningDiffers(InvalidInput):
 
 def check(app: type[Pooled], described: Description) -> None:
     """Raise `MeaningDiffers` if a method's circuits and its Python disagree about a sample call."""
+    if not Correction.SAME_MEANING.applies:
+        return
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # the app's own warnings would tell of made-up calls
         try:

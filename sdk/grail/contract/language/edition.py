@@ -41,6 +41,7 @@ class Correction(Enum):
     WATCHED_HELPERS = Edition.CURRENT, "no code may ask what a placeholder is, or read a clock"
     ORACLE_TYPES = Edition.CURRENT, "a price is signed by an `OracleKey`, for a `Token`"
     SET_ORDER = Edition.CURRENT, "nothing may depend on the order of a set of texts"
+    SAME_MEANING = Edition.CURRENT, "a method's circuits do what its Python does on sample calls"
     ONE_SIGN = Edition.CURRENT, "a difference that may be negative is signed on every path"
 
     def __init__(self, since: Edition, _: str) -> None:
