@@ -11,6 +11,7 @@ NAMES: dict[str, str | tuple[str, str]] = {
     ),
     "grail.apps.pool.fairness:check_swap": ("grail.compat.pools:check_swap", "check_path"),
     "grail.apps.pool.quotes:without_surplus": ("grail.compat.pools:without_surplus", "wallet.swap"),
+    "grail.views.pool_curve:draw": ("grail.compat.pools:draw", "net.pool(..), which draws itself"),
     "grail.apps.pool.quotes:MIN_LP": "grail.apps.pool.rules:LOCKED",
     "grail.apps.pool.quotes:quote_create": (
         "grail.compat.pools:quote_create",
@@ -520,7 +521,6 @@ MEMBERS: dict[str, str | tuple[str, str]] = {
 }
 
 ARGUMENTS: dict[str, tuple[str, str]] = {
-    "grail.views.pool_curve:draw": ("grail.compat.pools:draw", "net.pool(..), which draws itself"),
     "grail.apps.pool.quotes:PoolState": (
         "grail.compat.pools:pool_state",
         "PoolState(a, b, lp, fee)",

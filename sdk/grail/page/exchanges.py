@@ -46,7 +46,7 @@ async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
 
         def measure() -> Exchange:
             rows = ("price", _price(market.names, market.price)), ("fee", _fee(market.fee))
-            drawn = "" if market.price is None else pool_curve.draw(market)
+            drawn = "" if market.price is None else pool_curve.drawing(market)
             curve = section("curve", drawn, title="The curve") if drawn else Html("")
             return Exchange(market.names, rows, curve)
 

@@ -162,7 +162,7 @@ class PoolView(Table):
         return [(f"price in {self.names[1]}", price_text(self.price))]
 
     def _picture(self) -> Html:
-        return pool_curve.draw(self._market)
+        return pool_curve.drawing(self._market)
 
 
 @dataclass(frozen=True, repr=False)
@@ -233,4 +233,4 @@ class Quote(Renderable, HasRoute, SwapQuote):
         return rows
 
     def _picture(self) -> Html:
-        return pool_curve.draw(self._path.hops[0].market, self._path.fills[0].run.reserves)
+        return pool_curve.drawing(self._path.hops[0].market, self._path.fills[0].run.reserves)
