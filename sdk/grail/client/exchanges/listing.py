@@ -73,7 +73,7 @@ async def _parse(
         if not accepts_single_party(session.configuration):  # `check_app` then finds it cached
             await anyio.to_thread.run_sync(hides_public_seed, found.compiled)
         size = sum(len(each.r1cs) + len(each.program) for each in found.compiled.circuits.values())
-        known.put(contract.vk, (found,), size)
+        known.put(contract.vk, (found,), min(size, MAX_KEPT))  # a larger one is an exchange too
 
 
 async def _with_named_apps(

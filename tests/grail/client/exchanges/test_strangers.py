@@ -8,6 +8,7 @@ from page_world import Served
 import grail
 from grail import U64, Call, Owner, Token, action
 from grail.client.apps import others
+from grail.client.exchanges import listing
 from grail.contract import shipped_cache
 from grail.errors import InvalidInput
 from grail.payments.known_apps import KnownApps
@@ -110,3 +111,12 @@ def test_L12_each_description_is_fetched_and_parsed_once_for_all_routes(net, mon
     assert other.route("A", "C", 1_000).taken == 1_000
     monkeypatch.delattr(shipped_cache, "read")
     assert other.route("A", "C", 2_000).taken == 2_000
+
+
+def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
+    monkeypatch.setattr(listing, "MAX_KEPT", 1_000)
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        x, y = (alice.issue(10**9, name).token for name in "XY")
+        alice.deploy(Stall(x=x, y=y, percent=90))
+        assert net.route(x, y, MILLION).taken == 900_000
