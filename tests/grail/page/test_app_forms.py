@@ -86,6 +86,7 @@ def previewed(tab, action, **typed):
             field.select_option(value)
         else:
             field.fill(value)
+    form.locator("output").evaluate("shown => shown.className = ''")  # not the last preview's
     form.get_by_role("button", name="Preview").click()
     expect(form.locator("output.offer, output.failed")).to_be_visible()
     return form
