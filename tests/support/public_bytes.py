@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from grail.codec import encode
 from grail.payments.block_state import charms_at
 from grail.types import OutPoint
 
@@ -11,7 +12,7 @@ class Seen:
 
     def __init__(self, net, app, receipt):
         tx = net.portal.call(net.session.known, receipt.txid)
-        self.raw = tx.serialize()
+        self.raw, self.rate = tx.serialize(), net.session.fee_rate(None)
         self.spent = [txin.outpoint for txin in tx.inputs]
         self.paid = [(out.script, out.sats) for out in tx.outputs if out.sats]
         net.portal.call(net.session.refresh)
@@ -26,8 +27,17 @@ class Seen:
         return any(raw[at : at + 8] in self.raw for at in range(len(raw) - 7))
 
     def differences(self, other):
-        """The fields in which the pools differ, after calls that spend and pay the same."""
-        assert (self.spent, self.paid) == (other.spent, other.paid)
+        """The fields in which the pools differ, after calls that spend and pay the same.
+
+        One nullifier in sixteen is a byte shorter. The last output then gets that byte's fee.
+        """
+        longer = len(self.raw) - len(other.raw)
+        assert longer == len(encode([*self.pool.values()])) - len(encode([*other.pool.values()]))
+        *paid, (script, sats) = self.paid
+        assert (self.spent, [*paid, (script, sats + longer * self.rate)]) == (
+            other.spent,
+            other.paid,
+        )
         return {name for name, value in self.pool.items() if value != other.pool[name]}
 
 
