@@ -22,7 +22,9 @@ class Edition(IntEnum):
     """Release 0.3, commit e46c316b."""
     THIRD = 3
     """Release 0.4, commit cb63ad4e."""
-    CURRENT = 4
+    FOURTH = 4
+    """Release 0.5, commit 7af970ec."""
+    CURRENT = 5
 
 
 class Correction(Enum):
@@ -36,13 +38,15 @@ class Correction(Enum):
     ORDERS_COPY = Edition.THIRD, "reordering a list of orders changes nobody's payment"
     LIST_REFERENCES = Edition.THIRD, "a list field refers to its list, as in Python"
     OUTSIDE_STATE = Edition.THIRD, "reading or changing state outside the app is refused"
-    GUARDED_PRINTS = Edition.CURRENT, "what `print` computes is no part of the app"
-    FORMATTED_TEXTS = Edition.CURRENT, "only a message may format a value of the app"
-    WATCHED_HELPERS = Edition.CURRENT, "no code may ask what a placeholder is, or read a clock"
-    ORACLE_TYPES = Edition.CURRENT, "a price is signed by an `OracleKey`, for a `Token`"
-    SET_ORDER = Edition.CURRENT, "nothing may depend on the order of a set of texts"
-    SAME_MEANING = Edition.CURRENT, "a method's circuits do what its Python does on sample calls"
-    ONE_SIGN = Edition.CURRENT, "a difference that may be negative is signed on every path"
+    GUARDED_PRINTS = Edition.FOURTH, "what `print` computes is no part of the app"
+    FORMATTED_TEXTS = Edition.FOURTH, "only a message may format a value of the app"
+    WATCHED_HELPERS = Edition.FOURTH, "no code may ask what a placeholder is, or read a clock"
+    ORACLE_TYPES = Edition.FOURTH, "a price is signed by an `OracleKey`, for a `Token`"
+    SET_ORDER = Edition.FOURTH, "nothing may depend on the order of a set of texts"
+    SAME_MEANING = Edition.FOURTH, "a method's circuits do what its Python does on sample calls"
+    ONE_SIGN = Edition.FOURTH, "a difference that may be negative is signed on every path"
+    FRESH_READS = Edition.CURRENT, "a read of another app sees the earlier calls, or is refused"
+    TOKEN_FIELD = Edition.CURRENT, "another app's field `token` is not taken for its shares"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since
