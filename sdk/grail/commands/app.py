@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from grail.commands.app_arguments import read, value
+from grail.commands.app_arguments import WithNegatives, read, value
 from grail.commands.class_file import loaded, prints_apart
 from grail.commands.map_arguments import read_with_notes, with_files
 from grail.commands.shared_options import (
@@ -48,8 +48,8 @@ Given = Annotated[
         help="The app's arguments: numbers, texts, yes or no, names of tokens and wallets, serial "
         "numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes of wallets (alice:0), "
         "signed messages, or "
-        "@FILE: JSON such as a signed price, and JSON or CSV for a map. Give a negative number, "
-        "and a text with an equals sign, by name: tick=-60.",
+        "@FILE: JSON such as a signed price, and JSON or CSV for a map. Give a text with an "
+        "equals sign by name: note=a=b.",
     ),
 ]
 
@@ -68,7 +68,10 @@ Keys = Annotated[
 verbs = typer.Typer(name="app", help="Apps that are written as one class.", no_args_is_help=True)
 
 
-@verbs.command(epilog=example("app deploy jar.py:Jar receiver=bob goal=9000 until=900 -w bob"))
+@verbs.command(
+    cls=WithNegatives,
+    epilog=example("app deploy jar.py:Jar receiver=bob goal=9000 until=900 -w bob"),
+)
 def deploy(
     which: Source,
     given: Given = None,
@@ -111,7 +114,7 @@ def deploy(
     emit(said, as_json=as_json, text=f"{said['app']}: {said['contract']}")
 
 
-@verbs.command(epilog=example("app use JAR give 5000 --wallet alice"))
+@verbs.command(cls=WithNegatives, epilog=example("app use JAR give 5000 --wallet alice"))
 def use(
     which: AppName,
     action: Annotated[str, typer.Argument(metavar="ACTION", help="One of the app's actions.")],

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+
+from typer.core import TyperCommand
 
 from grail.commands.input_files import named, read_file
 from grail.display.user_input import advice, outpoint, saved_json
@@ -24,6 +26,26 @@ TEXTS = {"str", "Text", "Token", "Owner", "Hash", "PublicKey", "Bytes32", "Map",
 """The types whose values are taken as typed, such as texts and the names of tokens and wallets."""
 
 ANSWERS = {"true": True, "yes": True, "false": False, "no": False}
+
+
+class WithNegatives(TyperCommand):
+    """A verb whose parameter `given` takes words such as `-60`, which are no options."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Hide each minus sign from the parser behind a NUL, which no shell can pass."""
+        options = (each for each in self.params if not getattr(each, "is_flag", True))
+        with_value = {name for each in options for name in each.opts}
+        hidden = [
+            f"\0{word}" if re.match(r"-\.?\d", word) and before not in with_value else word
+            for before, word in zip(["", *args], args, strict=False)
+        ]
+        rest = super().parse_args(ctx, hidden)
+        for name, given in ctx.params.items():
+            if isinstance(given, str):
+                ctx.params[name] = given.removeprefix("\0")
+            elif isinstance(given, tuple | list):
+                ctx.params[name] = tuple(word.removeprefix("\0") for word in given)
+        return rest
 
 
 def read(method: Method, words: Sequence[str]) -> tuple[list[object], dict[str, object]]:

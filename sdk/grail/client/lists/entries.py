@@ -68,20 +68,9 @@ class Entries:
         return ((each.key, each.values) for each in self.entries)
 
     def if_empty(self, *, pays_in: bool) -> list[str]:
-        """The doubts about an empty list, for a deploy that `pays_in` or does not.
-
-        Raises `InvalidInput` for a map, since nobody might get the money. An empty set can as well
-        be a list of those who are barred.
-        """
-        if self.entries or not pays_in:
-            return []
-        said = "got no entries, but the deploy pays into the app"
-        if self.shape.is_set:
-            return [said]
-        raise InvalidInput(
-            f"{self.shape.name}: {said}",
-            hint="give the entries; for a map that starts empty, write `= Map()` in the class",
-        )
+        """The doubts about an empty list, for a deploy that `pays_in` or does not."""
+        is_doubtful = pays_in and not self.entries
+        return ["got no entries, but the deploy pays into the app"] * is_doubtful
 
     def summary(self) -> str:
         """A line for the deployer, such as `winners: 2 entries, 300 in all`."""

@@ -74,10 +74,7 @@ def takes_money(description: Description) -> bool:
 
 
 def report(found: Sequence[Entries], script_of: ScriptOf, *, pays_in: bool) -> None:
-    """Tell the deployer what was read, and warn of what may be a mistake.
-
-    Raises `InvalidInput` if the deploy `pays_in`, and a map is empty.
-    """
+    """Tell the deployer what was read, and warn of what may be a mistake."""
     for each in found:
         doubts = [*each.doubts, *each.if_empty(pays_in=pays_in), *_never_senders(each, script_of)]
         say(each.summary())

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import re
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import NamedTuple
 
 from grail.contract.signed.keys import key_number
@@ -36,15 +37,16 @@ class Content(NamedTuple):
     key: int
 
 
-class SignedMessage(str):
+class SignedMessage(str):  # noqa: SLOT000 -- it keeps names
     """The result of `wallet.sign`: a text, whose `repr` shows the fields."""
 
-    __slots__ = ()
+    _names: Mapping[str, str] = MappingProxyType({})
+    """What the signer has called the owners and tokens, by field. The text has only their ids."""
 
     def __repr__(self) -> str:
         shape, inputs, _, key = parse(self)
         fields = zip(shape.fields, inputs, strict=False)
-        listed = ", ".join(f"{name}={_shown(type_, n)}" for (name, type_), n in fields)
+        listed = ", ".join(f"{f}={self._names.get(f) or _shown(t, n)}" for (f, t), n in fields)
         return f"<{shape.name}({listed}), signed by {_shown('PublicKey', key)}>"
 
 
@@ -61,13 +63,16 @@ def sign(
     shape: MessageShape,
     scope: tuple[int, int],
     values: Sequence[int | bytes],
+    names: Mapping[str, str] | None = None,
 ) -> SignedMessage:
     """Sign a message for an app and a network. A value is a stored number, or an owner's script."""
     cells = [n if isinstance(n, bytes) else n.to_bytes(-(-n.bit_length() // 8)) for n in values]
     signature = key.sign(shape.digest(scope, _numbers(shape, cells)))
     end = b"".join([*(n.to_bytes(32) for n in scope), key.public.pack(), signature.pack()])
     parts = (urlsafe_b64encode(each) for each in (shape.described.encode(), *cells, end))
-    return SignedMessage(PREFIX + b".".join(parts).decode().replace("=", ""))
+    message = SignedMessage(PREFIX + b".".join(parts).decode().replace("=", ""))
+    vars(message)["_names"] = dict(names or {})
+    return message
 
 
 def parse(text: str) -> Content:

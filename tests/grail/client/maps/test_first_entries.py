@@ -13,7 +13,6 @@ from grail.bitcoin.addresses import to_address
 from grail.client.name_clashes import AppWarning
 from grail.commands.map_arguments import with_files
 from grail.contract.pooled_compiler import describe
-from grail.errors import InvalidInput
 
 
 def test_an_airdrop_a_poll_and_a_private_pool_with_real_proofs():
@@ -59,11 +58,10 @@ def test_a_deploy_says_what_it_has_read_and_keeps_the_addresses(world, tmp_path,
     assert again.contract.vk == app.contract.vk
 
 
-def test_no_money_goes_into_an_app_with_an_empty_map(world):
-    before = world.alice.balance()
-    with pytest.raises(InvalidInput, match="amounts"):
-        world.alice.deploy(Funded, amounts={}, barred=["bob"], stock=5_000)
-    assert world.alice.balance() == before
+def test_a_deploy_that_pays_in_warns_of_an_empty_map_and_goes_on(world):
+    with pytest.warns(AppWarning, match="amounts"):
+        app = world.alice.deploy(Funded, amounts={}, barred=["bob"], stock=5_000)
+    assert app.state.holds["sats"] == 5_000
     assert len(world.alice.deploy(Grants, amounts={}).state.amounts) == 0
     with pytest.warns(AppWarning, match="barred"):
         world.alice.deploy(Funded, amounts={"bob": 1}, barred=[], stock=5_000)
@@ -76,7 +74,7 @@ def test_a_simulation_reads_the_same_lists(tmp_path, capsys):
     assert dict(alice.deploy(Grants, amounts=tmp_path / "a.csv").state.amounts) == {"bob": 100}
     assert "amounts: 1 entry, 100 in all" in capsys.readouterr().err
     assert len(alice.deploy(Grants, amounts={}).state.amounts) == 0
-    with pytest.raises(InvalidInput, match="amounts"):
+    with pytest.warns(AppWarning, match="amounts"):
         alice.deploy(Funded, amounts={}, barred=["bob"], stock=5_000)
 
 
