@@ -47,6 +47,7 @@ class Correction(Enum):
     ONE_SIGN = Edition.FOURTH, "a difference that may be negative is signed on every path"
     FRESH_READS = Edition.CURRENT, "a read of another app sees the earlier calls, or is refused"
     TOKEN_FIELD = Edition.CURRENT, "another app's field `token` is not taken for its shares"
+    SAME_EVERYWHERE = Edition.CURRENT, "a class has the id that it has in a plain file"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since
