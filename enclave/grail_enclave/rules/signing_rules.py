@@ -29,6 +29,7 @@ from collections.abc import Callable, Sequence
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.psbt import Psbt
 from grail.errors import GrailError, Refused, SpellIncorrect
+from grail.protocol.charms import call_rules
 from grail.protocol.charms import case as spell_case
 from grail.protocol.charms import rules as spell_rules
 from grail.protocol.charms.app import Contract, script_fe
@@ -40,6 +41,7 @@ from grail.protocol.charms.spell import Spell, vks
 from grail.protocol.requests.configuration import UNKNOWN_GUARD, UNKNOWN_GUARD_PLACE
 from grail.protocol.rounds.messages import MAX_OUTPOINTS
 from grail.types import Txid
+from grail.zk import groth16
 from grail_enclave.rules.case import RequestCase
 from grail_enclave.rules.final_rules import (
     deposit_depth,
@@ -120,6 +122,7 @@ def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
             _check_roster(case, checked.named)
     _check_orders(case, checked)
     _check_payments(case, checked)
+    _check_order(case, checked)
     _check_unsigned(checked)
     _check_joined(case, checked)
     return checked
@@ -222,6 +225,29 @@ def _check_payments(case: RequestCase, checked: CheckedTx) -> None:
                     got=f"{sats} sats and {charms} charms",
                     expected=f"only sats, or one token and {spell_case.CARRIER} sats",
                 )
+
+
+def _check_order(case: RequestCase, checked: CheckedTx) -> None:
+    """Raise `Refused` NoSerialOrder if no order of the actions would give their reads.
+
+    Each read sees its app as the transaction finds it. So two actions could each rely on a state
+    that the other changes, such as a loan and the withdrawal of its pledge. Enclaves of 0.5.0 have
+    signed such transactions, so `correct` accepts them.
+    """
+    actions = (each.action for each in checked.contracts if each.action is not None)
+    if not any(fact.number == Name.READ for action in actions for fact in action.facts):
+        return
+    bundles, at = case.got(Spent).bundles, (checked.record, checked.network)
+    spell = spell_case.SpellCase(
+        checked.tx, checked.prevouts, bundles, *at, groth16.verify, checked.spell
+    )
+    if reads := call_rules.unordered_reads(spell):
+        raise Refused(
+            "NoSerialOrder",
+            "each of these actions reads an app that another one changes",
+            got=", ".join(f"{reader} reads {read}" for reader, read in reads[:2]),
+            expected="actions that fit some order",
+        )
 
 
 def _check_unsigned(checked: CheckedTx) -> None:
