@@ -9,6 +9,7 @@ from typing import Protocol, Self, TypeVar, cast
 from grail.contract.bytes32 import halves
 from grail.contract.compiling.links import Use
 from grail.contract.description import Description, ExecutionPath, FactKey, Outcome
+from grail.contract.language import other_apps as rules
 from grail.contract.maps.tree import Tree
 from grail.contract.maps.witness import OfOther
 from grail.draft.draft import CARRIER, Draft
@@ -119,6 +120,26 @@ def _trees(app: OnChain, use: Use) -> Sequence[Tree]:
 
 def _contradiction(name: str) -> InvalidInput:
     return InvalidInput(f"{name}: the app's description contradicts itself")
+
+
+def check_order(calls: Sequence[tuple[OnChain, ExecutionPath]]) -> None:
+    """Raise `InvalidInput` if the reads of all actions of a transaction fit no order."""
+    acting = {app.contract: (app, way) for app, way in calls}
+    callers = dict[Contract, Contract | None].fromkeys(acting)
+    reads = []
+    for app, way in calls:
+        for use in (use for use in way.links.uses if len(use.route) == 1):
+            other = at_route(app, use.route).contract
+            if use.method:
+                callers[other] = app.contract
+            else:
+                reads.append((app.contract, other))
+
+    def action_of(contract: Contract) -> str:
+        app, way = acting[contract]
+        return f"{app.description.name}.{way.action.partition('.')[0]}"
+
+    rules.check_order(callers, reads, action_of)
 
 
 def add_read(draft: Draft, calls: Iterable[tuple[OnChain, ExecutionPath]]) -> None:

@@ -11,6 +11,7 @@ from grail.client.together.linked import RESULT, Formula, Linked, Source, evalua
 from grail.client.together.receipts import Gain, flow_told, step_rows, total, with_carriers
 from grail.client.together.steps import MAX_STEPS, Limits
 from grail.client.trade_limits import Quoted
+from grail.contract.plain.other_apps import check_order
 from grail.display import Cell, Renderable
 from grail.errors import InvalidInput
 from grail.simulation.apps import SimulatedAction, call_of
@@ -85,6 +86,7 @@ def _check_called(plans: Sequence[Plan]) -> None:
                 f"{plan.app_name} would have two actions in one transaction",
                 hint="send one of the steps in another transaction",
             )
+    check_order({plan.state.tokens[0]: plan.tx for plan in plans})
 
 
 class SimulatedTogether(Renderable):

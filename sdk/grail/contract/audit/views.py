@@ -24,6 +24,7 @@ from grail.contract.audit.simulation import (
     State,
 )
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, several_of
+from grail.contract.language.reads import has_member
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain import numbers
@@ -108,8 +109,11 @@ def _attribute(chain: Chain, kind: int, name: str) -> Any:
     held, types, shown = chain.layout.classes[kind], chain.types[kind], chain.shown
     if not kind and name in chain.others:
         return property(lambda view: _other_view(view._state, name))
-    if name == "token" and not kind and chain.shares:
-        return property(lambda _: chain.shares)
+    if not kind and chain.shares and not has_member(chain.layout.app, name):
+        if name in {"token", "own_token"}:  # of an app in another app's field
+            return property(lambda _: chain.shares)
+        if name == "state":
+            return property(lambda view: view)
     if name in types:
         at, type_ = chain.names[kind].index(name), types[name]
         if type_ is Number or type_ is Wide:

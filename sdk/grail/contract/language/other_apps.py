@@ -6,7 +6,7 @@ An *app field* is a field whose type is another app's class. It stores that app'
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
@@ -14,6 +14,7 @@ from grail.contract.held import FIELD_CLASSES, Pooled, apps_of, coins_in, coins_
 from grail.contract.language.list_parameters import ListType
 from grail.contract.values import misused
 from grail.errors import InvalidInput
+from grail.protocol.charms.call_rules import AnApp, reads_in_no_order
 from grail.zk import location
 
 MAX_DEPTH = 4
@@ -102,6 +103,23 @@ def called_twice(field: str) -> NoReturn:
         f"{field} is called twice, but a transaction holds one action of an app",
         "make the second call in another action",
     )
+
+
+def check_order(
+    callers: Mapping[AnApp, AnApp | None],
+    reads: Iterable[tuple[AnApp, AnApp]],
+    action_of: Callable[[AnApp], str],
+) -> None:
+    """Raise `InvalidInput` for a transaction that enclaves refuse as NoSerialOrder.
+
+    See `reads_in_no_order` for the first arguments. `action_of` names an app with its action.
+    """
+    if cycle := reads_in_no_order(callers, reads):
+        said = (f"{action_of(a)} reads the state before {action_of(b)}" for a, b in cycle)
+        raise InvalidInput(
+            f"these actions fit no order: {', and '.join(said)}",
+            hint="make these calls in separate transactions",
+        )
 
 
 def outside_action(what: str) -> NoReturn:

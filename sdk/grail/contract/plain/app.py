@@ -251,6 +251,8 @@ class PlainApp:
                 function, own, is_action, types, read = self.methods[name]
                 tx.in_action = is_action and not deploys
                 tx.arguments = given = dict(zip(types, map(call, read, arguments)))  # noqa: B905
+                if around is not None:
+                    other_apps.note_lists(tx)
                 tx.answer = function(*[held, tx][own], **given)
                 if tx.answer is not None:
                     check_answer(tx.answer, _ANSWERS, function)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 Waiting = Mapping[int, Sequence[int]]
@@ -34,6 +34,15 @@ class Called(NamedTuple):
     field: str
     found: Found
     tx: Any
+
+
+class Seen(NamedTuple):
+    """A read of an app as the transaction finds it. `read` repeats it on another run."""
+
+    token: int
+    what: str
+    read: Callable[[Any], Any]
+    numbers: object
 
 
 def reached(around: Around | None) -> Iterator[Found]:

@@ -17,7 +17,7 @@ from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.recorder import check_names, no_value
 from grail.contract.plain import brought, numbers
-from grail.contract.plain.around import Around, Called
+from grail.contract.plain.around import Around, Called, Seen
 from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
 from grail.contract.plain.field_types import FieldTypes, class_of
 from grail.contract.plain.ids import PlainOwner
@@ -39,6 +39,8 @@ class PlainCall(Call):
     - `events`: the events, with their stored numbers.
     - `arguments`, `answer`: what the method got and returned, as it saw them.
     - `called`: its calls of other apps. `inner` has all runs of other apps, by their tokens.
+    - `read_apps`: the tokens of the apps that it read as the transaction found them. `seen` has
+      each such read.
     - `collected`: how many waiting payments it took, by the numbers of their tokens.
     - `received`: what its pool got from these two, and not from the sender, by place. Sats are -1.
     """
@@ -54,6 +56,10 @@ class PlainCall(Call):
     around: Around | None = None
     called: Sequence[Called] = ()
     inner: Sequence[tuple[int, PlainCall]] = ()
+    read_apps: frozenset[int] = frozenset()
+    seen: Sequence[Seen] = ()
+    first_lists: Mapping[tuple[int, str], Any] = {}
+    """The lists with which the action began, by the `id` of their coin and by their name."""
     pending: Sequence[other_apps.Pending] = ()
     collected: Mapping[int, int] = {}
     received: Sequence[tuple[int, int]] = ()

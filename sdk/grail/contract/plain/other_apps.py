@@ -8,21 +8,24 @@ A call runs the other app's action at once, and changes only the caller's pool. 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 from grail.contract.call import STATE
-from grail.contract.held import FIELD_CLASSES, SATS, coins_of
+from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of
 from grail.contract.language import other_apps as rules
+from grail.contract.language import reads
 from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.language.other_apps import Pending
-from grail.contract.plain.around import Called, Found, callees
+from grail.contract.language.reads import Fields, OtherList, OtherMap
+from grail.contract.plain.around import Called, Found, Seen, callees
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import Coin
-from grail.contract.plain.ids import PlainToken
+from grail.contract.plain.ids import PlainId, PlainToken
 from grail.contract.plain.lists import PlainCells
-from grail.contract.plain.maps import PlainEntries
+from grail.contract.plain.numbers import YES, Truth
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import Token, in_python, misused
 from grail.errors import InvalidInput
@@ -34,16 +37,17 @@ _NO_RUN = PlainCall({}, has_wide=False, sender=0, height=0, scope=(0, 0))
 class OtherApp:
     """The value of an app field, such as `self.pair`."""
 
-    __slots__ = ("_caller", "_field", "_run", "_token")
+    __slots__ = ("_caller", "_class", "_field", "_run", "_token")
 
     _caller: PlainCall
+    _class: type[Pooled]
     _field: str
     _token: PlainToken
     _run: PlainCall | None
-    """The run that reads see: that of the other app's `before`, or that of the call."""
+    """The run of the other app's `before`, which reads see until the app is called."""
 
-    def __init__(self, caller: PlainCall, field: str, token: PlainToken) -> None:
-        for name, value in zip(self.__slots__, (caller, field, None, token), strict=True):
+    def __init__(self, caller: PlainCall, field: str, app: type[Pooled], token: PlainToken) -> None:
+        for name, value in zip(self.__slots__, (caller, app, field, None, token), strict=True):
             object.__setattr__(self, name, value)
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
@@ -55,21 +59,50 @@ class OtherApp:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__"):
             raise AttributeError(name)
-        if name == "token":
+        if reads.means_shares(self._field, self._class, name):
             return self._token
         if name == "holds":
             return self._holds
         plain = self._found().app
         if name in plain.methods and name != "deploy":
             return partial(self._action if plain.methods[name].is_action else self._ask, name)
+        if name == "state" and not reads.has_member(self._class, name):
+            return Fields(self._value)
+        return self._value(name)
+
+    def _value(self, name: str) -> Any:
+        """Return a field, a list, a map or a constant of the other app."""
+        plain = self._found().app
         if name in (names := [each.name for each in plain.maps]):
-            return _ReadOnlyMap(self._field, self._current().maps[names.index(name)])
-        if name not in plain.kinds[0].fields and name not in plain.kinds[0].lists:
+            at = names.index(name)
+            self._current()
+            return OtherMap(
+                self._field, name, lambda use: self._look(name, lambda run: use(run.maps[at]))
+            )
+        if name in plain.kinds[0].lists:
+            named = self._current()
+
+            def look(use: Callable[[Any], Any]) -> Any:
+                if (later := self._current()) is not named:
+                    return use(later.first_lists[id(later.pool), name])
+                return self._look(name, lambda run: use(getattr(run.pool, name)))
+
+            return OtherList(getattr(named.pool, name), look)
+        if name not in plain.kinds[0].fields:
             constant = getattr(plain.kinds[0].plain, name, None)
             if not isinstance(constant, int | str | tuple):
                 rules.unknown(plain.layout.app, name)
             return constant
-        return _value(getattr(self._current().pool, name))
+        return _value(self._look(name, lambda run: getattr(run.pool, name)))
+
+    def _look(self, what: str, read: Callable[[PlainCall], Any]) -> Any:
+        """Read something of the app as it is now. A caller compares it with its earlier calls."""
+        caller, run = self._caller, self._current()
+        value = read(run)
+        if run is self._run and not caller.is_looking:
+            what = f"{self._class.__name__}.{what}"
+            caller.seen = [*caller.seen, Seen(self._token.number, what, read, _numbers(value))]
+        return value
 
     def _found(self) -> Found:
         caller = self._caller
@@ -80,9 +113,15 @@ class OtherApp:
         return caller.around.apps[self._field]
 
     def _current(self) -> PlainCall:
+        """Return the run of an earlier call of the app, at any depth, or else that of a read."""
+        caller, found = self._caller, self._found()
+        for each in callees(caller):
+            if each.found.around.token == found.around.token:
+                return cast(PlainCall, each.tx)
+        if not caller.is_looking:
+            caller.read_apps |= {found.around.token}
         if self._run is not None:
             return self._run
-        found = self._found()
         run = self._inner(found._replace(around=found.around._replace(apps={})), STATE, ())
         object.__setattr__(self, "_run", run)
         return run
@@ -115,8 +154,10 @@ class OtherApp:
         return refusal
 
     def _holds(self, token: object) -> Any:
-        pool: Any = self._current().pool
-        return pool._units[0] if token is self._token else pool.holds(token)
+        def read(run: Any) -> Any:
+            return run.pool._units[0] if token is self._token else run.pool.holds(token)
+
+        return self._look("holds(..)", read)
 
     def _arguments(self, name: str, given: Sequence[object], named: Any) -> dict[str, Any]:
         """Return the arguments of the other app's method, in the form of `PlainApp.run`."""
@@ -150,8 +191,13 @@ class OtherApp:
         return value
 
     def _ask(self, name: str, /, *given: object, **named: object) -> Any:
-        run, found = self._current(), self._found()
-        method, arguments = found.app.methods[name], self._arguments(name, given, named)
+        self._current()
+        asked = partial(self._answer, name, self._arguments(name, given, named))
+        return self._look(f"{name}(..)", asked)
+
+    def _answer(self, name: str, arguments: dict[str, Any], run: PlainCall) -> Any:
+        found = self._found()
+        method = found.app.methods[name]
         if any(map(coins_of, method.types.values())):
             rules.beyond_a_read("a coin")
         # A question may assign fields, so it gets a copy of the pool.
@@ -180,27 +226,41 @@ class OtherApp:
         return pending
 
     def _call(self, pending: Pending) -> object:
-        caller, found, passed = self._caller, self._found(), list[Coin]()
+        caller, found, passed = self._caller, self._found(), list[OtherCoin]()
 
         def taken(name: str, value: Any) -> Any:
             if isinstance(value, list):
                 return [taken(name, each) for each in value]
             if not isinstance(value, OtherCoin):
                 return value
-            if value._coin in passed:
+            if value._coin in [each._coin for each in passed]:
                 rules.wrong_coin(self._field, name, value._kind.held.__name__)
-            passed.append(value._coin)
+            passed.append(value)
             vars(value)["_is_passed"] = True
             return value._coin
 
         if any(each.field == self._field for each in caller.called):
             rules.called_twice(self._field)
         run = self._inner(found, pending.name, [taken(*each) for each in pending.given.items()])
-        object.__setattr__(self, "_run", run)
+        earlier = {each.found.around.token: each.tx for each in callees(caller)}
         caller.called = [*caller.called, Called(self._field, found, run)]
         check_one_action([each.found for each in callees(caller)])
+        if earlier:
+            self._check_reads(run, earlier)
+            check_order({each.found.around.token: each.tx for each in caller.called})
+        for coin, held in zip(passed, _coins_given(run), strict=True):
+            vars(coin)["_taken"] = run, held
         self._settle(run)
         return _value(run.answer)
+
+    def _check_reads(self, run: PlainCall, earlier: dict[int, PlainCall]) -> None:
+        """Refuse if a callee, or one of its callees, has read what an earlier call had changed."""
+        for tx in (run, *(each.tx for each in callees(run))):
+            for token, what, read, numbers in tx.seen:
+                with suppress(Refusal):  # a question may refuse the present state
+                    if token not in earlier or _numbers(read(earlier[token])) == numbers:
+                        continue
+                raise Refusal(reads.STALE.format(callee=self._field, what=what))
 
     def _settle(self, run: PlainCall) -> None:
         """Make the caller's pool pay and get what the sender of a run would."""
@@ -226,6 +286,8 @@ class OtherCoin:
     _name: str
     _is_passed = False
     _read_at: tuple[str, int] | None = None
+    _taken: tuple[PlainCall, Any] | None = None
+    """Once the app has been called: its run, and the coin as that has left it."""
 
     def __init__(self, app: OtherApp, name: str, coin: Coin) -> None:
         vars(self).update(_app=app, _name=name, _coin=coin)
@@ -235,6 +297,8 @@ class OtherCoin:
         return self._app._found().app.kinds[self._coin.kind]
 
     def _opened(self) -> Any:
+        if self._taken is not None:
+            return self._taken[1]
         found = self._app._found()
         return self._kind.opened(self._coin, found.app.places(found.pool))
 
@@ -246,7 +310,15 @@ class OtherCoin:
             misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
         if self._read_at is None and not self._app._caller.is_looking:
             vars(self)["_read_at"] = location.app_line()
-        return _value(getattr(self._opened(), name))
+        value, was_taken = getattr(self._opened(), name), self._taken is not None
+        if name not in self._kind.lists:
+            return value
+
+        def look(use: Callable[[Any], Any]) -> Any:
+            taken = None if was_taken else self._taken
+            return use(taken[0].first_lists[id(taken[1]), name] if taken else value)
+
+        return OtherList(value, look)
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
         rules.read_only(self._name, name)
@@ -255,49 +327,46 @@ class OtherCoin:
         return repr(self._opened())
 
 
-class _ReadOnlyMap:
-    """A map or a set of another app."""
+def _coins_given(run: PlainCall) -> list[Any]:
+    """Return the coins that an action has taken as arguments, in their order."""
+    types = run.inputs[0].methods[run.inputs[1]].types
+    given = (each for name, each in run.arguments.items() if coins_of(types[name]))
+    return [coin for each in given for coin in (each if isinstance(each, tuple) else [each])]
 
-    def __init__(self, field: str, entries: PlainEntries) -> None:
-        self._field, self._entries = field, entries
 
-    def __getattr__(self, name: str) -> Any:
-        if name.startswith("_"):
-            raise AttributeError(name)
-        if name not in {"get", "has", "after", "up_to"}:
-            self._refuse()
-        return getattr(self._entries, name)
-
-    def __getitem__(self, key: object) -> Any:
-        return self._entries[key]
-
-    def __contains__(self, key: object) -> Any:
-        return self._entries.has(key)
-
-    def __iter__(self) -> NoReturn:
-        self._entries._whole()
-
-    def _refuse(self, *_: object) -> NoReturn:
-        rules.read_only(self._field, self._entries._name)
-
-    __setitem__ = __delitem__ = _refuse
-
-    def __repr__(self) -> str:
-        return repr(self._entries)
+def _numbers(value: Any) -> object:
+    """Return a value in a form that can be compared without using it."""
+    if isinstance(value, tuple):
+        return [*map(_numbers, value)]
+    if isinstance(value, OtherApp):
+        value = value._token
+    if isinstance(value, PlainId):
+        return value.number
+    if isinstance(value, str):
+        return str.__str__(value).encode()
+    if isinstance(value, Truth):
+        return value is YES
+    return int.__add__(0, value) if isinstance(value, int) else value
 
 
 def _value(value: Any) -> Any:
     """Return what another app holds or returns, in a form that cannot change that app."""
     if isinstance(value, OtherApp):  # a third app, of which only the token is known
-        return OtherApp(_NO_RUN, value._field, value._token)
+        return OtherApp(_NO_RUN, value._field, value._class, value._token)
     return tuple(value) if isinstance(value, PlainCells) else value
 
 
 def open_apps(tx: PlainCall, pool: Any) -> None:
     """Put the other apps into the fields of a run's pool."""
     fields = vars(pool)
-    for field in tx.inputs[0].apps:
-        fields[field] = OtherApp(tx, field, fields[field])
+    for field, app in tx.inputs[0].apps.items():
+        fields[field] = OtherApp(tx, field, app, fields[field])
+
+
+def note_lists(tx: PlainCall) -> None:
+    """Keep the lists with which an action begins. A caller may hold a reference to one."""
+    coins: Any = tx.ever
+    tx.first_lists = {(id(c), name): getattr(c, name) for c in coins for name in c._kind.lists}
 
 
 def other_coin(field: str, name: str, coin: Coin) -> OtherCoin:
@@ -312,6 +381,20 @@ def check_ending(tx: PlainCall) -> None:
     for name, coin in tx.arguments.items():
         if isinstance(coin, OtherCoin) and coin._read_at and not coin._is_passed:
             rules.coin_not_passed(name, coin._read_at)
+
+
+def check_order(steps: Mapping[int, PlainCall]) -> None:
+    """Raise `InvalidInput` if the reads of these runs, by their apps' tokens, fit no order."""
+    runs, callers = dict(steps), dict[int, int | None].fromkeys(steps)
+    for token in (found := [*steps]):
+        for each in runs[token].called:
+            found.append(callee := each.found.around.token)  # the loop reaches it later
+            runs[callee], callers[callee] = each.tx, token
+    rules.check_order(
+        callers,
+        [(token, read) for token, run in runs.items() for read in sorted(run.read_apps)],
+        lambda token: f"{runs[token].inputs[0].layout.app.__name__}.{runs[token].inputs[1]}",
+    )
 
 
 def check_one_action(acting: Sequence[Found]) -> None:

@@ -4,6 +4,11 @@ The caller's circuit runs the callee's method too, on the callee's facts, which 
 compute for it (the fact `call`). It then requires that the callee's outputs are what that run
 gives. This binds the action, the arguments, the result and the payments, and needs nothing of the
 callee's own circuit. A read gets the other app's pool as the transaction finds it (fact `read`).
+
+So a read would miss an earlier call of that app, which may have been made at any depth. If such a
+call may have changed what is read, the method branches on whether it went to the same app. A read
+of the method's own then sees the call's result. A callee's read is fixed by the callee's circuit,
+so the caller requires that it has the value which the call has left.
 """
 # ruff: noqa: SLF001 -- the public names of these classes belong to the app's author
 
@@ -13,7 +18,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, NoReturn, cast
+from itertools import zip_longest
+from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.bytes32.halves import high_field, input_names
 from grail.contract.bytes32.traced import Bytes32, read_argument
@@ -26,6 +32,7 @@ from grail.contract.held import (
     SATS,
     Held,
     Layout,
+    Pooled,
     Sats,
     TokenRef,
     actions_of,
@@ -40,12 +47,16 @@ from grail.contract.held import (
     units_of,
 )
 from grail.contract.language import other_apps as rules
+from grail.contract.language import reads
+from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.other_apps import Pending
+from grail.contract.language.reads import Fields, OtherList, OtherMap
 from grail.contract.language.text_length import as_len
-from grail.contract.maps import entries
-from grail.contract.traced.call import ANSWERS, Facts, TracedCall
+from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
+from grail.contract.traced.changes import Changes, elements
 from grail.contract.values import U64, Condition, Number, Token, misused
+from grail.protocol.charms.app import TOKEN
 from grail.protocol.charms.fact_list import (
     IN,
     OUT,
@@ -58,7 +69,7 @@ from grail.protocol.charms.fact_list import (
     width,
 )
 from grail.zk import location
-from grail.zk.circuit import Circuit, Field, assert_product, existing_circuit
+from grail.zk.circuit import Circuit, Field, assert_product, enforce_zero, existing_circuit
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.bits import equal
 from grail.zk.gadgets.integers import UInt
@@ -72,6 +83,12 @@ class Compiled:
 
     layout: Layout
     description: Description
+
+    @property
+    def mints(self) -> bool:
+        """Whether an action changes the supply of the app's own token."""
+        actions = self.description.compiled.bundle.actions.values()
+        return any(TOKEN in each.changes for each in actions)
 
 
 # ---------------------------------------------------------------------- the other app's facts
@@ -130,12 +147,21 @@ class _Read:
 class _Inner(TracedCall):
     """A run of another app's method. Each of its branches is also a branch of the caller."""
 
+    changes: Changes
+    """What the action does to the pool and to the coins that it takes."""
+
     def __init__(
         self, outer: TracedCall, layout: Layout, facts: Facts, lengths: Mapping[str, int]
     ) -> None:
         super().__init__(layout, facts, trial=outer._trial)
         self._outer, self.lengths = outer, dict(lengths)
         self.left_out, self.spans, self.proves = outer.left_out, outer.spans, outer.proves
+
+    def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
+        known = len(self.ever)
+        given = super()._arguments(method)
+        self.changes = Changes(self.pool, self.ever[known:])
+        return given
 
     def _height(self) -> U64:
         return self._outer._height()
@@ -159,36 +185,20 @@ def _foreign(value: Any) -> Any:
     return Token(value.field) if isinstance(value, Token) else value
 
 
-class _ReadOnlyMap:
-    """A map of another app."""
-
-    def __init__(self, of: entries.Entries, app: str) -> None:
-        self._of, self._app = of, app
-        self.has, self.get, self.after, self.up_to = of.has, of.get, of.after, of.up_to
-
-    def __getitem__(self, key: object) -> Any:
-        return _foreign(self._of[key])
-
-    def __contains__(self, key: object) -> Any:
-        return self._of.has(key)
-
-    def __iter__(self) -> NoReturn:
-        self._of._whole()
-
-    def _refuse(self, *_: object) -> NoReturn:
-        rules.read_only(self._app, repr(self._of))
-
-    __setitem__ = __delitem__ = add = discard = remove = _refuse
+def _map(field: str, name: str, look: reads.Look) -> OtherMap:
+    return OtherMap(field, name, lambda use: _foreign(look(use)))
 
 
 class _ThirdApp:
-    """An app field, as a question sees it that another app asks."""
+    """An app field of another app. Only its token is known."""
 
-    def __init__(self, token: Token) -> None:
-        self.token = token
+    def __init__(self, field: str, app: type[Pooled], other: OtherApp) -> None:
+        self._field, self._app, self._token = field, app, _foreign(other._token)
 
-    def __getattr__(self, name: str) -> NoReturn:
-        rules.beyond_a_read("a third app")
+    def __getattr__(self, name: str) -> Token:
+        if not reads.means_shares(self._field, self._app, name):
+            rules.beyond_a_read("a third app")
+        return cast(Token, self._token)
 
 
 class OtherCoin:
@@ -201,6 +211,8 @@ class OtherCoin:
     _seen: dict[str, Field]
     _read_at: tuple[str, int]
     _is_passed = False
+    _taken: tuple[Changes, Held] | None = None
+    """Once the app has been called: what its action did, and the coin as that has left it."""
 
     def __init__(self, name: str, held: type[Held], field: str, facts: Facts) -> None:
         private = facts.private_field
@@ -210,14 +222,30 @@ class OtherCoin:
         if name.startswith("_"):
             raise AttributeError(name)
         if name in several_of(self._held):
-            return tuple(getattr(self, item) for item in several_of(self._held)[name].names)
+            return self._list(name)
         if name not in fields_of(self._held):
             fields = ", ".join(fields_of(self._held))
             misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
+        if changed := self._changed(name):
+            return _foreign(getattr(changed[1], name))
         vars(self).setdefault("_read_at", location.app_line())
         if (type_ := fields_of(self._held)[name]) is Bytes32:
             return Bytes32.of(self._stored(high_field(name)), self._stored(name))
         return type_.read(self._stored(name))
+
+    def _changed(self, name: str) -> tuple[Changes, Held] | None:
+        taken = self._taken
+        return taken if taken and taken[0].of_field(taken[1], name) else None
+
+    def _list(self, name: str) -> OtherList:
+        items = [getattr(self, item) for item in several_of(self._held)[name].names]
+        was_taken = self._taken is not None
+
+        def look(use: Callable[[Any], Any]) -> Any:
+            changed = None if was_taken else self._changed(name)
+            return use(map(_foreign, changed[0].first_list(changed[1], name)) if changed else items)
+
+        return OtherList(items, look)
 
     def _stored(self, name: str) -> Field:
         if name not in self._seen:
@@ -228,7 +256,20 @@ class OtherCoin:
         rules.read_only(self._name, name)
 
 
-@dataclass
+Changed = Callable[[Changes], bool]
+"""Says whether a call may have changed what is read."""
+
+
+class _Seen(NamedTuple):
+    """A read of an app as the transaction finds it. `read` repeats it on another run."""
+
+    what: str
+    changed: Changed
+    read: Callable[[_Inner], Any]
+    elements: list[object]
+
+
+@dataclass(eq=False)
 class _Field:
     """An app field in one run of a method, with the read and the call of that app."""
 
@@ -241,10 +282,15 @@ class _Field:
     called: tuple[Fact, _Inner, Use] | None = None
     coins: list[tuple[OtherCoin, int, int]] = field(default_factory=list)
     """The coins that the callee took, each with its kind and its number among that kind."""
+    seen: list[_Seen] = field(default_factory=list)
 
     @property
     def at(self) -> int:
         return cast(FieldRef, self.token.ref).field
+
+    @property
+    def apps(self) -> OtherApps:
+        return cast(OtherApps, self.call.others)
 
     @property
     def circuit(self) -> Circuit:
@@ -266,7 +312,7 @@ class _Field:
         return stack
 
     def current(self) -> _Inner:
-        """Return the run whose pool a read sees."""
+        """Return the run of the method's own call of the app, or else that of a read."""
         if self.called is not None:
             return self.called[1]
         if self.read is None:
@@ -275,40 +321,84 @@ class _Field:
             bundle, outer = self.other.description.compiled.bundle, self.call._facts
             facts = pool_facts(bundle.kinds[0])
             link = Fact(Name.READ, (self.at, bundle.class_id, len(facts)))
-            elements = dict(zip(facts, outer.parts(link, len(facts)), strict=True))
-            run = _Inner(self.call, self.other.layout, _Read(outer, self.at, elements), {})
+            given = dict(zip(facts, outer.parts(link, len(facts)), strict=True))
+            run = _Inner(self.call, self.other.layout, _Read(outer, self.at, given), {})
             with self.span("before"):
                 run.run(STATE)
             self.read = link, run
         return self.read[1]
 
+    def newest(self, changed: Changed) -> _Inner:
+        """Return the run that has the present value of something."""
+        return (None if self.called else self.apps.last_call(self, changed)) or self.current()
+
+    def look(self, run: _Inner, what: str, changed: Changed, read: Callable[[_Inner], Any]) -> Any:
+        """Read something of a run. A caller compares it with its own earlier calls."""
+        value = read(run)
+        if self.read is not None and run is self.read[1]:
+            what = f"{self.other.description.name}.{what}"
+            self.seen.append(_Seen(what, changed, read, elements(value)))
+        return value
+
     def value(self, name: str) -> Any:
         """Return a field, a list or a map of the other app."""
-        app, pool = self.other.layout.app, vars(self.current().pool)
+        app = self.other.layout.app
+        if name not in fields_of(app) and name not in maps_of(app) and name not in several_of(app):
+            rules.unknown(app, name)
+        if name in apps_of(app):
+            other = vars(self.current().pool)[name]
+            return _ThirdApp(f"{self.name}.{name}", apps_of(app)[name], other)
+
+        def changed(changes: Changes) -> bool:
+            return changes.of_field(changes.pool, name)
+
+        def now(run: _Inner) -> Any:
+            return getattr(run.pool, name)
+
+        named = self.newest(changed)
+        if name not in maps_of(app) and name not in several_of(app):
+            return _foreign(self.look(named, name, changed, now))
+
+        def look(use: Callable[[Any], Any]) -> Any:
+            later = self.apps.last_call(self, changed)
+            if later is None or later is named:
+                return self.look(named, name, changed, lambda run: use(now(run)))
+            is_map = name in maps_of(app)
+            return use(now(later) if is_map else later.changes.first_list(later.pool, name))
+
         if name in maps_of(app):
-            return _ReadOnlyMap(pool[name], self.name)
-        if name in several_of(app):
-            return tuple(_foreign(pool[item]) for item in several_of(app)[name].names)
-        return (
-            _ThirdApp(_foreign(pool[name].token)) if name in apps_of(app) else _foreign(pool[name])
-        )
+            return _map(self.name, name, look)
+        return OtherList(now(named), lambda use: look(lambda items: use(map(_foreign, items))))
 
     def holds(self, token: Token | Sats) -> Any:
         """Return how many units of a token, or how many sats, the other app's pool holds."""
-        run = self.current()
-        if isinstance(token, Token):
-            if token.field is self.token.field:
-                return units_of(run.pool)[OWN]
-            own = (each for each in vars(run.pool).values() if isinstance(each, Token))
-            token = next((each for each in own if each.field is token.field), _foreign(token))
-        with run.entered():
-            return run.pool.holds(token)
+
+        def changed(changes: Changes) -> bool:
+            return changes.of_holdings(sats=isinstance(token, Sats))
+
+        def read(run: _Inner) -> Any:
+            wanted = token
+            if isinstance(token, Token):
+                if token.field is self.token.field:
+                    return units_of(run.pool)[OWN]
+                own = (each for each in vars(run.pool).values() if isinstance(each, Token))
+                wanted = next((each for each in own if each.field is token.field), _foreign(token))
+            with run.entered():
+                return run.pool.holds(wanted)
+
+        return self.look(self.newest(changed), "holds(..)", changed, read)
 
     def ask(self, name: str, /, *given: object, **named: object) -> Any:
-        """Return the answer to a question. It runs on a copy, since it may assign fields."""
-        app, run = self.other.layout.app, self.current()
+        """Return the answer to a question."""
+        run = self.newest(Changes.of_pool)
+        asked = partial(self._answer, name, rules.bound(self.other.layout.app, name, given, named))
+        return self.look(run, f"{name}(..)", Changes.of_pool, asked)
+
+    def _answer(self, name: str, given: Mapping[str, tuple[Any, Any]], run: _Inner) -> Any:
+        """Run a question on a copy of a run's pool, since it may assign fields."""
+        app = self.other.layout.app
         arguments: dict[str, Any] = {}
-        for each, (hint, value) in rules.bound(app, name, given, named).items():
+        for each, (hint, value) in given.items():
             if coins_of(hint):
                 rules.beyond_a_read("a coin")
             is_list = isinstance(hint, ListType)
@@ -319,8 +409,10 @@ class _Field:
             )
         pool, was = object.__new__(app), vars(run.pool)
         vars(pool).update({each: was[each] for each in (*fields_of(app), "_units")})
-        vars(pool).update({each: _ReadOnlyMap(was[each], self.name) for each in maps_of(app)})
-        vars(pool).update({each: _ThirdApp(was[each].token) for each in apps_of(app)})
+        for each in maps_of(app):
+            vars(pool)[each] = _map(self.name, each, partial(_applied, was[each]))
+        for each, third in apps_of(app).items():
+            vars(pool)[each] = _ThirdApp(each, third, was[each])
         method = getattr(app, name)
         with self.span(name), run.entered(), as_len(run._layout):
             answer = method(*[pool][is_static(app, name) :], **arguments)
@@ -353,8 +445,8 @@ class _Field:
         values, lengths = self._passed(pending)
         # Each argument gets a wire of its own. With a constant, the method could skip a branch,
         # and would then not go the way of any of the callee's circuits.
-        elements = (pair for each in values.items() for pair in _elements(*each))
-        given = {n: self.circuit.materialise(each).named(n) for n, each in elements}
+        inputs = (pair for each in values.items() for pair in _elements(*each))
+        given = {n: self.circuit.materialise(each).named(n) for n, each in inputs}
         facts = _Called(self.call._facts, self.at, described, given)
         run = _Inner(self.call, self.other.layout, facts, lengths)
         with self.span(name):
@@ -367,7 +459,11 @@ class _Field:
         given |= {length_input(each): Field.constant(n) for each, n in lengths.items()}
         arguments = tuple((n, tuple(wire.terms.items())) for n, wire in given.items())
         coins = tuple(coin._name for coin, _, _ in self.coins)
+        self.apps.check_reads(self.name, run)
         self.called = link, run, Use((self.at,), name, arguments, coins)
+        if Correction.FRESH_READS.applies:
+            for (coin, _, _), taken in zip(self.coins, run.changes.coins, strict=True):
+                vars(coin)["_taken"] = run.changes, taken
         self._settle(run)
         return _foreign(run.answer)
 
@@ -432,6 +528,10 @@ def _elements(name: str, value: Any) -> Iterable[tuple[str, Field]]:
     return [(name, value.element)]
 
 
+def _applied(entries: object, use: Callable[[Any], Any]) -> Any:
+    return use(entries)
+
+
 def _is_zero(value: Field) -> bool:
     return value.is_constant and not value.value
 
@@ -458,14 +558,19 @@ class OtherApp:
     """The value of an app field: the fields, questions and actions of that app, and its `token`."""
 
     _of: _Field
+    _token: Token
 
     def __init__(self, of: _Field) -> None:
-        vars(self).update(_of=of, token=of.token, holds=of.holds)
+        vars(self).update(_of=of, _token=of.token, holds=of.holds)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
         of, app = self._of, self._of.other.layout.app
+        if reads.means_shares(of.name, app, name, mints=of.other.mints):
+            return of.token
+        if name == "state" and not reads.has_member(app, name):
+            return Fields(of.value)
         if name in actions_of(app):
             return partial(of.action, name)
         if name in questions_of(app):
@@ -497,6 +602,7 @@ class OtherApps:
         named = compiled.items()
         self._fields = {name: _Field(call, name, pool[name], other) for name, other in named}
         self._coins: list[OtherCoin] = []
+        self._same: dict[tuple[_Field, _Field], bool] = {}
         pool.update({name: OtherApp(each) for name, each in self._fields.items()})
 
     def coin(self, name: str, held: type[Held], of: str) -> OtherCoin:
@@ -512,6 +618,50 @@ class OtherApps:
         if action not in of.pending:
             rules.called_twice(of.name)
         return of.carry_out(action)
+
+    def _all_fields(self) -> Iterator[_Field]:
+        """Yield the app fields of this run, and of the calls that have ended, at all depths."""
+        for of in self._fields.values():
+            yield of
+            if of.called is not None and (others := of.called[1].others) is not None:
+                yield from cast(OtherApps, others)._all_fields()
+
+    def last_call(self, of: _Field, changed: Changed) -> _Inner | None:
+        """Return the run of an earlier call of a field's app, if it may have changed something.
+
+        If the call went through another field of that class, this is a branch of the method.
+        """
+        if not Correction.FRESH_READS.applies:
+            return None
+        about = of.other.description.compiled.bundle.about
+        for each in self._all_fields():
+            if each.called is None or each.other.description.compiled.bundle.about != about:
+                continue
+            if changed(each.called[1].changes) and (each is of or self._is_same(of, each)):
+                return each.called[1]
+        return None
+
+    def _is_same(self, one: _Field, other: _Field) -> bool:
+        if one.call is other.call:  # a deploy proves that an app's tokens differ
+            return False
+        if (one, other) not in self._same:
+            with one.circuit.statement(reads.SAME_APP):
+                is_same = Condition(equal(one.token.field, other.token.field))
+            self._same[one, other] = self._call._decide(is_same)
+        return self._same[one, other]
+
+    def check_reads(self, callee: str, run: _Inner) -> None:
+        """Require that a callee and its callees have read nothing that earlier calls changed."""
+        for of in cast(OtherApps, run.others)._all_fields() if run.others else ():
+            for what, changed, read, seen in of.seen:
+                if (earlier := self.last_call(of, changed)) is None:
+                    continue
+                message, now = reads.STALE.format(callee=callee, what=what), elements(read(earlier))
+                for got, expected in zip_longest(seen, now):
+                    if isinstance(got, Field) and isinstance(expected, Field):
+                        enforce_zero(got - expected, message)
+                    elif type(got) is not type(expected) or got != expected:
+                        raise RefusedHere(message, *location.app_line())
 
     def finish(self) -> None:
         """Prove the fields of passed coins. Raises `InvalidInput` for what the method left open."""
