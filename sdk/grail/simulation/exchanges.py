@@ -1,37 +1,36 @@
-"""Exchanges in a simulation: their markets, their price histories, and `wallet.swap`."""
+"""Exchanges in a simulation: their markets and price histories."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
-from copy import copy
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
-from grail.client.exchanges.market import Market, Run, not_an_exchange, sales_of
-from grail.client.exchanges.paths import PathQuote, hops_of, quote_path
+from grail.apps.pool.quotes import PoolPort, PoolState
+from grail.apps.pool.rules import LOCKED, Pool
+from grail.client.exchanges.market import Fill, Market, Run, not_an_exchange, sales_of
 from grail.client.exchanges.prices import PricePoint, Prices
-from grail.client.pool_calls import check_deadline, read_order
-from grail.client.together.routes import HINT, Order
-from grail.client.together.steps import Limits, check_apps
 from grail.contract.call import DEPLOY
 from grail.contract.held import CARRIER
 from grail.contract.language.sales import Sale
 from grail.contract.plain.app import NO_SENDER
-from grail.contract.plain.maps import Stored, writes_of
-from grail.display.user_input import SLIPPAGE, limit
-from grail.draft.fee_limit import FeeLimit
-from grail.errors import InvalidInput, Refused
+from grail.contract.plain.around import without_collected
+from grail.contract.plain.maps import Content, Stored, writes_of
+from grail.draft.app_call import NO_COIN
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
-from grail.simulation.apps import SimulatedApp
-from grail.simulation.arguments import Owned
 from grail.simulation.history import logged
-from grail.simulation.once import paid_once
-from grail.simulation.options import ignore
+from grail.simulation.log import Log
+from grail.simulation.other_apps import state_in
 from grail.simulation.plans import Plan
-from grail.simulation.together import SimulatedSum, SimulatedTogether
-from grail.simulation.world import AppState, World
+from grail.simulation.together import SimulatedSum
+from grail.simulation.world import AppState, Deployed, World
+from grail.types import TxOut
+from grail.wallet.coins import Coin
+
+_NO_LOG = Log()
 
 
 class _Trial(Plan):
@@ -40,16 +39,24 @@ class _Trial(Plan):
     def show(self) -> None:
         """Do nothing."""
 
+    def __call__(self) -> Market:
+        """Return the exchange after this call."""
+        state, tx = _kept(self.state), self.tx
+        state.pool, state.waiting = tx.after[0], without_collected(state.waiting, tx.collected)
+        for stored, entries in zip(state.maps, tx.maps, strict=True):
+            stored.write(writes_of(entries))
+        return market_of(self.world, state, self.sender)
 
-class _Swap(SimulatedTogether):
-    """A transaction of calls that are planned for the present state."""
 
-    def __init__(self, wallet: Owned, plans: list[Plan]) -> None:
-        super().__init__(wallet, Limits(FeeLimit(None), None), None)
-        self._planned = plans
-
-    def _plans(self) -> list[Plan]:
-        return self._planned
+def plan_of(world: World, state: AppState, fill: Fill) -> Plan:
+    """Return the call of a trade that was quoted for the present state."""
+    trial = fill.run.then
+    assert isinstance(trial, _Trial)
+    if state.app.plain.apps:
+        return Plan(world, state, trial.name, trial.arguments, trial.sender, shows=False)
+    plan = Plan.__new__(Plan)  # the same run, for the app itself in place of its copy
+    plan.__dict__ = {**trial.__dict__, "world": world, "state": state}
+    return plan
 
 
 def state_of(world: World, contract: Contract) -> AppState:
@@ -61,15 +68,40 @@ def state_of(world: World, contract: Contract) -> AppState:
     return state
 
 
+def _kept(state: AppState) -> AppState:
+    """Return what a trade reads of an app, such that later calls do not change it."""
+    maps = [*map(Stored, state.maps)]
+    return AppState(state.app, state.tokens, state.pool, maps, log=_NO_LOG, waiting=state.waiting)
+
+
+def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
+    """Return the apps that an app's fields name, at any depth."""
+    found = {}
+    for other in (state_in(world, state, name) for name in state.app.plain.apps):
+        found |= {other.app.key: other, **_named_by(world, other)}
+    return found
+
+
+@lru_cache(maxsize=1024)
+def _sales(app: Deployed) -> tuple[Sale, Sale]:
+    return sales_of(app.outline, app.outline.name)
+
+
 def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
     """An exchange as it is now, and as it treats this sender. Later calls do not change it."""
     app, name, pool = state.app, world.app_name(state.app), state.pool
-    ways = sales_of(app.outline, name)
-    one, other = (pool.fields[way.field] for way in ways)
+    if app.outline.trades is None:
+        raise not_an_exchange(name)
+    ways = _sales(app)
+    one, other = pool.fields[ways[0].field], pool.fields[ways[1].field]
     if one == other:
         raise InvalidInput(f"{name} does not name two different tokens")
-    places = state.tokens.index(one, 1), state.tokens.index(other, 1)
-    kept = AppState(app, state.tokens, pool, [*map(Stored, state.maps)])
+    places, then = (
+        (state.tokens.index(one, 1), state.tokens.index(other, 1)),
+        world.at(world.height),
+    )
+    if app.plain.apps:
+        then.apps = world.apps | {key: _kept(s) for key, s in _named_by(world, state).items()}
     return Market(
         app.contract,
         name,
@@ -77,8 +109,20 @@ def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
         (world.shown(one), world.shown(other)),
         (pool.holds[places[0]], pool.holds[places[1]]),
         pool.fields[app.plain.kinds[0].names.index("shares")],
-        partial(_run, copy(world), kept, sender, ways, places),
+        partial(_run, then, _kept(state), sender, ways, places),
     )
+
+
+def port_of(world: World, state: AppState) -> PoolPort | None:
+    """The state of an app whose class is the shipped pool; None for any other app."""
+    if state.app.plain.rules.app is not Pool:
+        return None
+    fields, (_, a, b, sats) = state.pool.fields, state.pool.holds
+    named = dict(zip(state.app.plain.kinds[0].names, fields, strict=True))
+    held = PoolState(a, b, named["shares"] + LOCKED, named["fee"])
+    first, second = (world.directory.tokens[token] for token in state.tokens[1:3])
+    coin = Coin(NO_COIN, TxOut(CARRIER + sats, b""))
+    return PoolPort(state.app.contract, coin, held, first, second)
 
 
 def markets(world: World) -> Iterator[Market]:
@@ -106,17 +150,10 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
     plan = _Trial(world, state, way.method.name, _arguments(state, way, units), sender, shows=False)
     gets, pool = plan.gets, plan.tx.after[0]
     rest = [n for at, n in enumerate(gets[:-1]) if n < 0 and at not in places]
-
-    def then() -> Market:
-        maps = [*map(Stored, state.maps)]
-        for stored, entries in zip(maps, plan.tx.maps, strict=True):
-            stored.write(writes_of(entries))
-        return market_of(world, replace(state, pool=pool, maps=maps), sender)
-
     return Run(
         (gets[one], gets[other]),
         (pool.holds[one], pool.holds[other]),
-        then,
+        plan,
         max(-gets[-1], 0),
         CARRIER * (len(plan.coins) + len(plan.others)),
         bool(rest),
@@ -125,20 +162,39 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
 
 def price_history(world: World, state: AppState, last: int | None) -> Prices:
     """The price after each action, or after the `last` ones."""
-    names, count, then = market_of(world, state).names, len(state.log), copy(world)
-    start, maps, found = max(count - (last or count), 0), list[Stored](), []
-    if state.maps:
-        first = next(step[4] for step in world.steps if step[:2] == (DEPLOY, state.app.key))
-        maps = [Stored(first.get(each.name, ())) for each in state.app.plain.maps]
-    for at in range(0 if maps else start, count):
+    names, count, found = market_of(world, state).names, len(state.log), []
+    start = max(count - (last or count), 0)
+    maps = _maps_after(world, state, start)
+    for at in range(start, count):
         row = logged(state, at)
         for stored, writes in zip(maps, row.writes, strict=True):
             stored.write(writes)
-        if at >= start:
-            then.height = row.height + 1
-            price = market_of(then, replace(state, pool=row.pool, maps=maps)).price
-            found.append(PricePoint(row.height + 1, row.action, price))
+        then = replace(state, pool=row.pool, maps=maps, waiting={})
+        price = market_of(world.at(row.height + 1), then).price
+        found.append(PricePoint(row.height + 1, row.action, price))
     return Prices(found, names)
+
+
+def _maps_after(world: World, state: AppState, row: int) -> list[Stored]:
+    """Return an app's maps as a row of its log left them. This undoes the later rows' writes."""
+    maps, later = [*map(Stored, state.maps)], range(row + 1, len(state.log))
+    for at, stored in enumerate(maps):
+        unknown, old = {key for each in later for key in logged(state, each).writes[at]}, {}
+        earlier = _writes_back(world, state, row, at)
+        while unknown and (writes := next(earlier, None)) is not None:
+            old |= {key: numbers for key, numbers in writes.items() if key in unknown}
+            unknown.difference_update(writes)
+        stored.write(old)
+        if unknown:
+            maps[at] = Stored({key: n for key, n in stored.items() if key not in unknown})
+    return maps
+
+
+def _writes_back(world: World, state: AppState, row: int, at: int) -> Iterator[Content]:
+    """Yield the writes to a map from a row back to the deploy, and then its first entries."""
+    yield from (logged(state, each).writes[at] for each in range(row, -1, -1))
+    first = next(step[4] for step in world.steps if step[:2] == (DEPLOY, state.app.key))
+    yield first.get(state.app.plain.maps[at].name, {})
 
 
 @dataclass(frozen=True, repr=False)
@@ -164,70 +220,8 @@ class SimulatedSwap(SimulatedSum):
         return super().as_dict() | told
 
 
-def swap(
-    wallet: Owned,
-    pool: Any,
-    give: Any = None,
-    amount: int | None = None,
-    *,
-    least: int | None = None,
-    buy: int | None = None,
-    most: int | None = None,
-    deadline: int | None = None,
-    once: str | None = None,
-    **options: object,
-) -> SimulatedSwap:
-    """Swap at an exchange, or along a path of exchanges, as `Wallet.swap` does."""
-    ignore(options, "swap")
-    world, deadline = wallet.simulation.world, limit(deadline, "blocks")
-    order = read_order(world.labels, pool, give, amount, buy=buy, least=least, most=most)
-    states = [state_of(world, contract) for contract in order.pools]
-    if len(states) > 1:
-        apps: list[Any] = [SimulatedApp(wallet.simulation, state.app) for state in states]
-        check_apps(apps)
+def swap(wallet: Any, *given: Any, **named: Any) -> SimulatedSwap:
+    """See `PoolCalls.swap`."""
+    from grail.simulation.shipped.pools import PoolCalls
 
-    def pay() -> SimulatedSwap:
-        check_deadline(world.height, deadline)
-        hops = hops_of([market_of(world, state, wallet.number) for state in states], order.give)
-        quote = quote_path(hops, order.size, buying=order.buying)
-        order.check_quote(quote)
-        order.check_price(hops, quote, quote.names)
-        _check_shown(order, quote)
-        plans = [*_plans(world, states, quote, wallet.number)]
-        done, shown = _Swap(wallet, plans).send(), order.shown
-        is_overtaken = shown is not None and not order.buying and shown.taken != quote.taken
-        return SimulatedSwap(
-            "swap",
-            done.gets,
-            done.steps,
-            quote.paid,
-            quote.taken,
-            (quote.names[0], quote.names[-1]),
-            (shown.taken,) if shown is not None and is_overtaken else (),
-            hops[0].market if len(hops) == 1 else None,
-        )
-
-    identity = "swap", [state.app.key for state in states], order.give, order.size, order.buying
-    sent = paid_once(wallet, once, identity, pay)
-    order.check(sent.gave, sent.got, sent.names, "an earlier call with other limits made you")
-    return sent
-
-
-def _check_shown(order: Order, quote: PathQuote) -> None:
-    """Raise `Refused` (StaleTip) if a swap without a limit is worse than the route shown."""
-    if order.shown is not None and order.bound is None:
-        shown, now = (order.promised(each, quote.names) for each in (order.shown, quote))
-        try:
-            shown.check(now, "swap", SLIPPAGE)
-        except Refused as exc:
-            exc.hint = f"take a new quote; or {HINT}"
-            raise
-
-
-def _plans(
-    world: World, states: Sequence[AppState], quote: PathQuote, sender: int
-) -> Iterator[Plan]:
-    for state, hop, fill in zip(states, quote.hops, quote.fills, strict=True):
-        way = sales_of(state.app.outline, "")[hop.side]
-        arguments = _arguments(state, way, fill.offered)
-        yield Plan(world, state, way.method.name, arguments, sender, shows=False)
+    return PoolCalls.swap(wallet, *given, **named)

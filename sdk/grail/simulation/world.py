@@ -22,12 +22,13 @@ from grail.contract.plain.maps import Stored
 from grail.contract.pooled_compiler import outline, with_other_apps
 from grail.display import user_input
 from grail.errors import InvalidInput, WrongArguments
+from grail.payments.status import TxStatus
 from grail.protocol.charms.app import App, Contract, fe, script_fe
 from grail.runtime.copying import Immutable
 from grail.simulation.log import Log
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint
-from grail.wallet import names
+from grail.wallet import coins, names
 from grail.wallet.names import Labels
 
 SATS_NUMBER = 0
@@ -37,6 +38,10 @@ ADDRESS = "simulated:"
 
 NO_RULES = bytes(32)
 """Stands in the ids of simulated tokens and apps in place of the hash of their keys."""
+
+
+ZKBTC = replace(Contract(NO_RULES, NO_RULES).token, name="zkBTC")
+"""zkBTC in every simulation."""
 
 
 def script_of(name: str) -> bytes:
@@ -107,6 +112,16 @@ class Order(NamedTuple):
     take_back_at: int
 
 
+class Deposited(NamedTuple):
+    """A deposit and its terms. `end` stands for the peg-in or the recovery that has spent it."""
+
+    owner: int
+    coin: coins.Coin
+    max_fee: int
+    delay: int
+    end: TxStatus | None = None
+
+
 @dataclass(slots=True)
 class AppState:
     """A deployed app now.
@@ -159,19 +174,22 @@ class World:
 
     - `steps`: what users have done, in order, for a replay. An app's own log has its calls.
     - `done`: the calls with a `once=` key, and their results.
+    - `vault`: the coins whose sats back zkBTC.
     - `last`: the plans of the last transaction, for `net.trace()`. Copies and pickles lack them.
     """
 
     last: Sequence[Any] = ()
+    vault: tuple[coins.Coin, ...] = ()
 
     def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
         self.directory, self.height, self.automine = directory, height, automine
-        self.labels = Labels(MemoryStore(), Contract(NO_RULES, NO_RULES).token)
+        self.labels = Labels(MemoryStore(), ZKBTC)
         self.named: dict[str, int] = {}
         """The tokens that calls have given by name. This is a cache."""
         self.wallets: dict[str, int] = {}
         self.balances: dict[int, dict[int, int]] = {}
-        self.tokens: set[int] = set()
+        self.tokens = {directory.add_token(ZKBTC)}
+        self.deposits: dict[OutPoint, Deposited] = {}
         self.apps: dict[bytes, AppState] = {}
         self.steps, self.count = Log(), 0
         self.secrets = Secrets()
@@ -180,12 +198,24 @@ class World:
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "last": ()}
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if "deposits" not in state:  # 0.5.0 had no zkBTC
+            self.deposits, self.tokens = {}, {*self.tokens, self.directory.add_token(ZKBTC)}
+
+    def at(self, height: int) -> World:
+        """Return a world that keeps this height, and shares all else with this one."""
+        made = World.__new__(World)
+        made.__dict__ = {**self.__dict__, "height": height, "last": ()}
+        return made
+
     def copy(self) -> World:
         """Return a world that changes apart from this one."""
         made = World(self.directory, self.height, automine=self.automine)
         made.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
         made.labels.read()
         made.wallets, made.tokens, made.done = {**self.wallets}, {*self.tokens}, {**self.done}
+        made.deposits, made.vault = {**self.deposits}, self.vault
         made.balances = {owner: {**held} for owner, held in self.balances.items()}
         made.apps = {key: state.copy() for key, state in self.apps.items()}
         made.steps, made.count, made.secrets = self.steps.copy(), self.count, Secrets(self.secrets)
@@ -205,12 +235,9 @@ class World:
         """Return the number of a token of this world, given in any form. Raises `InvalidInput`."""
         token = self.labels.token(which)
         if token.fe not in self.tokens:
-            is_zkbtc = token.identity == NO_RULES
             raise InvalidInput(
                 f"{token.name or token} is not a token of this simulation: nothing was paid",
-                hint='a simulation has no vault; issue a token in its place: alice.issue(n, "BTC")'
-                if is_zkbtc
-                else "yours is from another network, or its issue was undone",
+                hint="yours is from another network, or its issue was undone",
             )
         return token.fe
 

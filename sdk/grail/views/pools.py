@@ -17,6 +17,7 @@ from grail.client.exchanges.prices import price_text
 from grail.client.together.routes import HasRoute, Route, read_size, route_of
 from grail.display import Cell, Html, Renderable, Table, amount, unit
 from grail.display.user_input import whole
+from grail.draft.app_call import NO_COIN
 from grail.protocol.charms.app import App, Contract
 from grail.views import pool_curve
 from grail.wallet.names import Labels, Token
@@ -132,7 +133,7 @@ class PoolView(Table):
         coin = self.port and self.port.coin
         return {
             "contract": str(self.contract),
-            **({"outpoint": str(coin.outpoint)} if coin else {}),
+            **({"outpoint": str(coin.outpoint)} if coin and coin.outpoint != NO_COIN else {}),
             "reserves": {str(app): units for app, units in self.reserves.items()},
             "shares": self._state.lp,
             "price": self.price,

@@ -1,0 +1,1 @@
+"""The calls for the apps that every network has, zkBTC and the pool, and for exchanges."""

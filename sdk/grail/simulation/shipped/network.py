@@ -1,0 +1,72 @@
+"""What a simulation shows of zkBTC and of its exchanges."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from grail.client.exchanges.prices import Prices, read_last
+from grail.client.rosters import Reserves
+from grail.client.together.routes import ROUTE_EXAMPLE, Route, best_route, read_pools, read_size
+from grail.draft.app_call import NO_COIN
+from grail.draft.draft import CARRIER
+from grail.protocol.charms.app import App
+from grail.simulation import exchanges
+from grail.simulation.options import ignore
+from grail.simulation.world import ZKBTC, World
+from grail.types import TxOut
+from grail.views.pools import PoolView
+from grail.wallet.coins import Coin
+
+
+class MarketViews:
+    """The calls of a simulation that read the vault and exchanges."""
+
+    world: World
+
+    @property
+    def zkbtc(self) -> App:
+        """The token that is backed by the sats in the vault: one unit for each sat."""
+        return ZKBTC
+
+    def books(self) -> Reserves:
+        """The supply of zkBTC, the sats in the vault, and the guarded coins of apps."""
+        world = self.world
+        held = [
+            coin.holds[-1]
+            for state in world.apps.values()
+            for coin in (state.pool, *(each.coin for each in state.coins.values()))
+        ]
+        ports = tuple(Coin(NO_COIN, TxOut(CARRIER + sats, b"")) for sats in held)
+        return Reserves(sum(coin.sats for coin in world.vault), world.vault, ports, 0, 0)
+
+    def pool(self, contract: Any) -> PoolView:
+        """The present state of an exchange, with its price and quotes. Raises `InvalidInput`."""
+        world = self.world
+        state = exchanges.state_of(world, world.labels.contract(contract))
+        market = exchanges.market_of(world, state)
+        return PoolView.of(market, world.labels, exchanges.port_of(world, state))
+
+    def prices(self, pool: Any, last: int | None = None) -> Prices:
+        """The price of an exchange after each of its actions, or after the `last` ones."""
+        state = exchanges.state_of(self.world, self.world.labels.contract(pool))
+        return exchanges.price_history(self.world, state, read_last(last))
+
+    def route(
+        self,
+        give: Any,
+        take: Any,
+        amount: int | None = None,
+        *,
+        buy: int | None = None,
+        among: Sequence[Any] | None = None,
+        **options: object,
+    ) -> Route:
+        """The best path of up to three exchanges, as `Connection.route` finds it."""
+        ignore(options, "route")
+        world, labels = self.world, self.world.labels
+        ends, size = (labels.token(give), labels.token(take)), read_size(amount, buy, ROUTE_EXAMPLE)
+        if among is None:
+            return best_route([*exchanges.markets(world)], labels, ends, size)
+        states = [exchanges.state_of(world, c) for c in dict.fromkeys(read_pools(labels, among))]
+        return best_route([exchanges.market_of(world, s) for s in states], labels, ends, size)

@@ -1,0 +1,190 @@
+"""The calls of a simulated wallet for pools and other exchanges, and `together`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from math import isqrt
+from typing import Any
+
+from grail.apps.pool.fairness import warn_of_locked
+from grail.apps.pool.quotes import not_a_pool
+from grail.apps.pool.rules import DEFAULT_FEE, LOCKED, Pool
+from grail.client.exchanges.liquidity import Adding, Removing
+from grail.client.pool_calls import read_order
+from grail.client.together.block import AtLeast, limits_of
+from grail.client.together.checks import check_apps
+from grail.client.together.routes import HINT, check_deadline
+from grail.client.together.steps import Limits
+from grail.display import unit
+from grail.display.user_input import SLIPPAGE, limit, whole
+from grail.draft.fee_limit import FeeLimit
+from grail.protocol.charms.app import Contract
+from grail.simulation.apps import SimulatedApp
+from grail.simulation.arguments import Owned
+from grail.simulation.exchanges import SimulatedSwap, market_of, plan_of, port_of, state_of
+from grail.simulation.once import paid_once
+from grail.simulation.options import ignore
+from grail.simulation.plans import Plan
+from grail.simulation.receipts import SimulatedPayment, SimulatedReceipt
+from grail.simulation.together import SimulatedTogether, carry_out, steps_of
+
+
+@dataclass(frozen=True, repr=False)
+class SimulatedOpened(SimulatedPayment):
+    """The receipt for a new pool. `pool` is its id."""
+
+    pool: Contract = field(kw_only=True)
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON."""
+        return {**super().as_dict(), "pool": str(self.pool)}
+
+
+class PoolCalls(Owned):
+    """The calls of a simulated wallet that trade, or that use several apps."""
+
+    name: str
+    deploy: Callable[..., Any]
+
+    def create_pool(
+        self,
+        asset_a: Any,
+        a: int,
+        asset_b: Any,
+        b: int,
+        *,
+        fee: int = DEFAULT_FEE,
+        name: str | None = None,
+        once: str | None = None,
+        **options: object,
+    ) -> SimulatedOpened:
+        """Open a pool with reserves of two tokens, as `Wallet.create_pool` does."""
+        ignore(options, "create_pool")
+        world = self.simulation.world
+        first, second = world.labels.token(asset_a), world.labels.token(asset_b)
+        a, b = whole(a, unit(first.name)), whole(b, unit(second.name))
+        fee = whole(fee, "hundredths of a percent")
+
+        def pay() -> SimulatedOpened:
+            if min(a, b) > 0:
+                warn_of_locked(isqrt(a * b), LOCKED)
+            app = self.deploy(Pool, asset_a=first, asset_b=second, fee=fee, a=a, b=b, name=name)
+            pool = replace(app.contract, name=name or "")
+            return SimulatedOpened("pool creation", f"{self.name} opens {app.name}", pool=pool)
+
+        return paid_once(self, once, ("pool creation", first, a, second, b, fee, name), pay)
+
+    def swap(
+        self,
+        pool: Any,
+        give: Any = None,
+        amount: int | None = None,
+        *,
+        least: int | None = None,
+        buy: int | None = None,
+        most: int | None = None,
+        deadline: int | None = None,
+        once: str | None = None,
+        **options: object,
+    ) -> SimulatedSwap:
+        """Swap at an exchange, or along a path of exchanges, as `Wallet.swap` does."""
+        if options:
+            ignore(options, "swap")
+        world = self.simulation.world
+        order = read_order(world.labels, pool, give, amount, buy, least, most, deadline)
+        states = [state_of(world, contract) for contract in order.pools]
+
+        def pay() -> SimulatedSwap:
+            markets = [market_of(world, state, self.number) for state in states]
+            if len(markets) > 1:
+                check_apps(markets)
+            quote = order.quote(markets, world.height)
+            names = quote.names
+            if order.shown is not None and order.bound is None:
+                shown, now = (order.promised(each, names) for each in (order.shown, quote))
+                Limits(FeeLimit(None), SLIPPAGE, expected=shown, hint=HINT).check_shown(now, "swap")
+            plans = [plan_of(world, *each) for each in zip(states, quote.fills, strict=True)]
+            carry_out(plans, "swap")
+            return SimulatedSwap(
+                "swap",
+                *steps_of([*map(SimulatedReceipt, plans)]),
+                quote.paid,
+                quote.taken,
+                (names[0], names[-1]),
+                order.overtaken([quote]),
+                markets[0] if len(markets) == 1 else None,
+            )
+
+        if once is None:
+            return pay()
+        identity = "swap", [state.app.key for state in states], order.give, order.size, order.buying
+        sent = paid_once(self, once, identity, pay)
+        order.check(sent.gave, sent.got, sent.names, "an earlier call with other limits made you")
+        return sent
+
+    def add_liquidity(
+        self,
+        pool: Any,
+        a: int,
+        b: int,
+        *,
+        least: int | None = None,
+        deadline: int | None = None,
+        once: str | None = None,
+        **options: object,
+    ) -> SimulatedReceipt:
+        """Pay at most `a` and `b` units into a pool for shares, as `Wallet.add_liquidity` does."""
+        ignore(options, "add_liquidity")
+        return self._liquidity(pool, Adding.of(a, b, least), deadline, once)
+
+    def remove_liquidity(
+        self,
+        pool: Any,
+        shares: int,
+        *,
+        least: tuple[int, int] | None = None,
+        deadline: int | None = None,
+        once: str | None = None,
+        **options: object,
+    ) -> SimulatedReceipt:
+        """Burn shares of a pool for both reserves, as `Wallet.remove_liquidity` does."""
+        ignore(options, "remove_liquidity")
+        return self._liquidity(pool, Removing.of(shares, least), deadline, once)
+
+    add, remove = add_liquidity, remove_liquidity
+
+    def _liquidity(
+        self, pool: Any, asked: Adding | Removing, deadline: int | None, once: str | None
+    ) -> SimulatedReceipt:
+        world, deadline = self.simulation.world, limit(deadline, "blocks")
+        state = state_of(world, world.labels.contract(pool))
+
+        def pay() -> SimulatedReceipt:
+            check_deadline(world.height, deadline)
+            if (port := port_of(world, state)) is None:
+                raise not_a_pool(world.app_name(state.app))
+            names = world.labels.show(port.asset_a), world.labels.show(port.asset_b)
+            action = SimulatedApp(self.simulation, state.app).action(asked.action)
+            arguments = action.parameters.read(world, [asked.shares(port.state, names)], {})
+            carry_out(
+                [plan := Plan(world, state, asked.action, arguments, self.number)], asked.what
+            )
+            receipt = SimulatedReceipt(plan)
+            vars(receipt)["what"] = asked.what
+            return receipt
+
+        return paid_once(self, once, (asked.what, state.app.key, asked.sizes), pay)
+
+    def together(
+        self,
+        *,
+        at_least: AtLeast | None = None,
+        slippage: int | None = None,
+        once: str | None = None,
+        **options: object,
+    ) -> SimulatedTogether:
+        """Use several apps in one transaction, as `Wallet.together` does."""
+        ignore(options, "together")
+        limits = limits_of(self.simulation.world.labels, at_least, slippage)
+        return SimulatedTogether(self, limits, once)
