@@ -19,7 +19,7 @@ from grail.contract.held import CARRIER
 from grail.contract.language.sales import Sale, sales
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
-from grail.errors import GrailError, InvalidInput
+from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 
 PRECISE = 1 << 19
@@ -47,6 +47,7 @@ class Run(NamedTuple):
     - `gets`: the units of its two tokens that the sender gets; negative if the sender pays them.
     - `sats`: the sats that the sender pays. `carriers` of them may carry the call's new outputs.
     - `takes_more`: whether the sender also pays a third token.
+    - `called`, `read`: the other apps that the call makes act, and that it reads, at any depth.
     """
 
     gets: tuple[int, int]
@@ -55,6 +56,8 @@ class Run(NamedTuple):
     sats: int = 0
     carriers: int = 0
     takes_more: bool = False
+    called: frozenset[Contract] = frozenset()
+    read: frozenset[Contract] = frozenset()
 
 
 class Fill(NamedTuple):
@@ -103,6 +106,10 @@ class Market:
     reserves: tuple[int, int]
     shares: int
     run: Callable[[int, int], Run] = field(compare=False, repr=False)
+    uses: frozenset[Contract] = field(default=frozenset(), compare=False, repr=False, kw_only=True)
+    """The other apps that a trade may call or read."""
+    is_declared: bool = field(default=True, compare=False, repr=False, kw_only=True)
+    """False if the class only has the names of a pool, and no `Trades`."""
     _fills: dict[tuple[int, int], Fill] = field(
         default_factory=dict, init=False, compare=False, repr=False
     )
@@ -228,6 +235,20 @@ class Market:
         both = 0 if there.is_coarse or back.is_coarse else there.units * back.units
         return round(1 - sqrt(both), 5) + 0.0 if both else None
 
+    @property
+    def refusal(self) -> str:
+        """Why an exchange with reserves has no price: the app's refusal, with its line. Else ""."""
+        if self.price is not None:
+            return ""
+        for side in (0, 1):
+            try:
+                if self.reserves[1 - side]:
+                    self.sell(side, max(self.reserves[side] >> 10, FEW))
+            except InvalidInput as exc:
+                if isinstance(exc.__cause__, Unsatisfied):
+                    return str(exc.args[0])
+        return ""
+
     def cost(self, side: int, paid: int, taken: int) -> float:
         """The part that a trade loses against `price`, by its fee and its price impact."""
         fair = float(paid * self.rate(side))
@@ -305,7 +326,7 @@ class Market:
                 break
         if not trials:
             return Rate(Fraction(0), 0)
-        small, large = (self._unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
+        small, large = (self.unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
         held_in, held_out = self.reserves[side], self.reserves[1 - side]
         if small.paid < large.paid and max(small.paid, small.taken) >= FEW:
             rate = Fraction(1 / self._extrapolated(side, small, large))
@@ -367,7 +388,7 @@ class Market:
             if 2 * drawn(last) > stock or (fill and fill.paid <= last.paid):
                 return
 
-    def _unrounded(self, side: int, fill: Fill) -> Fill:
+    def unrounded(self, side: int, fill: Fill) -> Fill:
         """The smallest trade that gives as much, if the output's rounding hides the price."""
         if fill.taken >= min(PRECISE, fill.paid):
             return fill
