@@ -15,7 +15,6 @@ from grail.display.user_input import whole
 from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
-from grail.storage.network_file import check_name
 from grail.wallet.account import Account
 from grail_devnet.local.checks_trace import UNSENT, RequestTrace
 from grail_devnet.local.network import Client, LocalNetwork, Moment
@@ -72,7 +71,6 @@ class LocalConnection(Connection):
 
     def save(self, name: str) -> None:
         """Keep the state for `net.revert(name)`, in memory, until the network ends."""
-        check_name(name)
         self._saved[name] = self.snapshot()
 
     def revert(self, to: SavedState | str) -> None:

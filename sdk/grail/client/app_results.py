@@ -15,54 +15,135 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from grail.bitcoin.tx import Tx
-from grail.client.app_coins import Answer, CoinViews, Positions, beside, coin_told, serial_of
+from grail.client.app_coins import (
+    Answer,
+    CoinView,
+    CoinViews,
+    Positions,
+    beside,
+    coin_told,
+    serial_of,
+    units_told,
+)
 from grail.client.apps import past_calls
 from grail.client.maps.views import Published, plain
 from grail.contract.maps.hashes import Digest
-from grail.display import Cell, text_of
+from grail.contract.maps.journal import Column
+from grail.display import Cell, Renderable, text_of
 from grail.draft.app_call import NO_COIN, only_carrier
+from grail.draft.draft import CARRIER
 from grail.errors import escaped
 from grail.payments.block_state import charms_at
 from grail.payments.flow import Flow, Part
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.protocol.charms import spell
-from grail.protocol.charms.app import TOKEN, App, Contract
+from grail.protocol.charms.app import TOKEN, App, Contract, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
-from grail.wallet.named_values import Gets, OwnerName, TokenName
+from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 from grail.wallet.names import Labels
 
 RETURNED = "returned"
 """The folder of a wallet's store that holds the return values."""
 
+OWNER = Column("sender", "Owner", "id")
 
-@dataclass(frozen=True, repr=False)
-class AppReceipt(Published, Receipt):
-    """The receipt of an action of an app.
 
-    - `gets`: what the sender received, in units by token; negative for what the sender paid.
-    - `opened`: the guarded coins that the action created.
+@dataclass(frozen=True, kw_only=True, repr=False)
+class ActionResult(Published):
+    """What an action did or would do. Its receipt, its preview and its step have these members.
+
+    - `app`, `action`: their names.
+    - `gets`: what the sender receives, in units by token; negative for what the sender pays.
+    - `paid`: what other people receive, by their names or addresses.
+    - `opened`: the guarded coins that the action creates.
     - `returned`: the return value of the app's method. Owners and tokens come as their names,
       which also equal the wallets and tokens themselves.
     """
 
+    app: str = ""
+    action: Any = ""
     gets: Mapping[str, int] = field(default_factory=dict)
+    paid: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     # `Positions`; with `Any`, type checkers accept a coin as the argument of an app's action
+    opened: Any = field(default_factory=Positions)
+    returned: Any = None
+
+    @property
+    def details(self) -> list[Sequence[Cell]]:
+        """Rows for what the action does apart from moving the sender's tokens."""
+        return [*self._paid_rows(), *self._own_rows()]
+
+    def _paid_rows(self) -> list[Sequence[Cell]]:
+        return [(f"{who} gets", units_told(gets)) for who, gets in self.paid.items() if gets]
+
+    def _own_rows(self) -> list[Sequence[Cell]]:
+        return [*coin_rows(self.opened), *self._published_rows(), *returned_rows(self.returned)]
+
+    def _result(self) -> dict[str, Any]:
+        """Plain values, ready for JSON. Empty parts after `gets` are left out."""
+        action = str(getattr(self.action, "name", self.action))
+        told = {"app": self.app, "action": action, "gets": dict(self.gets), **self._published()}
+        if self.paid:
+            told["paid"] = {who: dict(gets) for who, gets in self.paid.items()}
+        if self.opened:
+            told["opened"] = [beside({"what": coin.what}, coin.as_dict()) for coin in self.opened]
+        return told if self.returned is None else {**told, "returned": plain(self.returned)}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """Add the members that earlier releases did not store."""
+        app, _, action = state.get("what", "").rpartition(" ")
+        vars(self).update({"app": app, "action": action, "paid": {}} | state)
+
+
+@dataclass(frozen=True, repr=False)
+class AppReceipt(ActionResult, Receipt):
+    """The receipt of an action of an app. `ActionResult` explains its members."""
+
+    gets: Mapping[str, int] = field(default_factory=dict)
     opened: Any = field(default_factory=Positions)
     returned: Any = None
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
-        told = {**super().as_dict(), "gets": dict(self.gets), **self._published()}
-        if self.opened:
-            told["opened"] = [beside({"what": coin.what}, coin.as_dict()) for coin in self.opened]
-        return told if self.returned is None else {**told, "returned": plain(self.returned)}
+        return super().as_dict() | self._result()
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        opened = [(f"{coin.what} {coin.serial}", coin_told(coin)) for coin in self.opened]
-        return [*super()._rows(), *opened, *self._published_rows(), *returned_rows(self.returned)]
+        return [*super()._rows(), *self._own_rows()]
+
+
+@dataclass(frozen=True, repr=False)
+class CalledApp(Published, Renderable):
+    """What an app would do that the previewed action calls. The members are those of a preview."""
+
+    app: str
+    action: str
+    coins: Positions
+    ended: Positions
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON."""
+        told = {"app": self.app, "action": self.action}
+        return told | coins_as_dict(self.coins, self.ended) | self._published()
+
+    def _title(self) -> str:
+        return f"{self.app} {self.action}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [*coin_rows(self.coins, self.ended), *self._published_rows()]
+
+
+def coins_as_dict(coins: Positions, ended: Positions) -> dict[str, Any]:
+    """The guarded coins that an action leaves and closes, ready for JSON."""
+    return {"coins": [c.as_dict() for c in coins], "ended": [c.as_dict() for c in ended]}
+
+
+def coin_rows(coins: Iterable[CoinView], ended: Iterable[CoinView] = ()) -> list[Sequence[Cell]]:
+    """A row for each guarded coin that an action leaves or closes."""
+    both = ("", coins), ("ends: ", ended)
+    return [(f"{c.what} {c.serial}", how + coin_told(c)) for how, found in both for c in found]
 
 
 def returned_rows(value: Answer) -> list[Sequence[Cell]]:
@@ -192,6 +273,23 @@ def gained_by(
     carrier = only_carrier(sats, len(before) - len(payouts) - opened)
     named = sorted((session.labels.show(token), n) for token, n in units.items())
     return {name: n for name, n in [*named, ("sats", sats - carrier)] if n}, carrier
+
+
+def paid_by(
+    session: Session, views: CoinViews, contract: Contract, tx: Tx, sender: bytes
+) -> Mapping[str, Gets]:
+    """What an app's action gave others than the script `sender`, read from the chain."""
+    spelled = spell.parse(tx)
+    assert spelled is not None  # every action has one
+    payouts = [row.output for row in spelled.inputs(contract).rows]
+    paid: dict[str, Counter[str]] = {}
+    for at in [*payouts, *sorted(past_calls.Part.of(session, tx, spelled, contract).pays)]:
+        if (output := tx.outputs[at]).script != sender:
+            units = _units([Coin(tx.outpoint(at), output, spelled.outs[at])])
+            gets = paid.setdefault(views.part(OWNER, script_fe(output.script)), Counter())
+            gets.update({session.labels.show(token): n for token, n in units.items()})
+            gets["sats"] += output.sats - CARRIER * bool(units)
+    return ByOwner({who: Gets(+gets, session.labels) for who, gets in paid.items()})
 
 
 def _units(coins: Iterable[Coin]) -> Counter[App]:

@@ -148,7 +148,7 @@ def aio(blocking: Connection | SyncWrapper[Any] | Aio) -> Aio:
     Other tasks run while a call waits. The wallets and apps that a call returns are awaited too,
     and `with` becomes `async with`. Cancelling a task stops its call as Ctrl-C does.
     """
-    if not isinstance(blocking, Connection | SyncWrapper | Aio):
+    if not (isinstance(blocking, Aio) or hasattr(blocking, "portal")):
         raise WrongArguments(
             f"aio: got a {type(blocking).__name__}, expected a network, a wallet or an app",
             hint="write net = grail.aio(grail.connect()), and then await net.wallet(name)",

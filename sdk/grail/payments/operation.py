@@ -87,10 +87,22 @@ def intent_of(what: str, details: Sequence[object], once: str | None = None) -> 
 
 
 def under_key(once: object, call: bytes) -> bytes:
-    """Return the intent of an encoded call that has the idempotency key `once`.
+    """Return the intent of an encoded call with the idempotency key `once`. See `read_key`."""
+    return codec.encode(["once", read_key(once), sha256(call).digest()])
 
-    Raises `InvalidInput` for an invalid key. Whitespace around a key is ignored. Different Unicode
-    forms of the same letters are the same key.
+
+def key_taken(key: str, by: str) -> InvalidInput:
+    """Return the error for an idempotency key that the payment `by` has used."""
+    return InvalidInput(
+        f"once={key!r} stands for another payment already: {by}",
+        hint="nothing was paid now. Give each payment a key of its own",
+    )
+
+
+def read_key(once: object) -> str:
+    """Return an idempotency key in its normal form. Raises `InvalidInput` for an invalid key.
+
+    Whitespace around a key is ignored. Different Unicode forms of the same letters are one key.
     """
     key = unicodedata.normalize("NFC", pasted(once)) if isinstance(once, str) else ""
     if not 0 < len(key) <= MAX_KEY:
@@ -98,7 +110,7 @@ def under_key(once: object, call: bytes) -> bytes:
             f"once: got {as_given(once, 60)}, expected a text of 1 to {MAX_KEY} characters",
             hint='choose a key that names the payment, such as once="rent-2026-12"',
         )
-    return codec.encode(["once", key, sha256(call).digest()])
+    return key
 
 
 def key_of(intent: bytes) -> str | None:

@@ -44,10 +44,17 @@ class Receipt(Renderable, Immutable):
     outlook: LiveStatus | None = field(default=None, compare=False, kw_only=True)
     earlier: bool = field(default=False, compare=False, kw_only=True)
 
+    @property
+    def told(self) -> str:
+        """One line about who paid and who got what. Empty if nothing changed hands."""
+        return self.flow.happened if self.flow else ""
+
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
+        return {"what": self.what, **self._transaction(), "earlier": self.earlier}
+
+    def _transaction(self) -> dict[str, Any]:
         return {
-            "what": self.what,
             "txid": str(self.txid),
             "fee": self.fee,
             "vsize": self.vsize,
@@ -56,12 +63,10 @@ class Receipt(Renderable, Immutable):
             "signing_ms": round(1000 * self.signing_seconds, 1),
             "signers": self.signers,
             "absent": dict(self.absent),
-            "earlier": self.earlier,
         }
 
     def _title(self) -> str:
-        happened = self.flow.happened if self.flow else ""
-        return f"{self.what}: {happened}" if happened else self.what
+        return f"{self.what}: {self.told}" if self.told else self.what
 
     def _picture(self) -> Html:
         if self.flow is None:
@@ -75,10 +80,12 @@ class Receipt(Renderable, Immutable):
         return [("signed by", f"{self.signers} operators")] if self.signers else []
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
+        rows = self._transaction_rows()
+        begun = [("begun", "by an earlier call; nothing was paid twice")] * self.earlier
+        return [*rows[:1], *begun, *rows[1:]]
+
+    def _transaction_rows(self) -> list[Sequence[Cell]]:
         rows: list[Sequence[Cell]] = [("txid", Id(self.txid))]
-        if self.earlier:
-            said = "by an earlier call; nothing was paid twice"
-            rows.append(("begun", said))
         if self.outlook:
             now = self.outlook.now
             rows.append(("final", now.finality))
@@ -165,15 +172,15 @@ class Receipts(Table, list[Receipt]):
         return "transactions" if self else "no transactions"
 
     def _head(self) -> Sequence[str]:
-        return ("txid", "final", "fee in sats", "what happened")
+        return (*["txid", "final", "fee in sats"] * self._has_txids, "what happened")
+
+    @property
+    def _has_txids(self) -> bool:
+        return all(hasattr(each, "txid") for each in self)
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [
-            (
-                Id(each.txid),
-                each.outlook.now.verdict if each.outlook else "",
-                each.fee,
-                each._title(),  # noqa: SLF001 -- a class of this module
-            )
-            for each in self
-        ]
+        def first(each: Receipt) -> Sequence[Cell]:
+            return Id(each.txid), each.outlook.now.verdict if each.outlook else "", each.fee
+
+        has_txids = self._has_txids
+        return [(*(first(each) if has_txids else ()), each._title()) for each in self]  # noqa: SLF001 -- a class of this module

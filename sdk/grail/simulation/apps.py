@@ -15,6 +15,7 @@ from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.plain.app import NO_SENDER
+from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Renderable
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unsatisfied
@@ -26,7 +27,7 @@ from grail.simulation.lacking import lacks
 from grail.simulation.options import split
 from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan
-from grail.simulation.receipts import SimulatedPreview
+from grail.simulation.receipts import SimulatedPreview, size_warning
 from grail.simulation.views import Views
 from grail.simulation.world import Deployed, World
 
@@ -162,7 +163,9 @@ class SimulatedApp(Renderable):
         except Unsatisfied as exc:
             said = f"`before` fails; this is the state that the last action left: {exc}"
         warnings.warn(f"{self.name}: {said}", stacklevel=2)
-        return replace(Views(world, state).pool(state.pool, state.maps), _warning=said)
+        return replace(
+            Views(world, state).pool(state.pool, [*map(Snapshot, state.maps)]), _warning=said
+        )
 
     @property
     def positions(self) -> Positions:
@@ -217,7 +220,7 @@ class SimulatedApp(Renderable):
         plan = Plan(world, state, wanted.name, read, wallet.number)
         plan.balances()
         check_collected(plan)
-        return SimulatedPreview(plan)
+        return SimulatedPreview(plan, size_warning(plan))
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from contextvars import ContextVar
+from typing import Any, NamedTuple
 
 from grail.display import amount
 from grail.errors import InsufficientFunds, InvalidInput
@@ -41,9 +42,31 @@ def balances_after(world: World, flows: Iterable[Flow], what: Callable[[], str])
     return found
 
 
-def commit(world: World, step: Row, balances: Balances, effects: Sequence[Effect] = ()) -> None:
+class Change(NamedTuple):
+    """The arguments of a `commit` that is held back."""
+
+    step: Row
+    balances: Balances
+    effects: Sequence[Effect]
+    blocks: int | None
+
+
+HELD: ContextVar[list[Change] | None] = ContextVar("the commits that are held back", default=None)
+"""While this has a list, `commit` only adds to it. `once.py` says why."""
+
+
+def commit(
+    world: World,
+    step: Row,
+    balances: Balances,
+    effects: Sequence[Effect] = (),
+    blocks: int | None = None,
+) -> None:
     """Apply a transaction, and mine its block. An interrupt takes effect only after that."""
-    count, height = world.count, world.height + world.automine
+    if (held := HELD.get()) is not None:
+        held.append(Change(step, balances, effects, blocks))
+        return
+    count, height = world.count, world.height + (world.automine if blocks is None else blocks)
     try:
         _apply(world, step, balances, effects, count, height)
     except KeyboardInterrupt:  # people stop long loops in notebooks, and then look at the state

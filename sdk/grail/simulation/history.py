@@ -3,7 +3,7 @@
 A row of the log has the height at which the call ran, the action, the sender and the journal; then
 the pool's fields and holdings after the call; then what the sender got; then the arguments. The
 journal is None, or has the writes to each map, the events, the answer, and what the sender got of
-tokens that the pool does not name.
+tokens that the pool does not name. A fifth part says that a chain would not show the sender.
 """
 
 from __future__ import annotations
@@ -16,9 +16,11 @@ from grail.client.app_coins import beside
 from grail.client.app_history import AppEvent, event_cells
 from grail.client.maps.views import Published, plain
 from grail.contract.any_token.amounts import widened
+from grail.contract.call import DEPLOY
 from grail.contract.plain.coins import Coin
 from grail.display.frames import Columns, columns_of
-from grail.simulation.lacking import NoTransaction
+from grail.payments.receipt import Receipts
+from grail.simulation.receipts import Simulated, SimulatedPayment
 from grail.simulation.views import Views, Writes
 from grail.simulation.world import AppState, World
 
@@ -46,29 +48,47 @@ def logged(state: AppState, at: int) -> Logged:
     fields, tokens = len(state.pool.fields), len(state.tokens)
     pool = Coin(0, tuple(rest[:fields]), tuple(rest[fields : fields + tokens]))
     gets, arguments = rest[fields + tokens : fields + 2 * tokens], rest[fields + 2 * tokens :]
-    writes, events, answer, others = journal or ([{}] * len(state.maps), (), None, {})
+    writes, events, answer, others = (
+        journal[:4] if journal else ([{}] * len(state.maps), (), None, {})
+    )
     count = len(state.app.plain.methods[action].types)
     got, of = widened(gets, others.values()), widened(state.tokens, others)
     return Logged(height, action, sender, writes, events, answer, pool, got, arguments[:count], of)
 
 
-class SimulatedEvent(NoTransaction, AppEvent):
+class SimulatedEvent(Simulated, AppEvent):
     """An action in a simulation's history. It has no txid."""
 
-    def __init__(self, **parts: Any) -> None:
-        vars(self).update(parts)
+    def _transaction(self) -> dict[str, Any]:
+        return {}
 
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, including each field of the pool and each token that the pool held."""
-        told = {"height": self.height, "action": self.action, "sender": self.sender}
-        held = {f"holds {token}": units for token, units in self.state.holds.items()}
-        fields = {name: plain(value) for name, value in self.state.fields.items()}
-        return beside(told | self._published(), fields, held)
 
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, SimulatedEvent) and vars(self) == vars(other)
+def _is_hidden(journal: Sequence[Any] | None) -> bool:
+    return journal is not None and bool(journal[4:])
 
-    __hash__ = None  # type: ignore[assignment]
+
+def receipts_of(world: World) -> Receipts:
+    """Return a receipt for each transaction so far. As on a chain, these lack actions' results."""
+    found, actions = Receipts(), Counter[bytes]()
+
+    def acted(key: bytes) -> str:
+        state = world.apps[key]
+        actions[key] += 1
+        return f"{world.app_name(state.app)} {state.log[actions[key] - 1][1]}"
+
+    for kind, *parts in world.steps:
+        if kind in ("use", DEPLOY):
+            own = [acted(key) for key in parts if isinstance(key, bytes)]
+            actions.update(
+                key for part in parts if kind == "use" and type(part) is tuple for key in part
+            )
+            found.append(SimulatedPayment(own[0] if len(own) == 1 else "together"))
+        else:
+            found.append(SimulatedPayment(_WHAT.get(kind) or kind))
+    return found
+
+
+_WHAT = {"wallet": "payment", "faucet": "payment", "issue": "token issue", "take back": "recovery"}
 
 
 class LoggedRows:
@@ -89,7 +109,7 @@ class LoggedRows:
             height=row.height + 1,
             action=row.action,
             state=views.coin(row.pool),
-            sender=views.value("Owner", row.sender),
+            sender=None if _is_hidden(self._state.log[at][3]) else views.value("Owner", row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             events=views.events(row.events),
@@ -99,7 +119,11 @@ class LoggedRows:
         """The columns of a real network's history, without `txid`."""
         log, tokens = self._state.log, self._views.token_names
         first: dict[str, Any] = {"height": [height + 1 for height in log.column(0)]}
-        first |= {"action": log.column(1), "sender": self._shown("Owner", log.column(2))}
+        senders = zip(self._shown("Owner", log.column(2)), log.column(3), strict=True)
+        first |= {
+            "action": log.column(1),
+            "sender": [None if _is_hidden(j) else s for s, j in senders],
+        }
         published, events = self._journal(log.column(3))
         at = FIRST_FIELD + len(self._state.pool.fields)
         held = {f"holds {name}": log.column(at + i) for i, name in enumerate(tokens)}

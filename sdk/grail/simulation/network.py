@@ -9,16 +9,19 @@ from typing import Any, Self
 
 from grail.client.exchanges.prices import Prices, read_last
 from grail.client.together.routes import ROUTE_EXAMPLE, Route, best_route, read_pools, read_size
-from grail.connection.connection import Connection
+from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
 from grail.display import Cell, Listed, Renderable, amount
 from grail.display.user_input import nearest, whole
 from grail.errors import InvalidInput, Unavailable
+from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import App, Contract
+from grail.protocol.charms.history import HistoryKind
 from grail.simulation import exchanges
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.changes import balances_after, commit
 from grail.simulation.compiling import Checked, check, is_edited
+from grail.simulation.history import receipts_of
 from grail.simulation.lacking import missing
 from grail.simulation.once import paid_once
 from grail.simulation.options import ignore
@@ -58,10 +61,10 @@ class Simulation(Renderable):
     It can be copied and pickled, together with its wallets and apps. A wallet refuses the apps of
     another copy. A pickle leaves out real notes and secrets, so it cannot replay their calls.
 
-    A deploy compiles nothing, and takes the class as it is at that moment. A receipt also has
-    `paid`, as a preview does, and shows the names that tokens have when you first read it. A
-    refusal's first line may name fewer values than on a chain. If all that follows a branch
-    refuses, it names the refusing line, where a circuit names the branch.
+    A deploy compiles nothing, and takes the class as it is at that moment. A receipt shows the
+    names that tokens have when you first read it. A refusal's first line may name fewer values
+    than on a chain. If all that follows a branch refuses, it names the refusing line, where a
+    circuit names the branch.
     """
 
     name = "simulation"
@@ -90,6 +93,20 @@ class Simulation(Renderable):
     def trace(self, which: object = None) -> Trace:
         """Show what a call did, as `Connection.trace` does. By default, it is the last call."""
         return trace_of(self.world, which)
+
+    @property
+    def receipts(self) -> Receipts:
+        """The receipts of all transactions, in order."""
+        return receipts_of(self.world)
+
+    def lost(self) -> Listed[Any]:
+        """No transactions: a simulation loses none."""
+        return Listed("lost transactions", ("txid", "lost to"), tuple, ())
+
+    def connect(self, *, history: HistoryKind = "full") -> Self:
+        """The simulation itself, which serves every part of a program."""
+        check_history(history)
+        return self
 
     # ---- wallets, tokens and apps
 
@@ -121,8 +138,11 @@ class Simulation(Renderable):
         chosen = [self.existing(each) if isinstance(each, str) else each for each in wallets]
         return Balances(wallet.balance() for wallet in dict.fromkeys(chosen) or self.wallets())
 
-    def faucet(self, to: Any, sats: int, *, once: str | None = None) -> SimulatedPayment:
+    def faucet(
+        self, to: Any, sats: int, *, once: str | None = None, **options: object
+    ) -> SimulatedPayment:
         """Give somebody sats."""
+        ignore(options, "faucet")
         world = self.world
         sats, owner = whole(sats), world.owner(to)
         if not 0 < sats <= MAX_MONEY:
@@ -138,9 +158,8 @@ class Simulation(Renderable):
     def _fund(self, step: tuple[Any, ...], sats: int, effects: Sequence[Any] = ()) -> None:
         """Pay as a real faucet does, which mines one more block."""
         world = self.world
-        height = world.height + (1 + world.automine) * bool(sats)
-        commit(world, step, balances_after(world, [(step[2], SATS_NUMBER, sats)], str), effects)
-        world.height = height
+        balances = balances_after(world, [(step[2], SATS_NUMBER, sats)], str)
+        commit(world, step, balances, effects, blocks=(1 + world.automine) * bool(sats))
 
     def token(self, name: Any) -> App:
         """The token with this name. Raises `InvalidInput`."""
@@ -215,7 +234,21 @@ class Simulation(Renderable):
 
     def travel(self, blocks: int) -> int:
         """Let this many blocks pass, such as 1,008 for a week. Returns the new height."""
-        return self.mine(blocks)
+        return self.mine(blocks) if whole(blocks, "blocks") else self.height
+
+    def wait(self, receipt: Any, confirmations: int = 1, seconds: float | None = None) -> int:  # noqa: ARG002
+        """The confirmations of a receipt. Raises `Unavailable` at once if there are fewer."""
+        block, _ = getattr(receipt, "_sent_at", (0, 0))
+        if not block:
+            raise InvalidInput(
+                f"got {type(receipt).__name__}, expected a receipt of this simulation",
+                hint="pass the receipt that a paying call returned",
+            )
+        wanted, depth = whole(confirmations, "blocks"), max(self.height + 1 - block, 0)
+        if depth < wanted:
+            said = f"{receipt.what} has {depth} of {wanted} confirmations"
+            raise Unavailable(said, hint="only you make blocks here: net.mine()")
+        return depth
 
     def snapshot(self) -> SimulatedState:
         """Save the state of the simulation."""
@@ -245,6 +278,7 @@ class Simulation(Renderable):
         """Undo everything that happens in the `with` block, when the block ends."""
         before = self.world
         self.world = before.copy()
+        self.world.last = before.last
         try:
             yield
         finally:
@@ -304,9 +338,9 @@ def simulate(
         alice = sim.wallet("alice")
         shop = alice.deploy(Shop(keeper=alice, goods=gold, price=500), stock=1_000)
 
-    Its calls, results and heights are those of `grail.local(automine=True)`; docs/networks.md lists
-    the differences. Without `automine`, only `mine` and the faucet make blocks. Each new wallet has
-    `funds` sats. `height` is that of the first block.
+    Its calls, results and heights are those of `grail.local(automine=True)`; docs/simulation.md
+    lists the differences. Without `automine`, only `mine` and the faucet make blocks. Each
+    new wallet has `funds` sats. `height` is that of the first block.
     """
     funds, height = whole(funds), whole(height, "blocks")
     for name, number, most in (("funds", funds, MAX_MONEY), ("height", height, LAST_HEIGHT)):

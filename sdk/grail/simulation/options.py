@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from grail.errors import InvalidInput
+from grail.display.user_input import limit
+from grail.errors import WrongArguments
 
 WITHOUT_EFFECT = frozenset({"fee_rate", "fee_limit", "patience", "unconfirmed"})
 """Options of real wallets that a simulation takes and ignores, so that programs need no change."""
@@ -23,6 +24,8 @@ def split(
 
 
 def ignore(options: Mapping[str, object], call: str) -> None:
-    """Raise `InvalidInput` for an option that no network has."""
+    """Raise `InvalidInput` for an option that no network has, or a value that none takes."""
     if unknown := options.keys() - WITHOUT_EFFECT:
-        raise InvalidInput(f"{call}: {min(unknown)} is unknown", hint=f"see help(alice.{call})")
+        raise WrongArguments(f"{call}: {min(unknown)} is unknown", hint=f"see help(alice.{call})")
+    limit(options.get("fee_rate"), "sat/vB")
+    limit(options.get("fee_limit"))

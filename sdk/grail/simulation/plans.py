@@ -10,10 +10,11 @@ from typing import Any
 from grail.contract.any_token.amounts import widened
 from grail.contract.call import STATE
 from grail.contract.held import CARRIER
+from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.plain.around import callees, reached, with_payment, without_collected
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
-from grail.contract.plain.maps import writes_of
+from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
 from grail.draft.app_call import only_carrier
@@ -218,7 +219,8 @@ class Plan:
     def effect(self) -> Effect:
         """Return the change of the app's state."""
         tx, state, arguments = self.tx, self.state, self.arguments
-        pool, journal, gets, others = tx.after[0], None, self.gets, {}
+        pool, gets, others = tx.after[0], self.gets, {}
+        journal: Row | None = None
         if tx.moved is not None or self.called:  # the log has columns only for the pool's tokens
             more = slice(len(state.tokens) - 1, -1)
             others = dict(zip(self.tokens[more], gets[more], strict=True))
@@ -226,11 +228,20 @@ class Plan:
         if tx.maps or tx.events or tx.answer is not None or others:
             answer = None if tx.answer is None else state.app.plain.answer_of(tx)
             journal = [*map(writes_of, tx.maps)], tx.events, answer, others
+            if not self._are_numbers and self._hides_sender():
+                journal = *journal, True
         if not self._are_numbers:
             arguments = [*map(self._logged, arguments, tx.arguments.values())]
         first = self.height, self.name, self.sender, journal
         row = (*first, *pool.fields, *pool.holds, *gets, *arguments)
         return self._apply, (state.actions, row)
+
+    def _hides_sender(self) -> bool:
+        """Whether a chain would not show the sender: a private call that can pay its own fee."""
+        tx, gets = self.tx, self.gets
+        has_note = any(isinstance(each, Mapping) and NOTE_PART in each for each in self.arguments)
+        reads = any(reads_of(each).keys() - writes_of(each).keys() for each in tx.maps)
+        return has_note and reads and not tx.reads_sender and min(gets) >= 0 and gets[-1] > 0
 
     def _logged(self, given: Any, seen: Any) -> Any:
         """Return an argument in a form that a replay can give to another network."""
@@ -259,6 +270,13 @@ class Plan:
                 state.orders.pop(at, None)
         state.log.put(number, row)
         state.actions = number + 1
+
+
+class Trial(Plan):
+    """A call that only serves a quote. It prints nothing, even if the app refuses it."""
+
+    def show(self) -> None:
+        """Do nothing."""
 
 
 class _Called(Plan):

@@ -1,65 +1,158 @@
-"""The results of simulated calls. Each part is computed only when somebody reads it."""
+"""The results of simulated calls. Each is an instance of the class that a chain returns.
+
+An action's result computes each member only when somebody reads it.
+"""
 
 from __future__ import annotations
 
-from collections import ChainMap
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import fields
 from functools import cached_property
-from typing import Any, cast
+from typing import Any, NoReturn
 
-from grail.client.app_coins import CoinView, Positions, beside, coin_told, flow_rows, units_told
-from grail.client.app_results import returned_rows
-from grail.client.maps.views import Event, Published, entry_name, plain
+from grail.client.app_coins import CoinView, Positions, flow_rows
+from grail.client.app_results import ActionResult, AppReceipt, CalledApp
+from grail.client.async_app import Preview
+from grail.client.exchanges.sizes import large_trade
+from grail.client.maps.views import Event, entry_name
+from grail.client.together.receipts import flow_told
 from grail.client.trade_limits import Quoted, Written
-from grail.contract.plain.maps import Content, reads_of, writes_of
-from grail.display import Cell, Renderable
-from grail.errors import InvalidInput
+from grail.contract.plain.maps import reads_of, writes_of
+from grail.contract.plain.stored import Snapshot
+from grail.display import Cell, Html
+from grail.errors import InvalidInput, NotOnThisNetwork
+from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
-from grail.simulation.lacking import NoTransaction
-from grail.simulation.plans import Plan
+from grail.simulation.lacking import ELSEWHERE, missing
+from grail.simulation.plans import Plan, Trial
 from grail.simulation.views import Views
 from grail.simulation.world import World
 
+OF_A_TRANSACTION = {
+    **dict.fromkeys(("fee", "fee_rate"), "fees"),
+    **dict.fromkeys(("txid", "vsize", "flow", "outlook"), "transactions"),
+    **dict.fromkeys(("constraints", "proving_seconds", "arguments", "call"), "proofs"),
+    **dict.fromkeys(("signers", "signing_seconds", "absent"), "operators"),
+}
+"""The members of results that only a chain has, and what a simulation lacks for each."""
 
-@dataclass(frozen=True, repr=False)
-class SimulatedPayment(NoTransaction, Renderable):
-    """The receipt of a payment, a transfer, an issue or an order.
 
-    `earlier` says that a call with the same `once=` key had paid already.
+def _absent(_: object) -> NoReturn:
+    raise AttributeError  # Python then asks `__getattr__`
+
+
+class Simulated:
+    """Makes a chain's class of results into a simulation's: `class A(Simulated, Receipt)`.
+
+    The new class takes its members as keywords. Those of a transaction raise `NotOnThisNetwork`.
     """
 
-    what: str
-    told: str
-    earlier: bool = field(default=False, kw_only=True)
+    _sent_at = (0, 0)
+    """The block that confirms the call, and the number of the world's steps before it."""
 
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, ready for JSON."""
-        return {"what": self.what, "simulated": True, "earlier": self.earlier}
+    def __init__(self, **members: Any) -> None:
+        vars(self).update(members)
+
+    def __init_subclass__(cls) -> None:
+        bases = (vars(base).get("__dataclass_fields__", {}) for base in reversed(cls.__mro__))
+        found = {name: field for each in bases for name, field in each.items()}
+        for name in found.keys() & OF_A_TRANSACTION:
+            setattr(cls, name, property(_absent))
+            del found[name]
+        cls.__dataclass_fields__ = found  # type: ignore[attr-defined]
+
+    def __getattr__(self, name: str) -> Any:
+        if name in OF_A_TRANSACTION:
+            said = f"a simulation has no {OF_A_TRANSACTION[name]}, so there is no {name}"
+            raise NotOnThisNetwork(said, hint=ELSEWHERE)
+        missing(self, name, object, "")
+
+    def _compared(self) -> object:
+        compared = (each.name for each in fields(self) if each.compare)  # type: ignore[arg-type]
+        return self._sent_at, [getattr(self, name) for name in compared]
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is type(self) and self._compared() == other._compared()
+
+    def __hash__(self) -> int:
+        return hash(self._sent_at)
+
+    def _transaction(self) -> dict[str, Any]:
+        return {"simulated": True}
+
+    def _transaction_rows(self) -> list[Sequence[Cell]]:
+        paid = self._paid_rows() if isinstance(self, ActionResult) else []
+        return [*flow_rows(getattr(self, "gets", {})), *paid]
+
+    def _picture(self) -> Html:
+        return Html("")
+
+    def _told(self) -> Sequence[Sequence[Cell]]:
+        return ()
+
+
+class SimulatedTransaction(Simulated, Receipt):
+    """The base class of simulated receipts."""
+
+    @cached_property
+    def told(self) -> str:
+        """One line about who paid and who got what."""
+        return f"the sender {flow_told(self.gets)}"
 
     def _title(self) -> str:
-        return f"{self.what}, simulated: {self.told}"
-
-    def _rows(self) -> Sequence[Sequence[Cell]]:
-        return []
+        return f"{self.what}, simulated"
 
 
-@dataclass(frozen=True, repr=False)
-class SimulatedIssue(SimulatedPayment):
+class SimulatedPayment(SimulatedTransaction):
+    """The receipt of a payment, a transfer, an issue or an order."""
+
+    def __init__(self, what: str, told: str = "", **members: Any) -> None:
+        super().__init__(what=what, told=told, **members)
+
+    def _title(self) -> str:
+        return f"{super()._title()}: {self.told}".removesuffix(": ")
+
+
+class SimulatedIssue(SimulatedPayment, Issued):
     """The receipt for a new token."""
 
-    token: App
+    def __init__(self, what: str, told: str = "", token: App | None = None, **more: Any) -> None:
+        super().__init__(what, told, token=token, **more)
 
 
-class _Result(NoTransaction, Renderable):
-    """What a call does. The attributes are those of `AppReceipt`."""
+class ActionName(str):
+    """The name of an action. Like an action of an app, it has the attribute `name`."""
 
-    _PARTS: tuple[str, ...] = ("app", "action", "gets", "paid", "wrote", "events", "returned")
+    __slots__ = ()
+
+    @property
+    def name(self) -> str:
+        """The name as a plain text."""
+        return str(self)
+
+
+class _Result(Simulated, ActionResult):
+    """What a planned call does."""
+
+    _OF_ITS_KIND: tuple[str, ...]
+    """The members that a pickle stores beside those of `ActionResult`."""
+
+    __setattr__ = object.__setattr__  # a step of `together` gets other amounts
+    __delattr__ = object.__delattr__
 
     def __init__(self, plan: Plan) -> None:
         self.plan = plan
         if plan.coins and plan.tx.maps:  # their questions read the maps, which later calls change
             _ = self.opened
+
+    def _compared(self) -> object:
+        return id(vars(self).get("plan", self))
+
+    def __hash__(self) -> int:
+        return hash(self._compared())
+
+    def __dir__(self) -> list[str]:
+        return [name for name in super().__dir__() if name not in ("plan", "again")]
 
     @cached_property
     def _views(self) -> Views:
@@ -71,9 +164,9 @@ class _Result(NoTransaction, Renderable):
         return self._views.name
 
     @cached_property
-    def action(self) -> str:
+    def action(self) -> Any:
         """The action's name."""
-        return self.plan.name
+        return ActionName(self.plan.name)
 
     @cached_property
     def gets(self) -> Mapping[str, int]:
@@ -101,14 +194,14 @@ class _Result(NoTransaction, Renderable):
         """What the app's method returns. Owners and tokens come as their names."""
         return self._views.answer(self.plan.state.app.plain.answer_of(self.plan.tx))
 
-    def _maps_after(self) -> list[Content]:
-        both = zip(self.plan.tx.maps, self.plan.state.maps, strict=True)
-        return [ChainMap(cast(Any, writes_of(entries)), stored) for entries, stored in both]
+    @cached_property
+    def _maps_after(self) -> list[Snapshot]:
+        return [*map(Snapshot, self.plan.state.maps, map(writes_of, self.plan.tx.maps))]
 
     def _positions(self, keys: Sequence[tuple[int, int]]) -> Positions:
         plan = self.plan
         coins = [plan.coins[key] for key in keys]
-        pool, maps = plan.tx.after[0], self._maps_after()
+        pool, maps = plan.tx.after[0], self._maps_after
         return self._views.positions(coins, pool, maps, plan.height, follow=True)
 
     @cached_property
@@ -116,69 +209,47 @@ class _Result(NoTransaction, Renderable):
         """The guarded coins that the action creates."""
         return self._positions([key for key in self.plan.coins if key not in self.plan.taken])
 
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, ready for JSON."""
-        told = {"what": self.what, "simulated": True, "gets": dict(self.gets)}
-        told |= self._journal._published()  # noqa: SLF001 -- a part of every network's receipts
-        if self.opened:
-            told["opened"] = [beside({"what": coin.what}, coin.as_dict()) for coin in self.opened]
-        return told if self.returned is None else {**told, "returned": plain(self.returned)}
-
-    @property
-    def _journal(self) -> Published:
-        return Published(wrote=self.wrote, events=self.events)
-
-    @property
-    def details(self) -> list[Sequence[Cell]]:
-        """Rows for what the action does apart from moving the sender's tokens."""
-        rows: list[Sequence[Cell]] = [
-            (f"{who} gets", units_told(n)) for who, n in self.paid.items()
-        ]
-        rows += [(f"{coin.what} {coin.serial}", coin_told(coin)) for coin in self.opened]
-        return [*rows, *self._journal._published_rows(), *returned_rows(self.returned)]  # noqa: SLF001
-
-    def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*flow_rows(self.gets), *self.details]
-
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the results, and not the simulation."""
-        parts = {name: getattr(self, name) for name in (*self._PARTS, "opened")}
-        return parts | {"earlier": vars(self).get("earlier", False)}
+        names = *ActionResult.__dataclass_fields__, *self._OF_ITS_KIND
+        return {name: getattr(self, name) for name in names}
 
 
-class SimulatedReceipt(_Result):
-    """The receipt of a simulated action. It has no fee, size, txid or proofs, and says so."""
+class SimulatedReceipt(_Result, SimulatedTransaction, AppReceipt):
+    """The receipt of a simulated action."""
 
-    earlier = False
+    _OF_ITS_KIND = "earlier", "_sent_at"
 
     @property
     def what(self) -> str:
         """The app and the action."""
         return f"{self.app} {self.action}"
 
-    def _title(self) -> str:
-        return f"{self.what}, simulated"
+    @cached_property
+    def _sent_at(self) -> tuple[int, int]:  # type: ignore[override]
+        return self.plan.height + 1, 0
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"_sent_at": Simulated._sent_at} | state)  # noqa: SLF001 -- its base class
 
 
-class SimulatedPreview(_Result):
-    """What a simulated action would do now. `wallet.use(preview)` carries it out.
+class SimulatedPreview(_Result, Preview):
+    """What a simulated action would do now. `wallet.use(preview)` carries it out."""
 
-    - `state`: the app's pool after the action.
-    - `coins`: the other guarded coins that the action would open or change.
-    - `ended`: the guarded coins that it would close.
-    """
+    _OF_ITS_KIND = "state", "coins", "ended", "called", "warning"
 
-    _PARTS = (*_Result._PARTS, "state", "coins", "ended")  # noqa: SLF001 -- its base class
-
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: Plan, warning: str = "") -> None:
         super().__init__(plan)
-        if plan.tx.maps:  # later calls change the maps
-            _ = self.state, self.coins
+        self.warning = warning  # type: ignore[misc]
+        _ = self._maps_after, self.called, self.coins  # later calls change what these read
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"called": ()} | state)
 
     @property
     def what(self) -> str:
         """The action's name."""
-        return self.action
+        return str(self.action)
 
     def again(self, world: World, sender: int, *more: object, shows: bool = True) -> Plan:
         """Plan the previewed call for the present state. `more` has no further arguments."""
@@ -192,7 +263,7 @@ class SimulatedPreview(_Result):
     @cached_property
     def state(self) -> CoinView:
         """The app's pool after the action."""
-        return self._views.pool(self.plan.tx.after[0], self._maps_after())
+        return self._views.pool(self.plan.tx.after[0], self._maps_after)
 
     @cached_property
     def coins(self) -> Positions:
@@ -202,28 +273,47 @@ class SimulatedPreview(_Result):
     @cached_property
     def ended(self) -> Positions:
         """The guarded coins that the action would close."""
-        before = self.plan.tx.before[1:]
-        gone = (coin for coin in before if (coin.kind, coin.fields[0]) not in self.plan.coins)
-        return Positions(map(self._views.coin, gone))
+        return _ended(self.plan)
 
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, ready for JSON."""
-        return super().as_dict() | {
-            "paid": {who: dict(gets) for who, gets in self.paid.items()},
-            "coins": [coin.as_dict() for coin in self.coins],
-            "ended": [coin.as_dict() for coin in self.ended],
-            "state": self.state.as_dict(),
-        }
+    @cached_property
+    def called(self) -> Sequence[CalledApp]:
+        """What each app would do that the action calls."""
+
+        def of(plan: Plan) -> CalledApp:
+            seen, views = _Result(plan), Views(plan.world, plan.state)
+            coins = Positions(views.coin(each.coin) for each in plan.coins.values())
+            published: Any = {"wrote": seen.wrote, "events": seen.events}
+            return CalledApp(seen.app, plan.name, coins, _ended(plan), **published)
+
+        return tuple(map(of, self.plan.called))
+
+    @property
+    def quoted(self) -> Quoted:
+        """The result in the form that limits on slippage compare."""
+        return quoted(self.plan)
 
     def _title(self) -> str:
-        return f"{self.what}, if it were simulated now"
+        return f"{self.what}, if it were simulated now\n{self.warning}".rstrip()
 
-    def _rows(self) -> Sequence[Sequence[Cell]]:
-        changed = [each for each in self.coins if each not in self.opened]
-        coins = [(f"{coin.what} {coin.serial}", coin_told(coin)) for coin in changed]
-        coins += [(f"{coin.what} {coin.serial}", f"ends: {coin_told(coin)}") for coin in self.ended]
-        then = ("", f"{self.state.what} is then:")
-        return [*super()._rows(), *coins, then, *self.state._rows()]  # noqa: SLF001 -- both are `Renderable`
+
+def _ended(plan: Plan) -> Positions:
+    gone = (coin for coin in plan.tx.before[1:] if (coin.kind, coin.fields[0]) not in plan.coins)
+    return Positions(map(Views(plan.world, plan.state).coin, gone))
+
+
+def size_warning(plan: Plan) -> str:
+    """Return the warning for a trade that is large for its app, before its commit; else ""."""
+    if max(plan.gets) <= 0 or any(key not in plan.taken for key in plan.coins):
+        return ""
+    given = dict(zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True))
+
+    def gets(few: dict[str, int]) -> Mapping[str, int]:
+        arguments = [*(given | few).values()]
+        trial = Trial(plan.world, plan.state, plan.name, arguments, plan.sender, shows=False)
+        return _Result(trial).gets
+
+    numbers = {name: each for name, each in given.items() if type(each) is int}
+    return large_trade(numbers, _Result(plan).gets, gets)
 
 
 def quoted(plan: Plan) -> Quoted:

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping, Sequence
+from copy import deepcopy
 from dataclasses import replace
+from functools import wraps
 from hashlib import sha256
-from typing import Any
+from typing import Any, TypeVar
 
 from grail.bitcoin.script import dust_limit
+from grail.calls.sync_calls import check_arguments
+from grail.calls.user_warnings import warn
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
 from grail.client.apps import messages
@@ -24,10 +28,12 @@ from grail.contract.held import CARRIER, Sats
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.coins import ESCROW, Coin, mark_of
 from grail.contract.plain.maps import Stored
-from grail.display import Cell, Renderable, amount
-from grail.display.user_input import as_given, whole
+from grail.display import Cell, amount
+from grail.display.user_input import as_given, payment, whole
 from grail.draft.escrow import DELAY, check_delay
 from grail.errors import InvalidInput
+from grail.payments.operation import read_key
+from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import App, script_fe
 from grail.simulation import exchanges, old_handles
 from grail.simulation.apps import (
@@ -53,6 +59,7 @@ from grail.simulation.receipts import (
     SimulatedPreview,
     SimulatedReceipt,
     quoted,
+    size_warning,
 )
 from grail.simulation.signers import secret_of
 from grail.simulation.together import SimulatedTogether
@@ -70,6 +77,8 @@ from grail.simulation.world import (
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Balance
 
+W = TypeVar("W", bound=Wallet)
+
 ANOTHERS_PREVIEW = "the preview was made for another wallet"
 
 WALLET_DUST = dust_limit(b"\x51\x20" + bytes(32))
@@ -84,8 +93,36 @@ class SimulatedHoldings(Holdings):
         return {name: n for name, n in super().held().items() if name != "sats under charms"}
 
 
-class SimulatedWallet(Renderable, Owned):
-    """A wallet in a simulation. Its calls are those of `grail.Wallet`."""
+def _like_a_wallet(cls: type[W]) -> type[W]:
+    """Give each call the errors of `Wallet` for wrong arguments. The others say what they need."""
+
+    def checked(method: Any, example: str) -> Any:
+        @wraps(method)
+        def call(*args: object, **kwargs: object) -> Any:
+            try:
+                return method(*args, **kwargs)
+            except TypeError:
+                check_arguments(method, example, *args, **kwargs)
+                raise
+
+        return call
+
+    for name, real in vars(Wallet).items():
+        if name.startswith("_") or name == "use":  # which is too frequent for another frame
+            continue
+        if (own := getattr(cls, name)) is real:
+            setattr(cls, name, property(lambda _, name=name: lacks(f"wallet.{name}")))  # type: ignore[misc]
+        elif hasattr(real, "example"):
+            setattr(cls, name, checked(own, real.example))
+    return cls
+
+
+@_like_a_wallet
+class SimulatedWallet(Owned, Wallet):
+    """A `grail.Wallet` in a simulation."""
+
+    name = address = ""
+    script = b""
 
     def __init__(self, simulation: Running, name: str) -> None:
         self.simulation, self.name, self.address = simulation, name, ADDRESS + name
@@ -113,8 +150,11 @@ class SimulatedWallet(Renderable, Owned):
     def __hash__(self) -> int:
         return hash(self.number)
 
-    def __reduce__(self) -> tuple[Any, ...]:
+    def __reduce__(self) -> Any:
         return SimulatedWallet, (self.simulation, self.name)
+
+    def __deepcopy__(self, memo: Any) -> SimulatedWallet:
+        return SimulatedWallet(deepcopy(self.simulation, memo), self.name)
 
     def _title(self) -> str:
         return f"wallet {self.name}, simulated"
@@ -131,18 +171,18 @@ class SimulatedWallet(Renderable, Owned):
         balance = Balance(held.get(SATS_NUMBER, 0), 0, 0, tokens, {})
         return SimulatedHoldings(self.name, balance, labels, names=world.labels)
 
-    def note(self, app: SimulatedApp, number: int) -> ToyNote:
+    def note(self, app: Any, number: int) -> ToyNote:
         """This wallet's note number 0, 1, .. in an app. Anybody can compute it: it is a toy."""
         contract = bytes(deployed_of(self, app).contract)
         secret = sha256(f"{self.address} {whole(number, '')} ".encode() + contract).digest()
         return ToyNote(int.from_bytes(secret) % (1 << ID_BITS))
 
-    def public_key(self, app: SimulatedApp | type) -> str:
+    def public_key(self, app: Any) -> str:
         """The key with which this wallet signs for an app, or for the apps of a class."""
         name = messages.class_name(app) or deployed_of(self, app).outline.name
         return messages.public_key(secret_of(self._world, self.name, name))
 
-    def sign(self, app: SimulatedApp, message: object, /, **fields: object) -> str:
+    def sign(self, app: Any, message: object, /, **fields: object) -> str:
         """Sign a message for an app of this simulation."""
         world, deployed = self._world, deployed_of(self, app)
         about = deployed.outline, SimulatedReader(world, deployed), deployed.scope
@@ -170,11 +210,14 @@ class SimulatedWallet(Renderable, Owned):
 
         return paid_once(self, once, (what, token, units, owner), pay)
 
-    def pay(self, sats: int, to: Any, *, once: str | None = None, **options: object) -> Any:
-        """Pay sats to somebody. Raises `InsufficientFunds`."""
+    def pay(
+        self, sats: Any = None, to: Any = None, *, once: str | None = None, **options: object
+    ) -> Any:
+        """Pay sats to somebody, or pay a `bitcoin:` link. Raises `InsufficientFunds`."""
         ignore(options, "pay")
+        sats, to = payment(sats, to)
         least = dust_limit(self._world.script(to)) if _is_address(self._world, to) else WALLET_DUST
-        if (sats := whole(sats)) < least:
+        if sats < least:
             raise InvalidInput(f"output of {amount(sats)}, expected at least {least:,}")
         return self._send("payment", SATS_NUMBER, sats, to, once)
 
@@ -227,9 +270,34 @@ class SimulatedWallet(Renderable, Owned):
                 world.named.clear()
             world.labels.give(name, token)
 
+    # ---- a simulation has no coins to merge, and no call stays unfinished
+
+    def merge(self, token: Any = None, *, once: str | None = None, **options: object) -> Receipts:
+        """Do nothing, as `Wallet.merge` does for a wallet with one coin."""
+        ignore(options, "merge")
+        if once is not None:
+            read_key(once)
+        if token is not None:
+            self._world.token(token)
+        return Receipts()
+
+    def retry(self) -> Receipts:
+        """Do nothing: an interrupted call has taken place as a whole, or not at all."""
+        return Receipts()
+
+    def give_up(self, **options: object) -> Receipts:
+        """Do nothing, for the same reason as `retry`."""
+        ignore(options, "give_up")
+        return Receipts()
+
+    def move(self, most: int = 40) -> Receipts:
+        """Do nothing, as on every network."""
+        whole(most, "outputs")
+        return Receipts()
+
     # ---- apps
 
-    def deploy(self, app: Any, /, **parameters: Any) -> SimulatedApp:
+    def deploy(self, app: Any, /, **parameters: Any) -> SimulatedApp:  # type: ignore[override]
         """Deploy an app, as `Wallet.deploy` does. Nothing is compiled: see `sim.check()`.
 
         The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
@@ -279,7 +347,7 @@ class SimulatedWallet(Renderable, Owned):
         identity = outline.name, name, sorted(fields.items())
         return SimulatedApp(self.simulation, paid_once(self, options.get("once"), identity, pay))
 
-    def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:
+    def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:  # type: ignore[override]
         """Carry out an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""
         is_plain = type(action) is SimulatedCall and action.action.simulation is self.simulation
         if not is_plain or given or named:
@@ -287,7 +355,7 @@ class SimulatedWallet(Renderable, Owned):
         action.unused_at, wanted, world = None, action.action, self.simulation.world
         arguments = wanted.parameters.read(world, action.given, action.named)
         state = world.state_of(wanted.deployed)
-        return _carry_out(Plan(world, state, wanted.name, arguments, self.number))
+        return _carry_out(_warned(Plan(world, state, wanted.name, arguments, self.number)))
 
     def _use_with_options(
         self, action: Any, given: Sequence[object], named: dict[str, Any]
@@ -305,7 +373,8 @@ class SimulatedWallet(Renderable, Owned):
 
         def pay() -> SimulatedReceipt:
             if not isinstance(action, SimulatedPreview):
-                return _carry_out(Plan(world, world.state_of(app), name, arguments, self.number))
+                state = world.state_of(app)
+                return _carry_out(_warned(Plan(world, state, name, arguments, self.number)))
             plan = action.again(world, self.number, given, named)
             cause = FASTER if plan.sender == action.plan.sender else ANOTHERS_PREVIEW
             quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage, cause)
@@ -313,9 +382,9 @@ class SimulatedWallet(Renderable, Owned):
 
         return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
 
-    swap = exchanges.swap
+    swap = exchanges.swap  # type: ignore[assignment]
 
-    def together(
+    def together(  # type: ignore[override]
         self,
         *,
         at_least: AtLeast | None = None,
@@ -331,7 +400,7 @@ class SimulatedWallet(Renderable, Owned):
 
     def place(
         self,
-        app: SimulatedApp,
+        app: Any,
         holding: Mapping[Any, int],
         *,
         delay: int = DELAY,
@@ -361,7 +430,7 @@ class SimulatedWallet(Renderable, Owned):
         return paid_once(self, once, (state.app.key, fields, holds), pay)
 
     def take_back(
-        self, app: SimulatedApp, placed: CoinView, *, once: str | None = None, **options: object
+        self, app: Any, placed: CoinView, *, once: str | None = None, **options: object
     ) -> SimulatedPayment:
         """Take back an escrow that no action has settled, after its delay."""
         ignore(options, "take_back")
@@ -390,6 +459,17 @@ class SimulatedWallet(Renderable, Owned):
 
 def _is_address(world: World, payee: Any) -> bool:
     return world.directory.owners[world.owner(payee)] not in world.wallets
+
+
+def _warned(plan: Plan) -> Plan:
+    """Warn of a large trade. That takes a second run, which a small share of the pool is spared."""
+    for units, held in zip(plan.gets, plan.tx.after[0].holds):  # noqa: B905 -- faster
+        if units < 0 and -100 * units > held:
+            if said := size_warning(plan):
+                plan.balances()
+                warn(UserWarning(said))
+            break
+    return plan
 
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:
