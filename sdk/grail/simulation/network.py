@@ -7,8 +7,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Self
 
-from grail.client.exchanges.prices import Prices, read_last
-from grail.client.together.routes import ROUTE_EXAMPLE, Route, best_route, read_pools, read_size
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
 from grail.display import Cell, Listed, Renderable, amount
@@ -17,7 +15,6 @@ from grail.errors import InvalidInput, Unavailable
 from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.history import HistoryKind
-from grail.simulation import exchanges
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.changes import balances_after, commit
 from grail.simulation.compiling import Checked, check, is_edited
@@ -27,11 +24,11 @@ from grail.simulation.once import paid_once
 from grail.simulation.options import ignore
 from grail.simulation.receipts import SimulatedPayment
 from grail.simulation.replay import Replay, replay
+from grail.simulation.shipped.network import MarketViews
 from grail.simulation.traces import trace_of
 from grail.simulation.wallet import SimulatedWallet
 from grail.simulation.world import SATS_NUMBER, Directory, World
 from grail.types import MAX_MONEY
-from grail.views.pools import PoolView
 from grail.views.views import Balances
 from grail.wallet.account import check_name
 
@@ -55,7 +52,7 @@ class SimulatedState:
     world: World = field(repr=False)
 
 
-class Simulation(Renderable):
+class Simulation(MarketViews, Renderable):
     """A network whose apps run as plain Python. Its calls are those of `grail.Connection`.
 
     It can be copied and pickled, together with its wallets and apps. A wallet refuses the apps of
@@ -180,38 +177,6 @@ class Simulation(Renderable):
                 hint="give the unchanged class, or deploy the changed one",
             )
         return SimulatedApp(self, state.app)
-
-    # ---- exchanges
-
-    def pool(self, contract: Any) -> PoolView:
-        """The present state of an exchange, with its price and quotes. Raises `InvalidInput`."""
-        world = self.world
-        state = exchanges.state_of(world, world.labels.contract(contract))
-        return PoolView.of(exchanges.market_of(world, state), world.labels)
-
-    def prices(self, pool: Any, last: int | None = None) -> Prices:
-        """The price of an exchange after each of its actions, or after the `last` ones."""
-        state = exchanges.state_of(self.world, self.world.labels.contract(pool))
-        return exchanges.price_history(self.world, state, read_last(last))
-
-    def route(
-        self,
-        give: Any,
-        take: Any,
-        amount: int | None = None,
-        *,
-        buy: int | None = None,
-        among: Sequence[Any] | None = None,
-        **options: object,
-    ) -> Route:
-        """The best path of up to three exchanges, as `Connection.route` finds it."""
-        ignore(options, "route")
-        world, labels = self.world, self.world.labels
-        ends, size = (labels.token(give), labels.token(take)), read_size(amount, buy, ROUTE_EXAMPLE)
-        if among is None:
-            return best_route([*exchanges.markets(world)], labels, ends, size)
-        states = [exchanges.state_of(world, c) for c in dict.fromkeys(read_pools(labels, among))]
-        return best_route([exchanges.market_of(world, s) for s in states], labels, ends, size)
 
     # ---- time
 

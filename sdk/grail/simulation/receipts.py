@@ -218,9 +218,9 @@ class _Result(Simulated, ActionResult):
 class SimulatedReceipt(_Result, SimulatedTransaction, AppReceipt):
     """The receipt of a simulated action."""
 
-    _OF_ITS_KIND = "earlier", "_sent_at"
+    _OF_ITS_KIND = "what", "earlier", "_sent_at"
 
-    @property
+    @cached_property
     def what(self) -> str:
         """The app and the action."""
         return f"{self.app} {self.action}"

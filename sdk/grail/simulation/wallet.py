@@ -19,7 +19,7 @@ from grail.client.apps import messages
 from grail.client.holdings import Holdings
 from grail.client.maps.first_entries import read_lists, read_maps, report
 from grail.client.name_clashes import warn_of_hidden_names
-from grail.client.together.block import AtLeast, limits_of
+from grail.client.together.block import limits_of
 from grail.client.trade_limits import FASTER
 from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
@@ -35,7 +35,7 @@ from grail.errors import InvalidInput
 from grail.payments.operation import read_key
 from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import App, script_fe
-from grail.simulation import exchanges, old_handles
+from grail.simulation import old_handles
 from grail.simulation.apps import (
     Running,
     SimulatedAction,
@@ -44,7 +44,7 @@ from grail.simulation.apps import (
     call_of,
     deployed_of,
 )
-from grail.simulation.arguments import Owned, Parameters, SimulatedReader
+from grail.simulation.arguments import Parameters, SimulatedReader
 from grail.simulation.changes import Effect, Flow, balances_after, commit
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
@@ -61,8 +61,9 @@ from grail.simulation.receipts import (
     quoted,
     size_warning,
 )
+from grail.simulation.shipped.pools import PoolCalls
+from grail.simulation.shipped.zkbtc import ZkbtcCalls
 from grail.simulation.signers import secret_of
-from grail.simulation.together import SimulatedTogether
 from grail.simulation.world import (
     ADDRESS,
     SATS_NUMBER,
@@ -118,7 +119,7 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
 
 
 @_like_a_wallet
-class SimulatedWallet(Owned, Wallet):
+class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     """A `grail.Wallet` in a simulation."""
 
     name = address = ""
@@ -381,20 +382,6 @@ class SimulatedWallet(Owned, Wallet):
             return _carry_out(plan)
 
         return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
-
-    swap = exchanges.swap  # type: ignore[assignment]
-
-    def together(  # type: ignore[override]
-        self,
-        *,
-        at_least: AtLeast | None = None,
-        slippage: int | None = None,
-        once: str | None = None,
-        **options: object,
-    ) -> SimulatedTogether:
-        """Use several apps in one transaction, as `Wallet.together` does."""
-        ignore(options, "together")
-        return SimulatedTogether(self, limits_of(self._world.labels, at_least, slippage), once)
 
     # ---- escrows
 

@@ -251,9 +251,8 @@ def test_no_other_network_takes_its_wallets_tokens_and_notes(sim, alice, till, r
         "till.preview(alice, till.add(1)).fee",
         "till.history()[0].txid",
         "alice.pay(500, alice).fee",
-        "alice.deposit",
+        "alice.coins",
         "sim.reorg",
-        "sim.zkbtc",
         "till.proving_keys",
     ],
 )
