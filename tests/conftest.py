@@ -43,6 +43,8 @@ settings.load_profile("grail")
 
 ROOT = Path(__file__).resolve().parents[1]
 
+collect_ignore = ["released/records"]
+
 
 def pytest_configure() -> None:
     """Say that the compiled crate is older than its source, before tests fail in odd ways."""
@@ -114,19 +116,9 @@ def devnet() -> Iterator[Devnet]:
 @pytest.fixture(scope="session")
 def vectors() -> Path:
     """The folder of published vectors, which lies beside the repository and is no part of it."""
-    return _beside("vectors", "the published vectors")
-
-
-@pytest.fixture(scope="session")
-def released() -> Path:
-    """The folder with what released versions offered. It also lies beside the repository."""
-    return _beside("released", "the records of released versions")
-
-
-def _beside(name: str, what: str) -> Path:
-    folder = ROOT.parent / "shared" / name
+    folder = ROOT.parent / "shared" / "vectors"
     if not folder.is_dir():
-        reason = f"{what} are not at {folder}"
+        reason = f"the published vectors are not at {folder}"
         if os.environ.get("CI") == "true":
             pytest.fail(reason)
         pytest.skip(reason)

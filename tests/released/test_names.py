@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import importlib
-import importlib.util
 import inspect
 import json
 import subprocess
 import sys
 from collections.abc import Iterator
-from pathlib import Path
-from types import ModuleType
 
 import pytest
+from released_pickles import RECORDS, apps_of
 
 import grail
 from grail.apps.batch.rules import Exchange
@@ -69,27 +67,18 @@ USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", 
 """No name of these packages may be removed."""
 
 
-def loaded(path: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
-    spec = importlib.util.spec_from_file_location(f"released_{path.stem}", path)
-    module = importlib.util.module_from_spec(spec)
-    monkeypatch.setitem(sys.modules, spec.name, module)
-    monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    spec.loader.exec_module(module)
-    return module
-
-
-@pytest.mark.parametrize("release", ["e46c316", "cb63ad4"])
-def test_the_surface_of_a_release(released: Path, release: str) -> None:
+@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e"])
+def test_the_surface_of_a_release(release: str) -> None:
     command = [sys.executable, "-B", "surface.py", "check", f"../{release}/surface.json"]
     done = subprocess.run(
-        command, cwd=released / "e46c316", capture_output=True, text=True, check=False
+        command, cwd=RECORDS / "e46c316", capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_same_class_has_the_same_id(released: Path, monkeypatch) -> None:
-    ids = json.loads((released / "e46c316" / "ids.json").read_text())
-    theirs = loaded(released / "e46c316" / "apps.py", monkeypatch)
+def test_the_same_class_has_the_same_id() -> None:
+    ids = json.loads((RECORDS / "e46c316" / "ids.json").read_text())
+    theirs = apps_of("e46c316")
     ours = shipped()
     classes = [*(getattr(theirs, name) for name in ids["apps"]), Exchange, Lending, Bank]
     for app in classes:
@@ -99,9 +88,9 @@ def test_the_same_class_has_the_same_id(released: Path, monkeypatch) -> None:
     assert {name: vk.hex() for name, vk in now.items()} == ids["apps"] | ids["shipped"]
 
 
-def gone_since(released: Path) -> Iterator[tuple[str, bool]]:
+def gone_since() -> Iterator[tuple[str, bool]]:
     """Each name that earlier versions lost, and whether only its parameters had changed."""
-    lists = sorted((released.parent / "faults" / "released").glob("gone_since_*.txt"))
+    lists = sorted((RECORDS / "faults").glob("gone_since_*.txt"))
     assert len(lists) == 2
     for line in (line for path in lists for line in path.read_text().splitlines()):
         _, name, fault = line.split(" ", 2)
@@ -132,9 +121,9 @@ def later_names(module: str, path: str) -> Iterator[str]:
         yield from later_names(moved if isinstance(moved, str) else moved[0], path)
 
 
-def test_names_that_were_lost_work_again_or_say_what_took_their_place(released: Path) -> None:
+def test_names_that_were_lost_work_again_or_say_what_took_their_place() -> None:
     with_shim = [resolve(key) for key in ARGUMENTS]
-    for name, parameters in gone_since(released):
+    for name, parameters in gone_since():
         found = find(name)
         assert found is not REMOVED or not name.startswith(USERS), name
         if parameters and not name.startswith(OPERATORS):

@@ -1,0 +1,146 @@
+"""A lender without an oracle: it values gold at a day's average price in the gallery's Uniswap.
+
+The average is that of Uniswap's ExampleOracleSimple. Operators accept two heights, so a thief can
+make a false price count for one block at no risk. That is why the lender's price also rises by at
+most a quarter in a day. Loans cost no interest: lending_market.py shows that part.
+"""
+
+from uniswap_v2 import ONE, WRAP, Pair
+
+import grail
+from grail import U64, U128, Call, Guarded, Owner, Step, Token, action, invariant
+
+DAY = 144
+
+
+class Lender(grail.PooledApp):
+    """Lends its owner's dollars against gold, up to half of the gold's worth."""
+
+    gold: Token
+    usd: Token
+    pair: Pair
+    owner: Owner
+    price: U128  # of gold in dollars, times `ONE`; the deployer gives the first
+    price_sum: U128 = 0  # the pair's `price_sum0` at the last update
+    updated: U64 = 0  # the height of the last update
+
+    class Loan(Guarded):
+        """Holds the pledged gold."""
+
+        borrower: Owner
+        debt: U64
+
+    def start(self, tx: Call, amount: U64) -> None:
+        """The deployer provides the dollars."""
+        tx.pay_in(self.usd, amount)
+
+    def value(self, gold: U64) -> U128:
+        """What this gold is worth in dollars."""
+        return gold * self.price // ONE
+
+    @action
+    def update(self, tx: Call) -> None:
+        """Take the pair's average price since the last update. Anybody may, once a day."""
+        is_right = (self.pair.token0, self.pair.token1) == (self.gold, self.usd)
+        tx.require(is_right, "the pair does not price gold in dollars")
+        blocks = tx.height - self.updated
+        if self.updated > 0:  # the first update only begins the first day
+            tx.require(blocks >= DAY, "the last update is less than a day old")
+            average = self.pair.average_price(self.price_sum, blocks)
+            self.price = min(average, self.price + self.price // 4 + 1)
+        self.price_sum, self.updated = self.pair.price_sum0, tx.height
+
+    @action
+    def borrow(self, tx: Call, amount: U64, pledge: U64) -> None:
+        """Borrow dollars against gold."""
+        tx.require(tx.height <= self.updated + 2 * DAY, "the price is old: call update first")
+        tx.require(2 * amount <= self.value(pledge), "too small a pledge")
+        tx.open(self.Loan(borrower=tx.sender, debt=amount), {self.gold: pledge})
+        tx.pay_out(self.usd, amount)
+
+    @action
+    def repay(self, tx: Call, loan: Loan) -> None:
+        """Pay a debt and get its gold. Anybody may, once it is 3/4 of the gold's worth."""
+        is_unsafe = 4 * loan.debt >= 3 * self.value(loan.holds(self.gold))
+        tx.require((tx.sender == loan.borrower) | is_unsafe, "this is somebody else's safe loan")
+        tx.pay_in(self.usd, loan.debt)
+        tx.close(loan)
+
+    @action
+    def withdraw(self, tx: Call, amount: U64) -> None:
+        """The owner takes dollars that are not lent."""
+        tx.require(tx.sender == self.owner, "only the owner may")
+        tx.pay_out(self.usd, amount)
+
+    @invariant
+    def the_price_is_an_average(self, step: Step) -> bool:
+        """An update takes the average of a day or more, but at most a quarter more than before."""
+        was, pair = step.before, self.pair
+        if step.action != "update":
+            return True
+        blocks, price = step.height - was.updated, was.price
+        if was.updated:
+            average = (pair.price_sum0 - was.price_sum) % WRAP // max(blocks, 1)
+            price = min(average, price * 5 // 4 + 1)
+        return (
+            (pair.token0, pair.token1) == (self.gold, self.usd)
+            and (blocks >= DAY or not was.updated)
+            and (self.price, self.price_sum, self.updated) == (price, pair.price_sum0, step.height)
+        )
+
+    @invariant
+    def loans_are_covered(self, step: Step) -> bool:
+        """A borrower gets what he owes, at most half of his pledge's worth at a recent price."""
+        return step.action != "borrow" or [
+            loan.debt == step.gets(step.sender, self.usd)
+            and 2 * loan.debt * ONE <= loan.holds(self.gold) * self.price
+            and step.height - 2 * DAY <= self.updated
+            for loan in step.opened(self.Loan)
+        ] == [True]
+
+    @invariant
+    def owners_keep_their_coins(self, step: Step) -> bool:
+        """A loan ends only for its debt, which a stranger may pay only if it is unsafe."""
+        return step.action != "repay" or [
+            self.holds(self.usd) == step.before.holds(self.usd) + loan.debt
+            and (
+                step.sender == loan.borrower
+                or 4 * loan.debt >= 3 * (loan.holds(self.gold) * self.price // ONE)
+            )
+            for loan in step.closed(self.Loan)
+        ] == [True]
+
+    @invariant
+    def owners_keep_the_pool(self, step: Step) -> bool:
+        """Only the owner withdraws."""
+        return step.action != "withdraw" or step.sender == self.owner
+
+
+def main(net: grail.Connection) -> Lender:
+    """Bob borrows. Gold falls in the pair, and a day later alice pays his debt for his gold."""
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    gold, usd = (alice.issue(10**12, name).token for name in ("GOLD", "USD"))
+    net.mine()
+    alice.transfer(gold, 10**7, to=bob)
+    first = Pair(token0=gold, token1=usd, keeper=alice)
+    pair = alice.deploy(first, amount0=10**9, amount1=4 * 10**9, name="PAIR")
+    net.mine()
+    terms = Lender(gold=gold, usd=usd, pair=pair, owner=alice, price=4 * ONE)
+    lender = alice.deploy(terms, amount=10**8, name="LENDER")
+    net.mine()
+    bob.use(lender.update())
+    [loan] = bob.use(lender.borrow(2 * 10**6, pledge=10**6)).opened
+    for _ in range(3):
+        alice.use(pair.sell(gold, 10**8))
+        net.mine()
+    print("after the sales, his gold still counts as", lender.value(10**6), "USD")
+    net.mine(DAY)
+    alice.use(lender.update())
+    print("a day later it counts as", lender.value(10**6), "USD")
+    print("alice pays his debt:", alice.use(lender.repay(loan)).gets)
+    return lender
+
+
+if __name__ == "__main__":
+    with grail.local() as network:
+        main(network)

@@ -1,0 +1,98 @@
+"""An ERC-4626 vault: shares of one asset, whose worth grows with each yield.
+
+Every rounding favours the vault. Unlike ERC-4626, `deposit` takes only what its whole shares cost,
+and `withdraw` pays all that its whole shares are worth. So a first depositor gains nothing if he
+inflates the price of a share by a gift.
+"""
+
+import grail
+from grail import U64, Call, Owner, Step, Token, action, ceil_div, invariant, where
+
+
+class Vault(grail.PooledApp):
+    """A vault of one token."""
+
+    asset: Token
+
+    def to_shares(self, assets: U64) -> U64:
+        """The shares that these assets buy, rounded down."""
+        all_assets, all_shares = self._rate()
+        return assets * all_shares // all_assets
+
+    def to_assets(self, shares: U64) -> U64:
+        """What these shares are worth, rounded down."""
+        all_assets, all_shares = self._rate()
+        return shares * all_assets // all_shares
+
+    @action
+    def deposit(self, tx: Call, assets: U64, receiver: Owner) -> None:
+        """Pay at most these assets, for shares that go to the receiver."""
+        self.mint(tx, self.to_shares(assets), receiver)
+
+    @action
+    def mint(self, tx: Call, shares: U64, receiver: Owner) -> None:
+        """Pay for exactly these shares, which go to the receiver."""
+        all_assets, all_shares = self._rate()
+        tx.pay_in(self.asset, ceil_div(shares * all_assets, all_shares))
+        tx.mint(shares, to=receiver)
+
+    @action
+    def withdraw(self, tx: Call, assets: U64, receiver: Owner) -> None:
+        """Give shares back for at least these assets, which go to the receiver."""
+        self.redeem(tx, ceil_div(assets * self.shares, self.holds(self.asset)), receiver)
+
+    @action
+    def redeem(self, tx: Call, shares: U64, receiver: Owner) -> None:
+        """Give exactly these shares back, for assets that go to the receiver."""
+        tx.pay_out(self.asset, self.to_assets(shares), to=receiver)
+        tx.burn(shares)
+
+    @action
+    def harvest(self, tx: Call, assets: U64) -> None:
+        """Pay a yield to all shareholders. An app receives tokens only through an action."""
+        tx.pay_in(self.asset, assets)
+
+    def _rate(self) -> tuple[U64, U64]:
+        """All assets and all shares. In a vault without shares, a share costs one unit."""
+        empty = self.shares == 0
+        return where(empty, 1, self.holds(self.asset)), where(empty, 1, self.shares)
+
+    @invariant
+    def users_lose_only_by_rounding(self, step: Step) -> bool:
+        """Assets and shares change hands at the vault's price, to less than a unit."""
+        had, was = step.before.holds(self.asset), step.before.shares
+        assets, shares = self.holds(self.asset) - had, self.shares - was
+        if step.action == "harvest" or not was:
+            return step.action == "harvest" or assets == shares
+        return bool(0 <= assets * was - shares * had < was)
+
+    @invariant
+    def the_receiver_gets_it(self, step: Step) -> bool:
+        """New shares, and assets that are paid out, go to the receiver."""
+        if step.action in {"", "harvest"}:
+            return True
+        shares = self.shares - step.before.shares
+        assets = step.before.holds(self.asset) - self.holds(self.asset)
+        return bool(max(step.flows(step.given.receiver)) == max(shares, assets))
+
+
+def main(net: grail.Connection) -> Vault:
+    """Alice deposits for herself and for bob. A yield comes in, and both take their part."""
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    usd = alice.issue(1_000_000, "USD").token
+    net.mine()
+    vault = alice.deploy(Vault(asset=usd), name="VAULT")
+    net.mine()
+    alice.use(vault.mint(2_000, receiver=alice))
+    alice.use(vault.deposit(4_000, receiver=bob))
+    alice.use(vault.harvest(3_000))
+    net.mine()
+    print("1,000 shares are worth", vault.to_assets(1_000))
+    print("bob redeems:", bob.use(vault.redeem(4_000, receiver=bob)).gets)
+    print("alice withdraws:", alice.use(vault.withdraw(1_000, receiver=alice)).gets)
+    return vault
+
+
+if __name__ == "__main__":
+    with grail.local() as network:
+        main(network)

@@ -1,0 +1,268 @@
+"""A lending market like Aave: three reserves, and accounts that supply some and borrow others.
+
+An account stores scaled amounts. Interest raises two indexes of each reserve, and so changes no
+account. Reserve 0 is the unit of all prices, and an oracle signs the prices of the other two.
+
+As at Aave, nobody writes off a debt that has lost its collateral, and one oracle is trusted.
+`grail.apps.lending.bank` handles both, for one pair of tokens. If the oracle stops signing, nobody
+can withdraw, not even from an account without debts.
+"""
+
+# ruff: noqa: PLR0917 -- each price is a parameter
+
+import math
+
+import grail
+from grail import U64, U128, Call, OracleKey, Owner, Price, Step, Token, action, mul_div, where
+
+WAD, RAY, YEAR = 10**18, 10**27, 52_560
+"""Rates are in units of 1 / WAD, and indexes in units of 1 / RAY. A year has so many blocks."""
+
+KINK, GENTLE, STEEP = WAD * 80 // 100, WAD * 4 // 100, WAD * 75 // 100
+"""Borrowers pay up to 4 % a year until 80 % are lent, and up to 75 % more above that."""
+
+BORROW, LIQUIDATE = (75, 80, 70), (80, 85, 75)
+"""For each reserve, the percent of its worth that can be borrowed, and that allow a liquidation."""
+
+BONUS = 105
+"""A liquidator gets collateral for so many percent of what he repays."""
+
+
+class Market(grail.PooledApp):
+    """Supply tokens for interest, and borrow others against them."""
+
+    reserves: list[Token] = [...] * 3
+    oracle: OracleKey
+    supplied: list[U64] = [0] * 3  # scaled: times `supply_index`, they are amounts
+    borrowed: list[U64] = [0] * 3
+    supply_index: list[U128] = [RAY] * 3
+    borrow_index: list[U128] = [RAY] * 3
+
+    class Account(grail.Guarded):
+        """One user's part of the pool's `supplied` and `borrowed`."""
+
+        owner: Owner
+        supplied: list[U64] = [0] * 3
+        borrowed: list[U64] = [0] * 3
+
+    def before(self, tx: Call) -> None:
+        """Add the interest since the last action. Suppliers get what borrowers pay."""
+        blocks = tx.blocks_since_last
+        for i in range(3):
+            lent = self.utilisation(i)
+            interest = self.borrow_rate(lent) * blocks // YEAR
+            self.borrow_index[i] += mul_div(self.borrow_index[i], interest, WAD, round_up=True)
+            self.supply_index[i] += mul_div(self.supply_index[i], interest * lent // WAD, WAD)
+
+    def utilisation(self, i: U64) -> U64:
+        """The part of reserve i that is lent."""
+        debt = self.borrowed[i] * self.borrow_index[i] // RAY
+        return U64(debt * WAD // where(debt == 0, 1, debt + self.holds(self.reserves[i])))
+
+    @staticmethod
+    def borrow_rate(utilisation: U64) -> U64:
+        """What borrowers pay in a year."""
+        low = where(utilisation < KINK, utilisation, KINK)
+        return GENTLE * low // KINK + STEEP * (utilisation - low) // (WAD - KINK)
+
+    @action
+    def join(self, tx: Call) -> None:
+        """Open an account."""
+        tx.open(self.Account(owner=tx.sender))
+
+    @action
+    def supply(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+        """Lend tokens for any account, even a stranger's. They are its collateral."""
+        i = self.reserves.index(token)
+        scaled = amount * RAY // self.supply_index[i]
+        account.supplied[i] += scaled
+        self.supplied[i] += scaled
+        tx.pay_in(token, amount)
+
+    @action
+    def withdraw(
+        self, tx: Call, account: Account, token: Token, amount: U64, price1: Price, price2: Price
+    ) -> None:
+        """Take supplied tokens back, as far as no debt needs them."""
+        self._take(tx, account, token, amount)
+        self._require_cover(tx, account, self._prices(price1, price2))
+
+    @action
+    def borrow(
+        self, tx: Call, account: Account, token: Token, amount: U64, price1: Price, price2: Price
+    ) -> None:
+        """Borrow tokens against what the account has supplied."""
+        i = self.reserves.index(token)
+        scaled = mul_div(amount, RAY, self.borrow_index[i], round_up=True)
+        account.borrowed[i] += scaled
+        self.borrowed[i] += scaled
+        tx.pay_out(token, amount)
+        self._require_cover(tx, account, self._prices(price1, price2))
+
+    @action
+    def repay(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+        """Repay at most this amount of an account's debt."""
+        i = self.reserves.index(token)
+        offered = amount * RAY // self.borrow_index[i]
+        scaled = where(offered < account.borrowed[i], offered, account.borrowed[i])
+        account.borrowed[i] -= scaled
+        self.borrowed[i] -= scaled
+        tx.pay_in(token, scaled * self.borrow_index[i] // RAY)  # `pay_in` rounds up
+
+    @action
+    def liquidate(
+        self,
+        tx: Call,
+        account: Account,
+        token: Token,
+        amount: U64,
+        collateral: Token,
+        price1: Price,
+        price2: Price,
+    ) -> None:
+        """Repay up to half of a debt of an unhealthy account, for collateral and a bonus of 5 %."""
+        prices = self._prices(price1, price2)
+        limit, debt = self._worth(account, prices, LIQUIDATE)
+        tx.require(debt > limit, "this account is healthy")
+        i, cash = self.reserves.index(token), self.holds(token)
+        half = account.borrowed[i] * self.borrow_index[i] // (2 * RAY)
+        self.repay(tx, account, token, where(amount < half, amount, half))
+        paid, got = (
+            sum(where(each == t, price, 0) for t, price in zip(self.reserves, prices, strict=True))
+            for each in (token, collateral)
+        )
+        self._take(
+            tx, account, collateral, (self.holds(token) - cash) * paid * BONUS // (got * 100)
+        )
+
+    def _take(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+        """Pay the sender out of what an account has supplied."""
+        i = self.reserves.index(token)
+        scaled = mul_div(amount, RAY, self.supply_index[i], round_up=True)
+        account.supplied[i] -= scaled
+        self.supplied[i] -= scaled
+        tx.pay_out(token, amount)
+
+    def _prices(self, price1: Price, price2: Price) -> list[U64]:
+        """The price of 10^8 units of each reserve."""
+        for price, token in zip((price1, price2), self.reserves[1:], strict=True):
+            price.require_signed(self.oracle, within=1, of=token)
+        return [10**8, price1.value, price2.value]
+
+    def _worth(self, of: Account, prices: list[U64], percent: tuple[int, ...]) -> tuple[U128, U128]:
+        """The limit that an account's collateral gives, and its debts. Both have the same unit."""
+        limit = debt = 0
+        for i, price in enumerate(prices):
+            limit += of.supplied[i] * self.supply_index[i] // RAY * price * percent[i]
+            debt += mul_div(of.borrowed[i], self.borrow_index[i], RAY, round_up=True) * price * 100
+        return limit, debt
+
+    def _require_cover(self, tx: Call, account: Account, prices: list[U64]) -> None:
+        tx.require(tx.sender == account.owner, "this is somebody else's account")
+        limit, debt = self._worth(account, prices, BORROW)
+        tx.require(debt <= limit, "too little collateral")
+
+    @grail.invariant
+    def reserves_are_solvent(self, step: Step) -> bool:
+        """Each reserve counts all accounts, and its cash and debts cover what was supplied."""
+        accounts = step.coins(self.Account)
+        return all(
+            self.supplied[i] == sum(account.supplied[i] for account in accounts)
+            and self.borrowed[i] == sum(account.borrowed[i] for account in accounts)
+            and self.holds(token) * RAY + self.borrowed[i] * self.borrow_index[i]
+            >= self.supplied[i] * self.supply_index[i]
+            for i, token in enumerate(self.reserves)
+        )
+
+    @grail.invariant
+    def payments_are_booked(self, step: Step) -> bool:
+        """What a reserve owes its users changes by what is paid, except for rounding."""
+        was = step.before
+        return not step.action or all(
+            0
+            <= (self.holds(token) - was.holds(token)) * RAY
+            + (self.borrowed[i] - was.borrowed[i]) * self.borrow_index[i]
+            - (self.supplied[i] - was.supplied[i]) * self.supply_index[i]
+            <= 2 * self.borrow_index[i]
+            for i, token in enumerate(self.reserves)
+        )
+
+    @grail.invariant
+    def users_get_what_they_ask_for(self, step: Step) -> bool:
+        """`join` opens an account. `withdraw` and `borrow` pay their amount."""
+        if step.action in {"withdraw", "borrow"}:
+            return bool(step.gets(step.sender, step.given.token) == step.given.amount)
+        return step.action != "join" or len(step.opened(self.Account)) == 1
+
+    @grail.invariant
+    def interest_is_paid(self, step: Step) -> bool:
+        """While something is lent, both indexes grow; and the rate follows its two slopes."""
+        was = step.before
+        return all(
+            math.isclose(
+                self.borrow_rate(lent), max(lent / 20, 3.75 * lent - 2.96 * WAD), abs_tol=1e4
+            )
+            and (
+                not step.blocks or lent < WAD // 1_000 or self.supply_index[i] > was.supply_index[i]
+            )
+            for i, lent in enumerate(map(was.utilisation, range(3)))
+        )
+
+    @grail.invariant
+    def owners_keep_their_coins(self, step: Step) -> bool:
+        """Only the owner takes from a covered account; others liquidate only an unhealthy one."""
+        if step.action not in {"withdraw", "borrow", "liquidate"}:
+            return True
+        given, was = step.given, step.given.account
+        prices = [10**8, given.price1.value, given.price2.value]
+        if step.action != "liquidate":
+            [now] = [each for each in step.coins(self.Account) if each.serial == was.serial]
+            return step.sender == now.owner and _room(self, now, prices, BORROW) >= 0
+        i = self.reserves.index(given.token)
+        paid = [-step.gets(step.sender, token) for token in self.reserves]
+        gain = -sum(amount * price for amount, price in zip(paid, prices, strict=True))
+        repaid = step.before.borrowed[i] - self.borrowed[i]
+        return bool(
+            _room(self, was, prices, LIQUIDATE) < 200 * sum(prices) * RAY  # a unit for rounding
+            and 2 * repaid <= was.borrowed[i]
+            and gain * 100 <= (repaid * self.borrow_index[i] // RAY + 1) * prices[i] * (BONUS - 100)
+        )
+
+
+def _room(market: Market, of: Market.Account, prices: list[int], percent: tuple[int, ...]) -> int:
+    """By how much an account's collateral exceeds what its debts need, without any rounding."""
+    return sum(
+        price * of.supplied[i] * market.supply_index[i] * percent[i]
+        - price * of.borrowed[i] * market.borrow_index[i] * 100
+        for i, price in enumerate(prices)
+    )
+
+
+def main(net: grail.Connection) -> Market:
+    """Bob borrows dollars against ether. Its price falls, and alice liquidates a part."""
+    alice, bob, oracle = net.wallet("alice"), net.wallet("bob"), grail.Oracle()
+    usd = alice.issue(10**9, "USD").token
+    eth, btc = (bob.issue(10**9, name).token for name in ("ETH", "BTC"))
+    net.mine()
+    market = alice.deploy(Market(reserves=[usd, eth, btc], oracle=oracle), name="MARKET")
+    net.mine()
+
+    def prices(ether: int) -> tuple[Price, Price]:
+        return oracle.sign(market, ether * 10**8, of=eth), oracle.sign(market, 3 * 10**12, of=btc)
+
+    hers, his = (wallet.use(market.join()).opened[0].serial for wallet in (alice, bob))
+    alice.use(market.supply(hers, usd, 2_000_000))
+    bob.use(market.supply(his, eth, 1_000))
+    print("bob borrows:", bob.use(market.borrow(his, usd, 1_600_000, *prices(2_000))).gets)
+    net.mine(10)
+    print(f"he pays {market.borrow_rate(market.utilisation(0)) / WAD:.1%} a year")
+    sale = alice.use(market.liquidate(his, usd, 700_000, eth, *prices(1_800)))
+    print("alice liquidates:", sale.gets)
+    print("bob repays:", bob.use(market.repay(his, usd, 1_600_000)).gets)
+    print("bob withdraws:", bob.use(market.withdraw(his, eth, 500, *prices(1_800))).gets)
+    return market
+
+
+if __name__ == "__main__":
+    with grail.local() as network:
+        main(network)

@@ -1,0 +1,84 @@
+"""What a release has pickled loads, and shows all that it showed then."""
+
+from __future__ import annotations
+
+import gzip
+import pickle
+from collections.abc import Iterator, Mapping
+
+import pytest
+from released_pickles import RECORDS, apps_of, read, simple
+
+PICKLES = {
+    f"{release}, {name}": each
+    for release in ("cb63ad4", "7af970e")
+    for name, each in pickle.loads(
+        gzip.decompress((RECORDS / release / "results.pickle.gz").read_bytes())
+    ).items()
+}
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _classes() -> None:
+    for release in ("e46c316", "cb63ad4", "7af970e"):
+        apps_of(release)
+
+
+def differences(value: object, then: object, path: str) -> Iterator[str]:
+    """Where a value differs from what `seen` recorded. It may have gained attributes and keys."""
+    value = simple(value)
+    if isinstance(then, tuple):
+        for name, part in then[0].items():
+            try:
+                found = read(value, name)
+            except Exception as error:  # noqa: BLE001 -- all differences are listed
+                yield f"{path}.{name} raises {error!r}"
+            else:
+                yield from differences(found, part, f"{path}.{name}")
+    elif isinstance(then, dict) and isinstance(value, Mapping):
+        now = {str(key): each for key, each in value.items()}
+        for key, part in then.items():
+            yield from differences(now.get(key, "missing"), part, f"{path}[{key!r}]")
+    elif isinstance(then, list) and isinstance(value, list | tuple) and len(value) == len(then):
+        for at, (each, part) in enumerate(zip(value, then, strict=True)):
+            yield from differences(each, part, f"{path}[{at}]")
+    elif then is not ... and value != then and not (then != then and value != value):  # noqa: PLR0124 -- NaN
+        yield f"{path} is {value!r}, and was {then!r}"
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("name", PICKLES)
+def test_a_pickled_result_shows_what_it_showed(name: str) -> None:
+    pickled, then = PICKLES[name]
+    loaded = pickle.loads(pickled)
+    for result in (loaded, pickle.loads(pickle.dumps(loaded))):
+        assert [*differences(result, then, "result")] == []
+        assert str(result)
+        assert getattr(result, "_repr_html_", result.__repr__)()
+
+
+def test_a_pickled_simulation_goes_on_with_its_wallets_apps_calls_and_snapshots() -> None:
+    everything = pickle.loads(PICKLES["7af970e, simulation: everything"][0])
+    sim, alice, curve, sell, call, snapshot = everything
+    bob, ledger, counter = sim.wallet("bob"), sim.app("LEDGER"), sim.app("COUNTER")
+    held = curve.state.holds["A"]
+    alice.use(call)
+    alice.use(sell, 300, True)
+    assert curve.state.holds["A"] == held + 800
+    assert net_calls(sim, bob.use(sim.app("FUND").buy(100))) == ["CURVE", "FUND"]
+    again = alice.use(ledger.deposit(50_000), once="first")
+    assert (again.earlier, again.returned, again.gets) == (True, 50_000, {"sats": -50_000})
+    assert str(again)
+    assert ledger.state.balances == {"alice": 30_000, "bob": 20_000}
+    assert alice.use(counter.add(2)).returned == 2_102
+    assert [*counter.history().to_frame()["total"]] == [*range(2_101), 2_102]
+    assert [each.nick for each in sim.app("CLUB").positions] == ["bobby"]
+    assert alice.swap(sim.route("A", "C", 1_000)).got > 900
+    assert alice.pay(1_000, bob).as_dict()
+    sim.revert(snapshot)
+    assert sim.copy().app("CURVE").state.holds["A"] == curve.state.holds["A"] == held
+    assert sim.wallet("carol").issue(5, "NEW").token == sim.token("NEW")
+
+
+def net_calls(sim, receipt) -> list[str]:
+    return sorted(each.app for each in sim.trace(receipt).calls)

@@ -1,0 +1,70 @@
+"""The programs of released versions run unchanged, and their classes keep their ids."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from released_pickles import RECORDS
+
+pytestmark = pytest.mark.devnet
+
+nightly = pytest.mark.nightly
+
+CORRECTED: dict[str, set[str]] = {"cb63ad4": set(), "7af970e": set()}
+"""The classes whose rules a fix has corrected since that release, as `file:Class`."""
+
+
+@pytest.fixture
+def run(tmp_path: Path):
+    """Run Python in a folder of the records, as a user with nothing stored."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    env = os.environ | {"XDG_STATE_HOME": str(tmp_path), "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+
+    def python(folder: str, *words: str) -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, *words]
+        return subprocess.run(
+            command, cwd=RECORDS / folder, env=env, capture_output=True, text=True, check=False
+        )
+
+    return python
+
+
+@pytest.mark.parametrize(
+    "release",
+    [*(pytest.param(each, marks=nightly) for each in ("0729742", "e46c316", "cb63ad4")), "7af970e"],
+)
+def test_the_program_of_a_release_runs(run, release: str) -> None:
+    done = run(release, "program.py")
+    assert done.stdout.endswith("released program: ok\n"), done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("release", [pytest.param("cb63ad4", marks=nightly), "7af970e"])
+def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
+    done = run(release, "ids.py", "check", ".")
+    other = {line.split()[0] for line in done.stdout.splitlines() if line.endswith("another vk")}
+    assert other or done.returncode == 0, done.stdout + done.stderr
+    assert other == CORRECTED[release]
+
+
+def test_the_pickled_simulation_of_0_5_0_goes_on_and_is_replayed(run) -> None:
+    done = run("7af970e", "pickled.py", "check")
+    assert done.stdout.endswith("released simulation: ok\n"), done.stdout + done.stderr
+
+
+@nightly
+def test_the_tests_of_a_user_of_0_2_0_pass(run, tmp_path: Path) -> None:
+    (settings := tmp_path / "pytest.ini").touch()
+    alone = ["-c", str(settings), "--noconftest", "-p", "no:cacheprovider"]
+    done = run("0729742", "-m", "pytest", "-q", *alone, "test_released.py")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@nightly
+@pytest.mark.parametrize("name", ["page_not_listening", "pool_state_min_lp", "session_transport"])
+def test_a_program_that_one_release_broke_runs(run, name: str) -> None:
+    done = run("faults", f"{name}.py")
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -1,0 +1,188 @@
+"""Records the pickles of a release's results, with all that a user can read of each.
+
+    python released_pickles.py tests/released/records/COMMIT/results.pickle.gz
+
+Run it once, with the Python of that release. tests/released/test_pickles.py reads the record.
+"""
+
+from __future__ import annotations
+
+import gzip
+import importlib.util
+import pickle
+import sys
+import warnings
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+
+import grail
+from grail.apps.pool.rules import Pool
+
+RECORDS = Path(__file__).resolve().parents[1] / "released" / "records"
+
+CALLED = ("as_dict", "to_frame", "history", "balance", "balances")
+"""The methods that are read like attributes."""
+
+
+def apps_of(release: str) -> ModuleType:
+    """The apps.py of a release, under a name of its own. Pickles of simulations name it."""
+    name = f"apps_{release}"
+    if name not in sys.modules:
+        spec = importlib.util.spec_from_file_location(name, RECORDS / release / "apps.py")
+        sys.modules[name] = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(sys.modules[name])
+    return sys.modules[name]
+
+
+def read(thing: object, name: str) -> object:
+    """An attribute, the result of a method, or in `[]` the items."""
+    if name == "[]":
+        return dict(thing.items()) if isinstance(thing, Mapping) else [*thing]
+    found = getattr(thing, name)
+    return found() if name in CALLED and callable(found) else found
+
+
+def simple(value: object) -> object:
+    """A frame as a dict of columns. Any other value stays as it is."""
+    if type(value).__name__ != "DataFrame":
+        return value
+    known = value.astype(object).where(value.notna(), None)
+    return {str(name): [*column] for name, column in known.items()}
+
+
+def seen(value: object, depth: int = 3) -> object:
+    """What a user can read of a value. An object becomes a tuple with a dict of its attributes."""
+    value = simple(value)
+    for kind in (bool, int, float, bytes):
+        if isinstance(value, kind):
+            return kind(value)
+    if value is None or isinstance(value, str):
+        return value and "".join(value)
+    if not type(value).__module__.startswith("grail") or type(value).__name__ in {"Gets", "Renamed"}:
+        if isinstance(value, Mapping):
+            return {str(key): seen(each, depth) for key, each in value.items()}
+        return [seen(each, depth) for each in value] if isinstance(value, list | tuple) else ...
+    parts = {}
+    for name in ["[]", *dir(value)] if depth else ():
+        with suppress(Exception):  # only what the release could read is promised
+            if not name.startswith("_") and not callable(part := read(value, name)):
+                parts[name] = seen(part, depth - 1)
+    return (parts,)
+
+
+def caught(call, *given, **named) -> Exception:
+    try:
+        call(*given, **named)
+    except grail.errors.GrailError as refusal:
+        return refusal
+    raise AssertionError("not refused")
+
+
+def on_any_network(net) -> Iterator[tuple[str, object]]:
+    apps, alice, bob = apps_of("cb63ad4"), net.wallet("alice"), net.wallet("bob")
+    yield "payment", alice.pay(5_000, bob)
+    yield "issue", [alice.issue(10**12, name) for name in ("A", "B", "C")][0]
+    yield "transfer", alice.transfer("A", 10**7, bob)
+    ledger = alice.deploy(apps.Ledger(), name="LEDGER")
+    yield "receipt", alice.use(ledger.deposit(50_000), once="first")
+    yield "repeated receipt", alice.use(ledger.deposit(50_000), once="first")
+    yield "preview", ledger.preview(alice, ledger.send(bob, 20_000))
+    yield "receipt with an event", alice.use(ledger.send(bob, 20_000))
+    yield "refusal", caught(bob.use, ledger.withdraw(20_001))
+    yield "wrong input", caught(bob.pay, -1, alice)
+    yield "state with a map", ledger.state
+    yield "map", ledger.state.balances
+    yield "history", ledger.history()
+    yield "frame", ledger.history().to_frame()
+    books = alice.deploy(apps.Books(keeper=alice))
+    alice.use(books.mark(-60, 2**127, "Zürich"))
+    yield "wide state", books.state
+    drop = alice.deploy(apps.Drop, token="A", winners={bob: 100}, stock=300)
+    bob.use(drop.claim())
+    yield "set", drop.state.claimed
+    club = alice.deploy(apps_of("e46c316").Club, title="chess", money="A", name="CLUB")
+    yield "receipt with a coin", bob.use(club.join, "bobby", stake=250)
+    yield "positions", club.positions
+    yield "history with coins", club.history()
+    ab, bc = (
+        alice.deploy(Pool, asset_a=a, asset_b=b, fee=30, a=10**9, b=10**9, name=a + b)
+        for a, b in ("AB", "BC")
+    )
+    yield "swap", alice.swap(ab, "A", 10_000)
+    yield "pool", net.pool(ab)
+    yield "quote", net.pool(ab).quote("A", 1_000)
+    with alice.together() as t:
+        t.use(bc.swap(t.use(ab.swap(1_000, a_to_b=True)).gets["B"], a_to_b=True))
+    yield "together", t.receipt
+    yield "route", net.route("A", "C", 1_000)
+    yield "swap by a route", alice.swap(net.route("A", "C", 1_000))
+    yield "balance", alice.balance()
+    yield "balances", net.balances()
+    if hasattr(grail, "simulate"):
+        yield from since_0_5_0(net, alice, bob)
+
+
+def since_0_5_0(net, alice, bob) -> Iterator[tuple[str, object]]:
+    apps = apps_of("7af970e")
+    curve = alice.deploy(apps.Curve(token0="A", token1="B", permille=3), amount=10**9, name="CURVE")
+    fund = alice.deploy(apps.Fund(usd="A", gold="B", curve=curve), amount=10_000, name="FUND")
+    yield "receipt of a call", (done := bob.use(fund.buy(4_000)))
+    yield "trace", net.trace(done)
+    yield "history of a callee", curve.history()
+    yield "own exchange", net.pool(curve)
+    yield "quote of an own exchange", net.pool(curve).quote("A", 1_000)
+    yield "swap on an own exchange", alice.swap(curve, "A", 1_000)
+    yield "prices", net.prices(curve)
+
+
+def only_on_a_chain(net) -> Iterator[tuple[str, object]]:
+    alice = net.wallet("alice")
+    yield "deposit", (deposit := alice.deposit(1_000_000))
+    net.mine(6)
+    yield "peg-in", (done := alice.peg_in(deposit))
+    yield "status", net.fate(done)
+    yield "raw transaction", net.raw(done)
+    yield "new pool", (made := alice.create_pool(net.zkbtc, 100_000, "A", 500_000, name="POOL"))
+    yield "added liquidity", alice.add_liquidity(made.pool, 10_000, 50_000)
+    if hasattr(net, "prices"):
+        yield "prices of a pool", net.prices(made.pool)
+    yield "costs", grail.costs(apps_of("cb63ad4").Counter, timed=False)
+
+
+def only_in_a_simulation(sim) -> Iterator[tuple[str, object]]:
+    alice, curve = sim.wallet("alice"), sim.app("CURVE")
+    yield "comparison", grail.compare({"curve": curve}, prices=[1, 1.1], traders=None)
+    counter = alice.deploy(apps_of("cb63ad4").Counter(), name="COUNTER")
+    for _ in range(2_100):  # a log packs its rows from 2,048 on
+        alice.use(counter.add(1))
+    yield "everything", (sim, alice, curve, curve.sell, curve.sell(500, True), sim.snapshot())
+
+
+def record() -> dict[str, tuple[bytes, object]]:
+    """The pickle of each result that has one, and what its loaded copy shows."""
+    kept = {}
+
+    def keep(where: str, results: Iterator[tuple[str, object]]) -> None:
+        for name, result in results:
+            try:
+                pickled = pickle.dumps(result, protocol=5)
+                loaded = pickle.loads(pickled)
+            except Exception as error:
+                print(f"left out, {where}: {name}: {error!r}")
+            else:
+                kept[f"{where}: {name}"] = pickled, ... if name == "everything" else seen(loaded)
+
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        keep("chain", on_any_network(net))
+        keep("chain", only_on_a_chain(net))
+    if hasattr(grail, "simulate"):
+        keep("simulation", on_any_network(sim := grail.simulate()))
+        keep("simulation", only_in_a_simulation(sim))
+    return kept
+
+
+if __name__ == "__main__":
+    warnings.simplefilter("ignore")
+    Path(sys.argv[1]).write_bytes(gzip.compress(pickle.dumps(record(), protocol=5), mtime=0))
