@@ -22,7 +22,11 @@ CORRECTED: dict[str, set[str]] = {"cb63ad4": set(), "7af970e": set()}
 def run(tmp_path: Path):
     """Run Python in a folder of the records, as a user with nothing stored."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
-    env = os.environ | {"XDG_STATE_HOME": str(tmp_path), "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+    env = os.environ | {
+        "XDG_STATE_HOME": str(tmp_path),
+        "PATH": path,
+        "PYTHONDONTWRITEBYTECODE": "1",
+    }
 
     def python(folder: str, *words: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, *words]

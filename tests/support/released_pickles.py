@@ -60,7 +60,10 @@ def seen(value: object, depth: int = 3) -> object:
             return kind(value)
     if value is None or isinstance(value, str):
         return value and "".join(value)
-    if not type(value).__module__.startswith("grail") or type(value).__name__ in {"Gets", "Renamed"}:
+    if not type(value).__module__.startswith("grail") or type(value).__name__ in {
+        "Gets",
+        "Renamed",
+    }:
         if isinstance(value, Mapping):
             return {str(key): seen(each, depth) for key, each in value.items()}
         return [seen(each, depth) for each in value] if isinstance(value, list | tuple) else ...
@@ -83,7 +86,8 @@ def caught(call, *given, **named) -> Exception:
 def on_any_network(net) -> Iterator[tuple[str, object]]:
     apps, alice, bob = apps_of("cb63ad4"), net.wallet("alice"), net.wallet("bob")
     yield "payment", alice.pay(5_000, bob)
-    yield "issue", [alice.issue(10**12, name) for name in ("A", "B", "C")][0]
+    issues = [alice.issue(10**12, name) for name in ("A", "B", "C")]
+    yield "issue", issues[0]
     yield "transfer", alice.transfer("A", 10**7, bob)
     ledger = alice.deploy(apps.Ledger(), name="LEDGER")
     yield "receipt", alice.use(ledger.deposit(50_000), once="first")
@@ -169,7 +173,7 @@ def record() -> dict[str, tuple[bytes, object]]:
             try:
                 pickled = pickle.dumps(result, protocol=5)
                 loaded = pickle.loads(pickled)
-            except Exception as error:
+            except (TypeError, pickle.PicklingError, grail.errors.GrailError) as error:
                 print(f"left out, {where}: {name}: {error!r}")
             else:
                 kept[f"{where}: {name}"] = pickled, ... if name == "everything" else seen(loaded)

@@ -22,6 +22,7 @@ from grail.protocol.charms.anchor import spent_by_quorum
 from grail.protocol.charms.app import TOKEN, App, Contract, Data
 from grail.protocol.charms.history import COINBASE
 from grail.protocol.charms.state import kind_of
+from grail.storage.pickles import with_new_fields
 from grail.types import OutPoint, TxOut
 from grail.wallet.app_addresses import receiving_apps
 from grail.wallet.ledger import Ledger
@@ -41,6 +42,7 @@ QUORUM = "the operators"
 """The label for the signers if it is unknown which operators signed."""
 
 
+@with_new_fields
 @dataclass(frozen=True, slots=True)
 class Part:
     """One input or output of the transaction.
