@@ -17,8 +17,11 @@ PICKLES = {
     ).items()
 }
 
-SENTENCES = {"assumed"}
-"""The keys of `as_dict()` whose values are explanations for people, which may be reworded."""
+FREE = {
+    "assumed": "a sentence for people, which may be reworded",
+    "fill": "the working state of a quote, which no page names",
+}
+"""The attributes and keys that may change, and why."""
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -31,16 +34,16 @@ def differences(value: object, then: object, path: str) -> Iterator[str]:
     """Where a value differs from what `seen` recorded. It may have gained attributes and keys."""
     value = simple(value)
     if isinstance(then, tuple):
-        for name, part in then[0].items():
+        for name in then[0].keys() - FREE.keys():
             try:
                 found = read(value, name)
             except Exception as error:  # noqa: BLE001 -- all differences are listed
                 yield f"{path}.{name} raises {error!r}"
             else:
-                yield from differences(found, part, f"{path}.{name}")
+                yield from differences(found, then[0][name], f"{path}.{name}")
     elif isinstance(then, dict) and isinstance(value, Mapping):
         now = {str(key): each for key, each in value.items()}
-        for key in then.keys() - SENTENCES:
+        for key in then.keys() - FREE.keys():
             yield from differences(now.get(key, "missing"), then[key], f"{path}[{key!r}]")
     elif isinstance(then, list) and isinstance(value, list | tuple) and len(value) == len(then):
         for at, (each, part) in enumerate(zip(value, then, strict=True)):
