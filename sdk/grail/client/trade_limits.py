@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, TypeGuard
 
 from grail.client.app_coins import CoinViews, serial_of
@@ -18,7 +18,7 @@ from grail.client.maps.reads import updated_parts
 from grail.client.maps.views import entry_name, told
 from grail.contract.maps.hashes import Digest
 from grail.display import amount, text_of
-from grail.draft.app_call import Planned
+from grail.draft.app_call import Called, Planned
 from grail.draft.escrow import OpenEscrow
 from grail.draft.other_apps import at_route
 from grail.errors import LimitMissed, Refused
@@ -79,31 +79,36 @@ class Quoted:
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
-        """The result of a planned action. Payouts for orders are left out: each has a minimum."""
-        before = {serial_of(coin): coin.holds for coin in map(views.of, planned.asked.coins)}
-        own = {("", token): units for token, units in views.gets(planned).items()}
-        others = {
+        """The result of an action and its callees. Payouts for orders have their own minimums."""
+        gets = {("", token): units for token, units in views.gets(planned).items()}
+        paid = {
             (who, token): units
-            for who, gets in others_paid(planned, views).items()
-            for token, units in gets.items()
+            for who, each in others_paid(planned, views).items()
+            for token, units in each.items()
         }
-        others |= _of_caller(planned, views)
-        fields: dict[tuple[str, str], Value] = {}
-        opened = 0
-        for coin in views.after(planned.outcome)[1:]:
-            held, called = before.get(serial_of(coin)), f"{coin.what} {coin.serial}"
-            if held is None:  # its serial number changes if somebody else opens a coin first
-                opened += 1
-                called = f"the new {coin.what}" + (f" ({opened})" if opened > 1 else "")
-            for token in {**(held or {}), **coin.holds}:
-                more = coin.holds.get(token, 0) - (held or {}).get(token, 0)
-                (own if held is None else others)[called, token] = more
-            shown = {name: value for name, value in coin.fields.items() if name != "serial"}
-            fields |= {(called, name): value for name, value in shown.items()}
-        app, written = planned.app, dict(_written(planned, views))
+        found = _kept(planned, views, planned.sender)
+        for each in planned.called:
+            name = each.app.shown(each.app.contract.token)
+            found = found.with_callee(name, _kept(each, _views_of(each, views), planned.sender))
+        app = planned.app
         apps = (app, *(at_route(app, use.route) for use in planned.outcome.way.links.uses))
         pools = {each.contract.nft: each.pool.outpoint for each in apps if each.pool}
-        return cls(app.height, own, others, fields, written, planned.sender, pools)
+        own, others = {**gets, **found.own}, {**paid, **found.others}
+        return replace(found, own=own, others=others, sender=planned.sender, pools=pools)
+
+    def with_callee(self, name: str, part: Quoted) -> Quoted:
+        """Add what the callee `name` does to its coins and its maps."""
+
+        def named(values: Mapping[tuple[str, str], Any]) -> dict[tuple[str, str], Any]:
+            return {(f"{coin} of {name}", key): value for (coin, key), value in values.items()}
+
+        return replace(
+            self,
+            own={**self.own, **named(part.own)},
+            others={**self.others, **named(part.others)},
+            fields={**self.fields, **named(part.fields)},
+            written={**self.written, **{f"{k} of {name}": w for k, w in part.written.items()}},
+        )
 
     def cause(self, now: Quoted, session: Session) -> str:
         """Why the result may be another one `now`, for the start of an error's message."""
@@ -186,20 +191,37 @@ def _is_quantity(value: Value) -> TypeGuard[int]:
     return isinstance(value, int) and not isinstance(value, bool | Digest)
 
 
-def _of_caller(planned: Planned, views: CoinViews) -> Units:
-    """Return how the holdings of an app change that calls others."""
-    if not planned.called or planned.app.pool is None:
-        return {}
-    before, after = views.of(planned.app.pool).holds, views.after(planned.outcome)[0].holds
-    return {("the app", t): after.get(t, 0) - before.get(t, 0) for t in {**before, **after}}
+def _kept(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
+    """Return what one call does to its app's coins and maps. `sender` is the user's script."""
+    before = {serial_of(coin): coin.holds for coin in map(views.of, call.asked.coins)}
+    pool, *coins = views.after(call.outcome)
+    own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
+    if call.outcome.way.calls and call.app.pool is not None:  # the app may trade badly
+        had, has = views.of(call.app.pool).holds, pool.holds
+        others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
+    fields: dict[tuple[str, str], Value] = {}
+    opened = 0
+    for coin in coins:
+        held, called = before.get(serial_of(coin)), f"{coin.what} {coin.serial}"
+        if held is None:  # its serial number changes if somebody else opens a coin first
+            opened += 1
+            called = f"the new {coin.what}" + (f" ({opened})" if opened > 1 else "")
+        for token in {**(held or {}), **coin.holds}:
+            more = coin.holds.get(token, 0) - (held or {}).get(token, 0)
+            (own if held is None else others)[called, token] = more
+        fields |= {(called, name): v for name, v in coin.fields.items() if name != "serial"}
+    return Quoted(call.app.height, own, others, fields, dict(_written(call, views, sender)))
+
+
+def _views_of(callee: Called, views: CoinViews) -> CoinViews:
+    return CoinViews(views._session, callee.app, "")  # noqa: SLF001 -- views of the same machine
 
 
 def others_paid(planned: Planned, views: CoinViews, escrows: Sequence[OpenEscrow] = ()) -> Any:
     """Return what people other than the sender get from an action and from its callees."""
     found = views.paid(planned.outcome, escrows, planned.sender)
     for each in planned.called:
-        callee = CoinViews(views._session, each.app, "")  # noqa: SLF001 -- views of the same machine
-        for who, gets in callee.paid(each.outcome, (), planned.sender).items():
+        for who, gets in _views_of(each, views).paid(each.outcome, (), planned.sender).items():
             if who not in found:
                 found[who] = gets
                 continue
@@ -249,10 +271,12 @@ def missed_hint(first: str, check: Callable[[int], object], allow: str = "") -> 
     return f"{first}; or {allow}" if allow else first
 
 
-def _written(planned: Planned, views: CoinViews) -> Iterator[tuple[str, Written]]:
-    sender = "Owner", script_fe(planned.sender)
-    updated = updated_parts(planned.outcome, planned.app.description.maps)
-    for write in planned.outcome.writes:
+def _written(
+    call: Planned | Called, views: CoinViews, user: bytes
+) -> Iterator[tuple[str, Written]]:
+    sender = "Owner", script_fe(user)
+    updated = updated_parts(call.outcome, call.app.description.maps)
+    for write in call.outcome.writes:
         shape, name = write.shape, entry_name(write.shape, write.key, views.part)
         is_own = sender in zip((c.means for c in shape.keys), write.key, strict=True)
         parts = zip(shape.values, write.old or shape.zeros, write.new, strict=True)

@@ -8,10 +8,12 @@ from typing import Any
 
 from grail.client.apps.payees import collected_fields, report_loss
 from grail.contract.language.list_parameters import Items
+from grail.contract.plain.around import reached
 from grail.contract.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
 from grail.simulation.compiling import is_edited
+from grail.simulation.other_apps import around_of
 from grail.simulation.plans import Plan
 from grail.simulation.world import SATS_NUMBER, AppState, Deployed
 
@@ -23,7 +25,8 @@ def check_collected(plan: Plan) -> None:
         for owner, token, units in each.payments():
             payee = world.apps.get(world.directory.apps.get(owner, b""))
             if units and payee is not None and not _collects(payee, token):
-                paid, is_given = amount(units, world.shown(token)), owner in _given(plan.arguments)
+                paid = amount(units, world.shown(token))
+                is_given = owner in _given(plan.arguments) and not _is_stored(owner, plan)
                 report_loss(plan.what(), world.app_name(payee.app), paid, is_given=is_given)
 
 
@@ -34,6 +37,16 @@ def _given(arguments: Sequence[Any]) -> Iterator[Any]:
             yield from (cell for row in each.rows for cell in row)
         else:
             yield from each.values() if isinstance(each, Mapping) else (each,)
+
+
+def _is_stored(owner: int, plan: Plan) -> bool:
+    """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
+    apps: list[Any] = [plan.state, *reached(around_of(plan.world, plan.state))]
+    coins = [app.pool for app in apps] + [c for p in (plan, *plan.called) for c in p.tx.before]
+    entries = (entry for app in apps for stored in app.maps for entry in stored.items())
+    return any(owner in coin.fields for coin in coins) or any(
+        owner in key or owner in value for key, value in entries
+    )
 
 
 def _collects(state: AppState, token: int) -> bool:

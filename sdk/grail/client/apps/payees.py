@@ -5,22 +5,22 @@ A stranger may choose the payee: in a signed message, or as an owner in a coin t
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from grail import native
 from grail.bitcoin.script import PAYABLE, ScriptType, classify
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
 from grail.display import amount
-from grail.draft.app_call import Called, Planned
+from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.bundle import Bundle
-from grail.protocol.charms.fact_list import FieldRef, Name
-from grail.protocol.charms.state import element, kind_of
+from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef, Name
+from grail.protocol.charms.state import kind_of
 from grail.wallet.app_addresses import receiving_apps
 from grail.wallet.ledger import Ledger
 
@@ -68,7 +68,23 @@ def check_collected(session: Session, planned: Planned, what: str, given: Collec
             for token, units in paid.items():
                 if units > 0 and not _collects(session.ledger, apps[script], script, token):
                     lost = amount(units, "sats" if token is None else show(token))
-                    report_loss(what, show(apps[script].token), lost, is_given=owner in given)
+                    is_given = owner in given and not _is_stored(owner, planned.app, acting)
+                    report_loss(what, show(apps[script].token), lost, is_given=is_given)
+
+
+def _is_stored(owner: int, app: AppOnChain, acting: Sequence[Planned | Called]) -> bool:
+    """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
+    states = (coin.charms[each.app.contract.nft] for each in acting for coin in each.asked.coins)
+    return any(owner.to_bytes(32) in state for state in states) or _has(app, owner)
+
+
+def _has(app: AppOnChain, owner: int) -> bool:
+    entries = (entry for tree in app.trees_at(app.pool) for entry in tree.entries.items())
+    return (
+        owner in app.pool_fields
+        or any(owner in key or owner in value for key, value in entries)
+        or any(_has(other, owner) for other in app.peers.values())
+    )
 
 
 def check_plain_payment(session: Session, script: bytes, token: App | None, units: int) -> None:
@@ -79,31 +95,39 @@ def check_plain_payment(session: Session, script: bytes, token: App | None, unit
         report_loss("this wallet", show(app.token), paid, is_given=True)
 
 
-def collected_fields(bundle: Bundle) -> frozenset[str | None]:
-    """Return the names of the pool's fields whose tokens an action collects. None means sats."""
+def _collected(bundle: Bundle) -> set[AppRef | None]:
+    """Return the tokens that any action collects. None means sats."""
     facts = (fact for action in bundle.actions.values() for fact in action.facts)
-    refs = (fact.refs[0] if fact.refs else None for fact in facts if fact.number == Name.RECEIVED)
-    fields = bundle.kinds[0].fields
+    return {fact.refs[0] if fact.refs else None for fact in facts if fact.number == Name.RECEIVED}
+
+
+def collected_fields(bundle: Bundle) -> frozenset[str | None]:
+    """Return the names of the fields whose tokens a compiled class collects. None means sats."""
+    fields, refs = bundle.kinds[0].fields, _collected(bundle)
     return frozenset(fields[ref.field][0] if isinstance(ref, FieldRef) else None for ref in refs)
 
 
 def _collects(ledger: Ledger, app: Contract, script: bytes, token: App | None) -> bool:
-    """Whether an app collects a token, or sats for None. True if the ledger lacks its pool."""
-    bundle = ledger.bundles[app.vk]
-    names = collected_fields(bundle)
-    if token is None:
-        return None in names
-    for coin in ledger.coins(script):
-        if kind_of(state := coin.charms.get(app.nft)) == 0 and state is not None:
-            fields = zip(bundle.kinds[0].fields, state[1:], strict=True)
-            return token.fe in {element(type_, v) for (name, type_), v in fields if name in names}
-    return True
+    """Whether an app may collect a token, or sats for None. A stranger has written its bundle."""
+    refs = _collected(ledger.bundles[app.vk])
+    named: dict[AppRef, App] = {OWN: app.token, ZKBTC: ledger.record.zkbtc.token}
+    if token in {None if ref is None else named.get(ref, ref) for ref in refs}:
+        return True
+    fields = [ref for ref in refs if isinstance(ref, FieldRef)]
+    if token is None or not fields:
+        return False
+    states = (coin.charms.get(app.nft) for coin in ledger.coins(script))
+    pool = next((state for state in states if kind_of(state) == 0), None)
+    if pool is None or any(ref.kind for ref in fields):  # another coin may name any token
+        return True
+    return any(pool[1 + ref.field] == token.fe.to_bytes(32) for ref in fields)
 
 
 def report_loss(what: str, app: str, paid: str, *, is_given: bool) -> None:
-    """Raise `InvalidInput` if the payee of a lost payment is an argument of the call, or else warn.
+    """Raise `InvalidInput` if the user has chosen the payee of a lost payment, or else warn.
 
-    A stored payee, such as a pool's keeper, must not block the calls of other users.
+    A payee whom the app has stored, such as a borrower, must not block the calls of other users,
+    even if they name him in an argument.
     """
     said = f"{what} pays {paid} to {app}, which has no tx.collect for that: the payment"
     if is_given:

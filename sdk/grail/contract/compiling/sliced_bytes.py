@@ -26,6 +26,11 @@ class SlicedBytes(CircuitBytes):
         chosen = sorted(self._wires), sorted(self._constraints)
         return sha256_of([self._whole.digest, repr(chosen).encode()])
 
+    @property
+    def sizes(self) -> tuple[int, int]:
+        """The sizes of the whole circuit, which a slice never exceeds."""
+        return self._whole.sizes
+
     @cached_property
     def loaded(self) -> Slice:  # type: ignore[override]
         """The slice, made when it first runs."""

@@ -106,6 +106,14 @@ def stated_by(app: type) -> Trades | None:
     return next((value for value in values if isinstance(value, Trades)), None)
 
 
+def is_declared(app: Description, of: type) -> bool:
+    """Return False if a class is an exchange only because it has the names of the released pool.
+
+    Such a class has the same description as one that declares these `Trades`.
+    """
+    return app.trades != RELEASED[0][1] or stated_by(of) is not None
+
+
 def with_trades(app: Description, trades: Trades | None, of: type | None = None) -> Description:
     """Add a declaration to a description. Raises `InvalidInput` if it does not fit.
 
