@@ -31,9 +31,10 @@ class Prices:
 
     path: Sequence[float]
     times: Sequence[datetime] | None = None
+    about: str = ""
 
 
-def read_prices(given: Any, column: str | None = None) -> Prices:
+def read_prices(given: Any, column: Any = None, order: Any = None) -> Prices:  # noqa: ARG001
     """Read a list, a Series, a DataFrame or a CSV file. Raises `InvalidInput`.
 
     Rows with dates are put in their order. Rows without a price are left out, with a warning.
