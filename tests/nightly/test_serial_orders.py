@@ -1,0 +1,58 @@
+"""Many random systems of apps on the judge of serial orders, and the faults that it must find."""
+
+from collections import Counter
+
+import pytest
+import serial_orders
+
+from grail.contract.language import reads
+from grail.contract.traced import other_apps
+from grail_enclave.rules import signing_rules
+
+pytestmark = pytest.mark.nightly
+
+
+@pytest.mark.parametrize("part", range(2))
+def test_G20_G21_what_operators_sign_equals_some_order(part):
+    ends = sum((serial_orders.play(seed, 100) for seed in range(part, 50, 2)), Counter())
+    assert ends["signed"] > 1_000
+    assert ends["NoSerialOrder"]
+    assert ends["Unsatisfied"]
+
+
+def _own_reads_as_found(patch):
+    patch.setattr(other_apps._Field, "newest", lambda self, _: self.current())
+
+
+def _held_as_named(kind):
+    def plant(patch):
+        value = other_apps._Field.value
+
+        def old(self, name):
+            if name != {"map": "m", "list": "xs"}[kind]:
+                return value(self, name)
+            found = getattr(self.current().pool, name)
+            return found if kind == "map" else tuple(found)
+
+        patch.setattr(other_apps._Field, "value", old)
+
+    return plant
+
+
+FAULTS = {
+    "no order": lambda patch: patch.setattr(signing_rules, "_check_order", lambda *_: None),
+    "a callee's read": lambda p: p.setattr(other_apps.OtherApps, "check_reads", lambda *_: None),
+    "a read after a middle app": _own_reads_as_found,
+    "a map": _held_as_named("map"),
+    "a list": _held_as_named("list"),
+    "a coin": lambda patch: patch.setattr(other_apps.OtherCoin, "_changed", lambda *_: None),
+    "token": lambda p: p.setattr(reads, "means_shares", lambda _, __, n, **___: n == "token"),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_the_judge_finds_a_fault_of_0_5(fault, monkeypatch):
+    FAULTS[fault](monkeypatch)
+    with pytest.raises(serial_orders.Differs):  # noqa: PT012
+        for seed in range(30):
+            serial_orders.play(seed, 60, simulated_too=False)
