@@ -16,14 +16,13 @@ from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
+from grail.contract.abi.composites import ListOf
+from grail.contract.abi.scalars import OWNER, U64, scalar
+from grail.contract.abi.types import AbiType, Scalar
 from grail.contract.app_bytes import UNSTATED
-from grail.contract.bytes32.halves import BYTES32, HIGH, HexBytes, whole_fields
+from grail.contract.bytes32.halves import whole_fields
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
-from grail.contract.language.list_parameters import input_type
-from grail.contract.maps.hashes import Digest
 from grail.contract.maps.journal import Column
-from grail.contract.values import NUMBERS, Signed, loaded
-from grail.contract.values import text_of as text_of_number
 from grail.display import Cell, Renderable, Table, amount, text_of
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
@@ -41,6 +40,16 @@ Answer = int | bool | str | None
 """A method's return value. Owners and tokens are names, as in the fields of a `CoinView`."""
 
 
+class Holds(Gets):
+    """What a coin holds. It can be called, as `self.holds(gold)` in an app's class."""
+
+    def __call__(self, token: object) -> int:
+        """Return the units of a token, or the sats. Raises `InvalidInput` for an unknown name."""
+        if token not in self and self._labels is not None and self._key(token) != "sats":
+            self._labels.token(cast(Any, token))
+        return int(self.get(token, 0))
+
+
 @dataclass(frozen=True, repr=False)
 class CoinView(Renderable):
     """A guarded coin of an app, such as its pool or a loan; or an escrow that waits for the app.
@@ -55,6 +64,9 @@ class CoinView(Renderable):
     holds: Mapping[str, int]
     handle: CoinHandle | OutPoint
     _warning: str = field(default="", compare=False, kw_only=True)
+
+    def __post_init__(self) -> None:
+        vars(self)["holds"] = Holds(self.holds, getattr(self.holds, "_labels", None))
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):  # pickle and copy ask for such names before any field is set
@@ -156,16 +168,15 @@ class CoinViews:
 
     def part(self, column: Column, number: int) -> Any:
         """A part of a key, a value or an event, as a field of its type is shown."""
-        if column.type == "id":
-            return self._field(column.means, number.to_bytes(32))
-        return self._field(column.means, bool(number) if column.type == "bool" else number)
+        stored = number.to_bytes(32) if column.type == "id" else number
+        return self._field(column.abi, stored)
 
     def escrow(self, escrow: OpenEscrow) -> CoinView:
         """The view of an escrow that waits for the app."""
         left = self._app.description.escrow
         assert left is not None
         names = [name for name, _ in left.fields]
-        fields: dict[str, Any] = {"owner": self._owner(script_fe(escrow.terms.owner_script))}
+        fields: dict[str, Any] = {"owner": self.owner(script_fe(escrow.terms.owner_script))}
         own = dict(list(zip(names, escrow.terms.numbers, strict=True))[1:])
         fields = beside(fields, own, {"take_back_at": escrow.take_back_at or "no block yet"})
         coin = escrow.coin
@@ -177,25 +188,24 @@ class CoinViews:
         if outcome.way.answer is None:
             return None
         value = outcome.value(outcome.way.answer)
-        type_ = outcome.way.answer_type or self._passed_on(method, outcome, value)
-        if type_ == "Condition":
-            return bool(value)
-        return cast(Answer, self._field(type_, value if type_ in NUMBERS else value.to_bytes(32)))
+        stated = outcome.way.answer_type
+        type_ = scalar(stated) if stated else self._passed_on(method, outcome, value)
+        return cast(Answer, type_.to_python(value, self))
 
-    def _passed_on(self, method: Method, outcome: Outcome, value: int) -> str:
+    def _passed_on(self, method: Method, outcome: Outcome, value: int) -> Scalar:
         """The type of the input that a method returned. Methods cannot compute owners or tokens."""
         for source, given in (*outcome.facts.items(), *outcome.private.items()):
             if given != value or value < HASHES:
                 continue
-            type_ = input_type(method.parameters, source) if isinstance(source, str) else ""
+            type_ = _input_type(method, source) if isinstance(source, str) else None
             if isinstance(source, Fact) and source.number == Name.SIGNER:
-                type_ = "Owner"
+                type_ = OWNER
             elif isinstance(source, Fact) and source.number == Name.STATE:
                 _, kind, _, at = cast("tuple[int, ...]", source.args)
-                type_ = self._app.description.coins[kind].means[at].partition("[")[0]
-            if type_ in UNSTATED - {""}:
+                type_ = self._app.description.coins[kind].types[at]
+            if isinstance(type_, Scalar) and type_.name in UNSTATED:
                 return type_
-        return "Number"
+        return U64
 
     def gets(self, planned: Planned) -> dict[str, int]:
         """What the sender of an action receives, by token; negative for what the sender pays."""
@@ -219,7 +229,7 @@ class CoinViews:
         outputs += [(outcome.value(each.to), each) for each in way.payments]
         found: dict[str, dict[str, int]] = {}
         for owner, output in (each for each in outputs if each[0] != own):
-            gets = found.setdefault(self._owner(owner), self._gets({}))
+            gets = found.setdefault(self.owner(owner), self._gets({}))
             held = self._app.units(outcome, output.units, pool)
             sats = outcome.value(output.sats)
             # without tokens, no sats are set aside to carry them, so all sats count
@@ -237,37 +247,26 @@ class CoinViews:
     ) -> CoinView:
         app, kind = self._app, state[0]
         held = app.description.coins[kind]
-        fields: dict[str, Any] = {}
-        values = whole_fields(held.means, state[1:])
-        for (name, _), means, value in zip(held.fields, held.means, values, strict=True):
-            type_, _, several = means.removesuffix("]").partition("[")
-            if type_ in {"Root", "Size", "Journal", HIGH}:
-                continue
-            if several:  # `votes_0`, `votes_1`, .. are shown as one list
-                fields[several] = [*fields.get(several, ()), self._field(type_, value)]
-            else:
-                fields[name] = self._field(type_, value)
+        fields = held.shown(whole_fields(held.means, state[1:]), self._field)
         serial = int(fields.get("serial", 0))
         handle = CoinHandle(kind, serial, app.contract, seen)
         return CoinView(held.name if kind else self._name, fields, self._held(units, sats), handle)
 
-    def _field(self, means: str, value: Any) -> Any:
-        if means == BYTES32 and isinstance(value, int):
-            return HexBytes.of(value)
-        if not isinstance(value, bytes):
-            shown: int | bool = loaded(Signed, value) if means == "I64" else value
-            return shown
-        number = int.from_bytes(value, "big")
-        if means == "Token" and number in self._app.tokens:
-            token = self._app.tokens[number]
-            return TokenName(self._app.shown(token), token)
-        if means == "Hash":
-            return Digest(number)
-        if means == "Owner":
-            return self._owner(number)
-        return text_of_number(number) if means == "Text" else value.hex()
+    def _field(self, type_: Scalar, stored: int | bytes) -> Any:
+        if type(type_) is Scalar:  # this version does not know the type
+            return stored.hex() if isinstance(stored, bytes) else stored
+        return type_.to_python(
+            int.from_bytes(stored) if isinstance(stored, bytes) else stored, self
+        )
 
-    def _owner(self, number: int) -> OwnerName:
+    def token(self, number: int) -> TokenName | None:
+        """The token with this number, if this machine knows it."""
+        if number not in self._app.tokens:
+            return None
+        return TokenName(self._app.shown(token := self._app.tokens[number]), token)
+
+    def owner(self, number: int) -> OwnerName:
+        """The owner with this number: a name, else an address, else the number."""
         if not number:
             return OwnerName("nobody", 0)
         if number not in self._owners:
@@ -303,6 +302,14 @@ class CoinViews:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
         found = {self._app.shown(app): n for app, n in units.items()}
         return self._gets(found | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
+
+
+def _input_type(method: Method, name: str) -> AbiType | None:
+    """The type of a private input that is a parameter, or a value in a list."""
+    of, *places = name.replace("]", "").split("[")
+    if places and isinstance(listed := method.types.get(of), ListOf):
+        return listed.types[int(places[1]) if len(places) > 1 else 0]
+    return method.types.get(name)
 
 
 def serial_of(coin: CoinView) -> tuple[int, int]:

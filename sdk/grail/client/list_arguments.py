@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from grail.contract.abi.composites import words
+from grail.contract.abi.types import about
 from grail.contract.call import DEPLOY
 from grail.contract.description import Description, Method
-from grail.contract.values import NUMBERS
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
@@ -17,9 +18,9 @@ from grail.errors import InvalidInput
 def given_lists(description: Description) -> dict[str, list[str]]:
     """Return the lists that the deployer gives, each with the parameters of its items."""
     pool, lists = description.coins[0], dict[str, list[str]]()
-    for (item, _), means in zip(pool.fields, pool.means, strict=True):
-        if item in description.method(DEPLOY).parameters and means.endswith("]"):
-            lists.setdefault(means[:-1].partition("[")[2], []).append(item)
+    for (item, _), of in zip(pool.fields, pool.lists, strict=True):
+        if of and item in description.method(DEPLOY).parameters:
+            lists.setdefault(of, []).append(item)
     return lists
 
 
@@ -36,20 +37,15 @@ def spread(
 
 def _items(method: Method, name: str, value: object, items: Sequence[str]) -> list[object]:
     """Return the items of a list. The shell gives them in one text, between commas."""
-    type_ = method.parameters[items[0]]
     found = [*value] if isinstance(value, list | tuple) else [] if value is None else [value]
     if isinstance(value, str):
-        found = [_typed(word.strip(), type_) for word in value.split(",")]
+        found = [*words(value)] or [""]
     if len(found) != len(items):
         got = "is missing" if value is None else f"has {len(found)}: {as_given(value, 60)}"
         raise InvalidInput(
             f"{method.name}: {name} {got}, expected a list of {len(items)}",
             hint=f"write {name}=[.., ..]; in a shell, put commas between the items",
         )
-    return found
-
-
-def _typed(word: str, type_: str) -> object:
-    if type_ in NUMBERS and word.removeprefix("-").isdecimal():
-        return int(word)
-    return {"true": True, "false": False}.get(word.lower(), word) if type_ == "Condition" else word
+    with about(method.name, name):
+        read = method.types[items[0]].from_text
+        return [read(item) if isinstance(item, str) else item for item in found]

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from grail.commands.app_arguments import WithNegatives, read, value
+from grail.commands.app_arguments import WithNegatives, read
 from grail.commands.class_file import loaded, prints_apart
 from grail.commands.map_arguments import read_with_notes, with_files
 from grail.commands.shared_options import (
@@ -277,11 +277,13 @@ def place(
 
 def _order(words: list[str]) -> tuple[list[tuple[str, int]], dict[str, Any]]:
     """Read an order's TOKEN:UNITS and its NAME=VALUE. Raises `InvalidInput`."""
+    from grail.contract.abi.scalars import U64
+
     units, fields = [amounts(word) for word in words if "=" not in word], dict[str, Any]()
     for name, _, text in (word.partition("=") for word in words if "=" in word):
         if name in fields:
             raise InvalidInput(f"{name} is given twice", hint="give it once")
-        fields[name] = value("U64", text)
+        fields[name] = U64.from_text(text)
     return units, fields
 
 

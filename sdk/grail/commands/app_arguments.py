@@ -10,22 +10,15 @@ from typing import TYPE_CHECKING, Any
 from typer.core import TyperCommand
 
 from grail.commands.input_files import named, read_file
-from grail.display.user_input import advice, outpoint, saved_json
+from grail.display.user_input import saved_json
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
+    from grail.contract.abi.types import AbiType
     from grail.contract.description import Method
 
 MAX_FILE = 1_000_000
 """Maximum number of bytes in `@FILE`. A signed price has a few hundred."""
-
-MAX_DIGITS = 100
-"""Maximum number of characters of a number. The largest, a key or a seal, has 77 digits."""
-
-TEXTS = {"str", "Text", "Token", "Owner", "Hash", "PublicKey", "Bytes32", "Map", "Set"}
-"""The types whose values are taken as typed, such as texts and the names of tokens and wallets."""
-
-ANSWERS = {"true": True, "yes": True, "false": False, "no": False}
 
 
 class WithNegatives(TyperCommand):
@@ -48,8 +41,15 @@ class WithNegatives(TyperCommand):
         return rest
 
 
-def read(method: Method, words: Sequence[str]) -> tuple[list[object], dict[str, object]]:
-    """Return the positional values, and the named ones (`NAME=VALUE`). Raises `InvalidInput`."""
+def read(
+    method: Method, words: Sequence[str], kept: re.Pattern[str] | None = None
+) -> tuple[list[object], dict[str, object]]:
+    """Return the positional values, and the named ones (`NAME=VALUE`). Raises `InvalidInput`.
+
+    A number that matches `kept` stays a text, for the caller to replace.
+    """
+    from grail.contract.abi.types import about  # not needed for `--help`
+
     values: list[object] = []
     keywords: dict[str, object] = {}
     places = iter(method.parameters)
@@ -60,11 +60,10 @@ def read(method: Method, words: Sequence[str]) -> tuple[list[object], dict[str, 
             name, text = next(places, ""), word
         elif name in keywords:
             raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
-        try:  # the app's own reader reports a parameter that does not exist
-            found = value(method.parameters.get(name, "str"), text)
-        except InvalidInput as exc:
-            exc.args = (f"{method.name}: {name}: {exc}",)
-            raise
+        type_ = method.types.get(name)  # the app's own reader reports an unknown parameter
+        with about(method.name, name):
+            is_kept = type_ and type_.kind == "number" and kept and kept.fullmatch(text)
+            found = text if type_ is None or is_kept else value(type_, text)
         if is_named:
             keywords[name] = found
         else:
@@ -72,31 +71,16 @@ def read(method: Method, words: Sequence[str]) -> tuple[list[object], dict[str, 
     return values, keywords
 
 
-def value(type_: str, text: str) -> object:
-    """Convert a word to a value of this type. Raises `InvalidInput`."""
-    from grail.contract.language.list_parameters import described_list  # loads the compiler
-    from grail.contract.signed.shape import described_message
-
-    if type_ in TEXTS:
-        return text
-    if listed := described_list(type_):
-        return file_of(text) if is_file(text) else listed.split(text)
-    if described_message(type_):
-        return _text(file_of(text)) if text.startswith("@") else text
-    if type_ in {"bool", "Condition"}:
-        if text.lower() not in ANSWERS:
-            raise InvalidInput(f"got {text[:60]!r}, expected yes or no")
-        return ANSWERS[text.lower()]
-    if text.startswith("@"):
-        return _object(file_of(text))
-    if type_ == "Note":  # an error about a number would repeat a secret that was typed here
-        return text
-    if ":" in text:  # escrows, such as orders, by their outpoints
-        found = [outpoint(each) for each in text.split(",")]
-        return found if len(found) > 1 else found[0]
-    if ", " in type_:  # several coins, by their serial numbers
-        return [_number(each.strip()) for each in text.split(",")]
-    return _number(text) if re.match(r"[-+.]?\d", text) else text
+def value(type_: AbiType, text: str) -> object:
+    """Convert a word, or the file that `@FILE` names, to a value. Raises `InvalidInput`."""
+    match type_.file if text.startswith("@") else "":
+        case "table" if is_file(text):
+            return file_of(text)
+        case "text":
+            return _text(file_of(text))
+        case "json":
+            return _object(file_of(text))
+    return type_.from_text(text)
 
 
 def file_of(text: str) -> Path:
@@ -107,20 +91,6 @@ def file_of(text: str) -> Path:
 def is_file(text: str) -> bool:
     """Return whether a list is given as `@FILE`. Texts such as `@ann,@ben` are its items."""
     return text.startswith("@") and ("," not in text or file_of(text).exists())
-
-
-def _number(text: str) -> int:
-    if len(text) > MAX_DIGITS:
-        raise InvalidInput(
-            f"got {len(text):,} characters, expected a number of at most {MAX_DIGITS}"
-        )
-    if re.fullmatch(r"0x[0-9a-f]+", text, re.IGNORECASE):
-        return int(text, 16)
-    if not re.fullmatch(r"[-+]?\d+", text):
-        raise InvalidInput(
-            f"got {text!r}, expected a whole number, digits only", hint=advice(text, "units")
-        )
-    return int(text)
 
 
 def _text(path: Path) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,17 +18,16 @@ if TYPE_CHECKING:
 
 
 def read_with_notes(
-    net: Connection, app: DeployedApp, method: Method, words: Sequence[str]
+    net: Connection,
+    app: DeployedApp,
+    method: Method,
+    words: Sequence[str],
+    kept: re.Pattern[str] | None = None,
 ) -> tuple[list[object], dict[str, object]]:
     """As `read`. A parameter of type `Note` takes WALLET:NUMBER, such as `alice:0`."""
-    # An app's own class of coins may have the name of one of our types, such as `Note`.
-    description = app.inner.description
-    own = {each.name for each in (*description.coins, description.escrow) if each}
-    types = {name: "coin" if type_ in own else type_ for name, type_ in method.parameters.items()}
-    method = replace(method, parameters=types)
 
     def noted(name: str, given: object) -> object:
-        if method.parameters.get(name) != "Note" or isinstance(given, dict):
+        if name not in method.types or method.types[name].kind != "note" or isinstance(given, dict):
             return given
         found = re.fullmatch(r"(.+):(\d{1,10})", str(given))
         if found is None:
@@ -39,7 +37,7 @@ def read_with_notes(
             )
         return net.existing(found[1]).note(app, int(found[2]))
 
-    values, keywords = read(method, words)
+    values, keywords = read(method, words, kept)
     names = [*method.parameters, *[""] * len(values)]
     return [*map(noted, names, values)], {key: noted(key, each) for key, each in keywords.items()}
 

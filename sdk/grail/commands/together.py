@@ -36,7 +36,7 @@ def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None
         found = net.app(app)
         action = found.action(name)
         method = action.method
-        values, named = read_with_notes(net, found, method, words)
+        values, named = read_with_notes(net, found, method, words, LINK)
         for at, (parameter, value) in enumerate(zip(method.parameters, values, strict=False)):
             values[at] = _linked(method, parameter, value, previews)
         named = {key: _linked(method, key, value, previews) for key, value in named.items()}
@@ -45,10 +45,8 @@ def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None
 
 def _linked(method: Method, parameter: str, value: object, earlier: Sequence[Preview]) -> object:
     """The amount that a value such as `step1.GOLD` stands for; any other value as it is."""
-    from grail.client.together.steps import number_type
-
     link = LINK.fullmatch(value) if isinstance(value, str) else None
-    if link is None or parameter not in method.parameters or not number_type(method, parameter):
+    if link is None or parameter not in method.types or method.types[parameter].kind != "number":
         return value
     if not 1 <= int(link["step"]) <= len(earlier):
         raise InvalidInput(

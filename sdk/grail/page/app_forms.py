@@ -8,9 +8,11 @@ from urllib.parse import quote
 
 from grail.client.app_escrows import LIMIT
 from grail.client.async_app import AsyncDeployedApp
+from grail.contract.abi.parsing import parameter_type
+from grail.contract.abi.types import Scalar
 from grail.display import Html, amount, tag, unit
 from grail.page.api.apps import App, Coin, Method
-from grail.page.api.arguments import KINDS, Parameter
+from grail.page.api.arguments import Parameter
 from grail.page.api.units import own_tokens
 from grail.page.api.words import shown
 from grail.page.forms import (
@@ -165,18 +167,17 @@ def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
             "input", name=name, required="", list=TOKENS, spellcheck="false", data_token=""
         )
         return labelled(label, control, "a token's name or id")
-    if parameter.type.startswith("Signed["):
+    type_ = parameter_type(parameter.type)
+    if kind == "text" and not isinstance(type_, Scalar):
         return labelled(label, tag("input", name=name, required=""), "paste the signed message")
     if kind == "text":
         return labelled(label, tag("input", name=name, **default), "text")
-    note = PASTED.get(parameter.type, "paste dict(oracle.sign(..))")
-    return labelled(label, tag("input", name=name, required="", spellcheck="false"), note)
+    return labelled(label, tag("input", name=name, required="", spellcheck="false"), type_.pasted)
 
 
 def _list_field(name: str, parameter: Parameter) -> Html:
     """A box with one item on each line, so that a comma can separate thousands."""
-    types = parameter.type.split(":")
-    kinds = [KINDS.get(each, each) for each in types]
+    kinds = [parameter_type(each).kind for each in parameter.type.split(":")]
     example = ": ".join(ITEMS.get(kind, kind) for kind in kinds)
     control = tag(
         "textarea",
@@ -191,13 +192,3 @@ def _list_field(name: str, parameter: Parameter) -> Html:
 
 ITEMS = {"owner": "wallet or address", "boolean": "yes or no"}
 """How an empty list's box describes a part of an item, if not by its kind."""
-
-PASTED = {
-    "Hash": "paste grail.hash(..)",
-    "Bytes32": "64 hexadecimal digits",
-    "Seal": "paste secret.seal",
-    "Secret": "paste dict(secret)",
-    "OracleKey": "paste oracle.key",
-    "PublicKey": "paste wallet.public_key(app)",
-}
-"""What to enter for a parameter whose value only Python can make."""

@@ -7,14 +7,13 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from grail.client.app_arguments import CoinHandle, Reader
-from grail.contract import values
-from grail.contract.description import Method
+from grail.contract.abi import scalars
+from grail.contract.abi.types import AbiType, about
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, coin_field, coins_in, coins_of
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import NOTE_PART, Note
 from grail.contract.signed.parameter import MessageType
-from grail.display.user_input import whole
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.simulation.world import AppState, Deployed, ToyNote, ToyParts, World
@@ -45,33 +44,35 @@ class SimulatedReader(Reader):
         super().__init__(app.outline, world.labels, world.script)
         self._world = world
 
-    def _token(self, method: Method, name: str, value: object) -> int:
-        super()._token(method, name, value)  # raises for what is no token
-        number = self._world.token(value)
-        if type(value) is str:
-            self._world.named[value] = number
+    def token(self, given: Any) -> int:
+        """Return the number of a token of this simulation."""
+        super().token(given)  # raises for what is no token
+        number = self._world.token(given)
+        if type(given) is str:
+            self._world.named[given] = number
         return number
 
-    def _owner(self, method: Method, name: str, value: object) -> int:
+    def script(self, value: Any) -> bytes:
+        """Return the script of a wallet, an address or an app of this simulation."""
         world = self._world
         is_name = isinstance(value, str) and value not in world.wallets
-        token = world.labels.own.get(value) if is_name else None  # type: ignore[call-overload]
+        token = world.labels.own.get(value) if is_name else None
         contract = getattr(
             token if token and token.identity in world.apps else value, "contract", None
         )
         if not isinstance(contract, Contract):
-            return super()._owner(method, name, value)
-        what, state = f"{method.name}: {name}", self._world.apps.get(contract.identity)
+            return super().script(value)
+        state = self._world.apps.get(contract.identity)
         if state is None:
-            said = f"{what}: got an app of another network, or one whose deployment was undone"
+            said = "got an app of another network, or one whose deployment was undone"
             raise InvalidInput(said, hint="give an app of this simulation")
         names = {n for each in state.app.plain.code.functions for n in each.__code__.co_names}
         if names.isdisjoint({"call", "collect"}):
             raise InvalidInput(
-                f"{what}: {self._world.app_name(state.app)} could never use what it owns",
+                f"{self._world.app_name(state.app)} could never use what it owns",
                 hint="give a wallet, or an app that has a tx.call or a tx.collect",
             )
-        return state.app.owner
+        return state.app.script
 
 
 Quick = Callable[[Any, World], int | None]
@@ -95,11 +96,11 @@ def _owner(value: Any, world: World) -> int | None:
     return value.number if is_here else None
 
 
-_QUICK: Mapping[object, Quick] = {
-    **{each: _number(each.RANGE) for each in values.NUMBERS.values()},
-    values.Condition: lambda value, _: int(value) if type(value) is bool else None,
-    values.Token: _token,
-    values.Owner: _owner,
+_QUICK: Mapping[AbiType, Quick] = {
+    **{each: _number(each.range) for each in (scalars.U64, scalars.U128, scalars.I64)},
+    scalars.BOOL: lambda value, _: int(value) if type(value) is bool else None,
+    scalars.TOKEN: _token,
+    scalars.OWNER: _owner,
 }
 
 
@@ -110,7 +111,7 @@ class Parameters:
         self._app, self._method = app, app.outline.method(name)
         self._types = app.plain.methods[name].types
         self._names = tuple(self._types)
-        quick = [_QUICK.get(FIELD_CLASSES.get(hint)) for hint in self._types.values()]
+        quick = [_QUICK.get(self._method.types[name]) for name in self._names]
         self._quick: Any = quick if all(quick) else None
         self.are_numbers = all(hint in FIELD_CLASSES for hint in self._types.values())
 
@@ -147,21 +148,22 @@ class Parameters:
             elif hint in FIELD_CLASSES:
                 found.append(read.private[name])
             else:
-                found.append(_parts(f"{self._method.name}: {name}", hint, values[name]))
+                with about(self._method.name, name):
+                    found.append(_parts(hint, values[name]))
         return found, read.private
 
 
-def _parts(what: str, hint: Any, value: Any) -> Mapping[str, int]:
+def _parts(hint: Any, value: Any) -> Mapping[str, int]:
     """Return the numbers of a price, a secret or a note by name."""
     if issubclass(hint, Note):
-        note = value if isinstance(value, Note) else Note(value["secret"])
-        return (ToyParts if isinstance(note, ToyNote) else dict)({NOTE_PART: note.secret})
+        [secret] = value.values()
+        return (ToyParts if isinstance(value, ToyNote) else dict)({NOTE_PART: secret})
     if not set(hint.PARTS) <= set(value):
         raise InvalidInput(
-            f"{what}: got a {type(value).__name__}, expected a {hint.__name__}",
+            f"got a {type(value).__name__}, expected a {hint.__name__}",
             hint="give what oracle.sign(app, value) returns, or the grail.Secret that was sealed",
         )
-    return {part: whole(value[part], "units") for part in hint.PARTS}
+    return {part: scalars.part_number(part, value[part]) for part in hint.PARTS}
 
 
 def position(state: AppState, handle: CoinHandle, name: str) -> tuple[int, int]:

@@ -62,7 +62,8 @@ def place(file: str, line: int) -> str:
     """Format a location for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
-    cell = None if shell is None else shell.compile.format_code_name(file)
+    name_of = getattr(getattr(shell, "compile", None), "format_code_name", None)  # IPython 8 on
+    cell = None if name_of is None else name_of(file)
     return f"{PurePath(file).name}:{line}" if cell is None else f"{' '.join(cell)}, line {line}"
 
 

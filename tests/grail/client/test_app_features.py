@@ -8,7 +8,6 @@ import pytest
 
 import grail
 from grail import U64, Call, Guarded, Owner, PooledApp, Token, action
-from grail.commands.app_arguments import value
 from grail.errors import InvalidInput, Unsatisfied
 
 
@@ -133,13 +132,6 @@ def test_a_name_goes_to_the_app_that_is_deployed_again(played) -> None:
         net.mine()
         assert net.app("CLUB").contract == again.contract != club.contract
         assert net.app("CLUB.1").contract == club.contract
-
-
-@pytest.mark.parametrize(
-    ("word", "means"), [("True", True), ("true", True), ("yes", True), ("No", False)]
-)
-def test_yes_and_no_in_the_shell(word: str, means: bool) -> None:
-    assert value("bool", word) is means
 
 
 def test_helpers_that_take_the_transaction_are_no_questions(played) -> None:

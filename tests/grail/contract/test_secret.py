@@ -93,10 +93,14 @@ def test_a_secret_that_is_sealed_twice_is_warned_of(table: Table) -> None:
 
 
 def test_what_is_no_secret_is_refused_in_words(table: Table) -> None:
-    with pytest.raises(InvalidInput, match=r"seal: got 7 \(int\), expected a secret") as sealed:
+    with pytest.raises(
+        InvalidInput, match=r"seal: got a value of type int, expected a secret"
+    ) as sealed:
         table.ann.use(table.app.offer, 7, 1_000)
     assert "grail.Secret(7)" in sealed.value.hint
-    with pytest.raises(InvalidInput, match=r"secret: got 7 \(int\), expected a Secret") as shown:
+    with pytest.raises(
+        InvalidInput, match=r"secret: got a value of type int, expected a Secret"
+    ) as shown:
         table.ann.use(table.app.show, 2, 7)
     assert "that was sealed" in shown.value.hint
 

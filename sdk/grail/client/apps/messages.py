@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
+from grail.contract.abi.composites import Message
+from grail.contract.abi.scalars import OWNER, TOKEN
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.maps.journal import Column
 from grail.contract.signed import text
 from grail.contract.signed.keys import key_number, storable_key
-from grail.contract.signed.shape import MessageShape, described_message
+from grail.contract.signed.shape import MessageShape
+from grail.contract.values import NOBODY
 from grail.display.user_input import as_given
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, escaped
 
 SecretOf = Callable[[str], bytes]
 """Returns a wallet's secret for the apps whose class has this name."""
@@ -40,8 +43,8 @@ def public_key(secret: bytes) -> str:
 
 def shape_of(description: Description, name: str, fields: Mapping[str, object]) -> MessageShape:
     """Return the app's message with this name and these fields. Raises `InvalidInput`."""
-    types = (each for method in description.methods.values() for each in method.parameters.values())
-    known = dict.fromkeys(filter(None, map(described_message, types)))
+    types = (each for method in description.methods.values() for each in method.types.values())
+    known = dict.fromkeys(each.shape for each in types if isinstance(each, Message))
     found = [shape for shape in known if shape.name == name and {*shape.names} == fields.keys()]
     if len(found) == 1:
         return found[0]
@@ -73,27 +76,30 @@ def sign(
             hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5)',
         )
     shape, values = shape_of(description, message, fields), list[int | bytes]()
-    for name, type_ in shape.fields:
-        number = reader.part(shape.name, Column(name, type_, ""), fields[name])
-        values.append(reader.script(fields[name]) if type_ == "Owner" and number else number)
-    return text.sign(storable_key(secret_of(description.name)), shape, scope, values)
+    for name, type_ in shape.types.items():
+        number = reader.part(shape.name, Column(name, type_.name, ""), fields[name])
+        values.append(reader.script(fields[name]) if type_ is OWNER and number else number)
+    names = {f: _name(fields[f]) for f, type_ in shape.types.items() if type_ in (OWNER, TOKEN)}
+    return text.sign(storable_key(secret_of(description.name)), shape, scope, values, names)
 
 
-def read_message(what: str, shape: MessageShape, given: object) -> text.Content:
-    """Read the argument `what`, which is a message of this shape. Raises `InvalidInput`."""
+def _name(given: object) -> str:
+    """Return the name or the address by which a user has given an owner or a token."""
+    given = getattr(given, "token", given) if not hasattr(given, "name") else given
+    return "nobody" if given is NOBODY else escaped(str(getattr(given, "name", given)))
+
+
+def read_message(shape: MessageShape, given: object) -> text.Content:
+    """Read an argument that is a message of this shape. Raises `InvalidInput`."""
     if not isinstance(given, str):
         raise InvalidInput(
-            f"{what}: got {as_given(given, 60)}, expected a signed {shape.name}",
+            f"got {as_given(given, 60)}, expected a signed {shape.name}",
             hint="give the result of wallet.sign(app, message), or its text",
         )
-    try:
-        found = text.parse(given)
-    except InvalidInput as exc:
-        exc.args = (f"{what}: {exc.args[0]}",)
-        raise
+    found = text.parse(given)
     if found.shape != shape:
         raise InvalidInput(
-            f"{what}: got a {found.shape.described:.200}, expected a {shape.described}",
+            f"got a {found.shape.described:.200}, expected a {shape.described}",
             hint="a signature is valid for one type of message",
         )
     return found

@@ -9,7 +9,6 @@ import io
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -29,15 +28,14 @@ from grail.client.lists.sources import (
 )
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
-from grail.contract.language.list_parameters import Items, ListType
+from grail.contract.abi.composites import Items, ListOf
+from grail.contract.abi.scalars import TEXT, Integer
+from grail.contract.abi.types import about
 from grail.contract.maps.journal import Column, MapShape, Numbers
-from grail.contract.values import NUMBERS, loaded
 from grail.display.progress import say
-from grail.display.user_input import advice, as_given, pasted
-from grail.errors import InvalidInput, TooLarge, escaped
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput, escaped
 
-_BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
-_INTEGER = re.compile(r"[-+]?\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _TOTAL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
 
 
@@ -77,8 +75,8 @@ class Entries:
         count = len(self.entries)
         told = ["1 entry" if count == 1 else f"{count:,} entries"]
         for at, column in enumerate(self.shape.values):
-            if column.means in NUMBERS and count:
-                total = sum(loaded(NUMBERS[column.means], e.values[at]) for e in self.entries)
+            if isinstance(column.abi, Integer) and count:
+                total = sum(column.abi.to_python(e.values[at]) for e in self.entries)
                 told.append(f"{column.name} " * (len(self.shape.values) > 1) + f"{total:,} in all")
         notes = f" ({'; '.join(self.notes)})" if self.notes else ""
         return escaped(f"{self.shape.name}: {', '.join(told)}{notes}")
@@ -90,7 +88,7 @@ def read_entries(shape: MapShape, given: object, read: Read) -> Entries:
     `read` converts one part, as `Reader.part` does. Raises `InvalidInput`, which names the row, and
     `TooLarge`.
     """
-    with _about(shape.name, file_name(given)):
+    with about(shape.name, file_name(given)):
         found = _read(shape, given, read)
         _check_distinct(found)
         if len(found.entries) > shape.capacity:
@@ -109,40 +107,30 @@ def read_items(name: str, means: str, given: object, read: Read) -> Entries:
     An item may occur twice.
     """
     shape = MapShape(name, (Column("key", means, ""),), (), is_set=True)
-    with _about(name, file_name(given)):
+    with about(name, file_name(given)):
         return _read(shape, given, read)
 
 
-def read_argument(name: str, of: ListType, given: object, read: Read) -> Items:
+def read_argument(name: str, of: ListOf, given: object, read: Read) -> Items:
     """Read a list parameter. Tuples are read as the entries of a map, but a key may occur twice."""
-    key, *others = of.names
+    key, *others = (each.name for each in of.types)
     names = ["value"] if len(others) == 1 else [f"value {at}" for at in range(len(others))]
     values = tuple(Column(each, means, "") for each, means in zip(names, others, strict=True))
     shape = MapShape(name, (Column("key", key, ""),), values, is_set=not values)
-    with _about(name, file_name(given)):
+    with about(name, file_name(given)):
         if isinstance(given, set | frozenset):
             raise InvalidInput("got a set, which has no order", hint="give a list")
         found = _read(shape, given, read)
         if len(found.entries) not in of.lengths:
             raise InvalidInput(
-                f"got a list of {len(found.entries):,}, expected {of.expected}",
+                f"got a list of {len(found.entries):,}, expected {of.length}",
                 hint="the app's class has fixed this limit",
             )
     if found.notes:
         say(found.summary())
     for doubt in found.doubts:
         warn(AppWarning(f"{name}: {doubt}"))
-    return Items(tuple((*each.key, *each.values)[: len(of.parts)] for each in found.entries))
-
-
-@contextmanager
-def _about(*places: str) -> Iterator[None]:
-    """Put these places before the message of an error."""
-    try:
-        yield
-    except (InvalidInput, TooLarge) as exc:
-        exc.args = (": ".join([*filter(None, places), str(exc)]),)
-        raise
+    return Items(tuple((*each.key, *each.values)[: len(of.types)] for each in found.entries))
 
 
 def _read(shape: MapShape, given: object, read: Read) -> Entries:
@@ -150,10 +138,10 @@ def _read(shape: MapShape, given: object, read: Read) -> Entries:
 
     def reads(column: Column, cell: object) -> bool:
         try:
-            read(shape.name, column, _typed(column, cell))
+            read("", column, column.abi.from_cell(cell))
         except InvalidInput:
             return False
-        return True
+        return column.abi.is_typical(cell)
 
     def fits(cells: Sequence[str]) -> bool:
         return len(cells) == len(columns) and all(map(reads, columns, cells))
@@ -196,7 +184,7 @@ def _flat(shape: MapShape, place: str, item: Any) -> Sequence[Any]:
     elif isinstance(item, tuple | list) and len(item) == count:
         parts = item
     if parts is None:
-        is_secret = any(column.means == "Seal" for column in shape.columns)
+        is_secret = any(column.abi.is_secret for column in shape.columns)
         got = f"a {type(item).__name__}" if is_secret else as_given(item, 80)
         raise InvalidInput(f"{place}: got {got}, expected {_expected(shape)}")
     return parts
@@ -240,9 +228,9 @@ def _check_gaps(shape: MapShape, rows: Sequence[Row]) -> None:
 
 
 def _place(shape: MapShape, row: Row) -> str:
-    """A row's place, with its key unless the place is a line. A seal's cell may be a secret."""
+    """A row's place, with its key unless the place is a line. A cell may be a secret."""
     key = row.cells[: len(shape.keys)]
-    is_shown = not shape.is_set and all(column.means != "Seal" for column in shape.keys)
+    is_shown = not shape.is_set and not any(column.abi.is_secret for column in shape.keys)
     if not is_shown or not row.place.startswith("entry") or any(map(is_gap, key)):
         return row.place
     return f"{row.place} ({', '.join(as_given(getattr(k, 'name', k), 70) for k in key)})"
@@ -257,12 +245,11 @@ def _entry(shape: MapShape, read: Read, row: Row, *, is_text: bool, is_first: bo
         for at, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
             if is_text:
                 _check_text(column, cell, is_needed=at < keys and not any(row.cells[:keys]))
-            cells.append(_typed(column, cell))
-            numbers.append(read(shape.name, column, cells[-1]))
+            cells.append(column.abi.from_cell(cell))
+            numbers.append(read("", column, cells[-1]))
     except InvalidInput as exc:
-        said = str(exc).removeprefix(f"{shape.name}: {columns[at or 0].name}: ")
         part = "" if at is None or len(columns) == 1 else f"{names_of(shape)[at]}: "
-        exc.args = (f"{_place(shape, row)}: {part}{said}",)
+        exc.args = (f"{_place(shape, row)}: {part}{exc}",)
         if isinstance(row.cells[0], str) and _TOTAL.fullmatch(row.cells[0]):
             exc.hint = "delete the row of totals"
         elif is_first and all(isinstance(c, str) and not re.search(r"\d", c) for c in row.cells):
@@ -283,7 +270,7 @@ def _miscounted(shape: MapShape, row: Row) -> InvalidInput:
 
 
 def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
-    if not cell and (is_needed or column.means != "Text"):
+    if not cell and (is_needed or column.abi is not TEXT):
         raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
     if UNREADABLE in cell:
         raise InvalidInput(
@@ -292,34 +279,12 @@ def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
         )
 
 
-def _typed(column: Column, cell: Any) -> Any:
-    """Convert the forms that files and pandas give to numbers and bools."""
-    if column.means == "Condition":
-        is_plain = isinstance(cell, str | int) or getattr(cell, "shape", None) == ()
-        if not is_plain or (word := pasted(str(cell)).lower()) not in _BOOLS:
-            raise InvalidInput(
-                f"got {as_given(cell, 60)}, expected yes or no, true or false, 1 or 0"
-            )
-        return _BOOLS[word]
-    if column.means not in {*NUMBERS, "Seal", "OracleKey"} or not isinstance(cell, str | float):
-        return cell
-    if isinstance(cell, str) and _INTEGER.fullmatch(text := pasted(cell)):
-        return int(text, 16 if text[:2].lower() == "0x" else 10)
-    if column.means not in NUMBERS:
-        return cell
-    hint = advice(cell[:100], "units") if isinstance(cell, str) else _FLOATS
-    raise InvalidInput(f"got {as_given(cell, 60)}, expected a whole number, digits only", hint=hint)
-
-
-_FLOATS = "give integers, in the smallest units; in pandas, convert whole floats with .astype(int)"
-
-
 def _check_distinct(found: Entries) -> None:
     first: dict[Numbers, Entry] = {}
     for entry in found.entries:
         if (other := first.setdefault(entry.key, entry)) is not entry:
             keys = zip(found.shape.keys, entry.cells, strict=False)
-            told = ("a seal" if c.means == "Seal" else as_given(key, 70) for c, key in keys)
+            told = (c.abi.expected if c.abi.is_secret else as_given(key, 70) for c, key in keys)
             raise InvalidInput(
                 f"{entry.place}: {', '.join(told)} is given twice, first in {other.place}",
                 hint="delete one of the two" + ", or add them up" * (not found.shape.is_set),
@@ -328,9 +293,9 @@ def _check_distinct(found: Entries) -> None:
 
 def _check_total(shape: MapShape, entries: Sequence[Entry]) -> None:
     """Refuse a last row "Total" that has the sum of the others. A text could be such a key."""
-    if shape.is_set or len(entries) < 2 or shape.values[0].means not in NUMBERS:
+    if shape.is_set or len(entries) < 2 or not isinstance(shape.values[0].abi, Integer):
         return
-    *others, last = [loaded(NUMBERS[shape.values[0].means], each.values[0]) for each in entries]
+    *others, last = [shape.values[0].abi.to_python(each.values[0]) for each in entries]
     label = entries[-1].cells[0]
     if isinstance(label, str) and _TOTAL.fullmatch(label) and last == sum(others):
         raise InvalidInput(

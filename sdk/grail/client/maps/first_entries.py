@@ -19,6 +19,8 @@ from grail.client.lists.entries import Entries, read_entries, read_items
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract import app_bytes, compression
+from grail.contract.abi.composites import FirstEntries
+from grail.contract.abi.scalars import OWNER
 from grail.contract.call import DEPLOY
 from grail.contract.description import Description, ExecutionPath
 from grail.contract.maps.journal import MapShape, pack_entries
@@ -39,8 +41,8 @@ _FEWER = "give fewer entries, or let an action add them"
 
 def given_maps(description: Description) -> list[MapShape]:
     """Return the maps whose first entries the deployer gives."""
-    parameters = description.method(DEPLOY).parameters
-    return [shape for shape in description.maps if parameters.get(shape.name) in {"Map", "Set"}]
+    types = description.method(DEPLOY).types
+    return [each for each in description.maps if isinstance(types.get(each.name), FirstEntries)]
 
 
 def read_maps(
@@ -55,12 +57,12 @@ def read_lists(
 ) -> list[Entries]:
     """Read the list fields that are given as files, tables or iterators. Raises `InvalidInput`."""
     pool, found = description.coins[0], []
-    types = dict(zip(dict(pool.fields), pool.means, strict=True))
+    types = dict(zip(dict(pool.fields), pool.types, strict=True))
     for name, items in given_lists(description).items():
         given = parameters.get(name)
         is_plain = isinstance(given, str | list | tuple | Mapping | AbstractSet)
         if isinstance(given, Iterable | PathLike) and not is_plain:
-            found.append(read_items(name, types[items[0]].partition("[")[0], given, read))
+            found.append(read_items(name, types[items[0]].name, given, read))
     return found
 
 
@@ -83,7 +85,7 @@ def report(found: Sequence[Entries], script_of: ScriptOf, *, pays_in: bool) -> N
 
 
 def _never_senders(found: Entries, script_of: ScriptOf) -> Iterator[str]:
-    owners = [at for at, column in enumerate(found.shape.keys) if column.means == "Owner"]
+    owners = [at for at, column in enumerate(found.shape.keys) if column.abi is OWNER]
     places = [
         entry.place
         for entry in found.entries

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from grail.contract.abi.scalars import HASH
 from grail.contract.bytes32.halves import whole_row, width
 from grail.contract.description import Outcome
 from grail.contract.maps.journal import MapShape, Numbers
@@ -25,7 +26,7 @@ def finds_a_hash(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
     written = {(write.shape.name, write.key) for write in outcome.writes}
     return any(
         (maps[access.map].name, key) not in written
-        and any(column.means == "Hash" for column in maps[access.map].keys)
+        and any(column.abi is HASH for column in maps[access.map].keys)
         and outcome.private.get(input_name(at, _RANK)) == rank_of(maps[access.map], key)
         for at, access, key in _accesses(outcome, maps)
     )

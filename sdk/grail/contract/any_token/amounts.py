@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from grail.contract.abi.parsing import field_types
+from grail.contract.abi.scalars import TOKEN
 from grail.protocol.charms.fact_list import IN, Fact, FieldRef, Name
 
 Numbers = tuple[int, ...]
@@ -35,7 +37,7 @@ class Amounts(NamedTuple):
     def of(cls, types: Iterable[Iterable[str]]) -> Amounts:
         """Read the names of each kind's types, as `CoinClass.means` has them."""
         fields = [
-            [at for at, name in enumerate(names) if name.partition("[")[0] == "Token"]
+            [at for at, type_ in enumerate(field_types(tuple(names))) if type_ is TOKEN]
             for names in types
         ]
         return cls(2 + len(fields[0]), fields)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from itertools import accumulate
 from typing import cast
 
+from grail.contract.abi.scalars import BOOL
 from grail.contract.audit.messages import Message
 from grail.contract.audit.random_steps import TEXTS, Players
 from grail.contract.audit.simulation import (
@@ -241,8 +242,8 @@ class Program:
                 return f"{OWNERS[KEYS.index(value)]}.public_key({chain.app.__name__})"
             case Message(shape=shape, values=values, key=key):
                 fields = ", ".join(
-                    f"{name}={bool(n) if type_ == 'Condition' else self._code(n)}"
-                    for (name, type_), n in zip(shape.fields, values, strict=True)
+                    f"{name}={bool(n) if type_ is BOOL else self._code(n)}"
+                    for (name, type_), n in zip(shape.types.items(), values, strict=True)
                 )
                 signer = dict(zip(KEYS, OWNERS, strict=True)).get(cast(Named, key), ZOE)
                 return f"{signer}.sign(app, {shape.name!r}, {fields})"

@@ -12,30 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Protocol
 
-BYTES32 = "Bytes32"
-"""The type's name in a description."""
+from grail.contract.abi import scalars
+from grail.contract.abi.parsing import field_types
+from grail.contract.abi.scalars import HexBytes as HexBytes  # noqa: PLC0414 -- pickles name it here
 
-HIGH = "High"
-"""In a description, the type of a field that holds a high half."""
+BYTES32, HIGH = scalars.BYTES32.name, scalars.HIGH.name
 
 _HALF = 1 << 128
 _ENDS = "#high", "#low"
-
-
-class HexBytes(bytes):
-    """A `Bytes32` outside a method: bytes that print in hexadecimal."""
-
-    __slots__ = ()
-
-    @classmethod
-    def of(cls, number: int) -> HexBytes:
-        """Return the 32 bytes of a number, big-endian."""
-        return cls(number.to_bytes(32))
-
-    def __repr__(self) -> str:
-        return self.hex()
-
-    __str__ = __repr__
 
 
 def halves(number: int) -> tuple[int, int]:
@@ -58,7 +42,7 @@ def high_field(name: str) -> str:
 
 def wide_places(means: Sequence[str]) -> list[int]:
     """Return the positions of the fields of type `Bytes32`."""
-    return [at for at, each in enumerate(means) if each.partition("[")[0] == BYTES32]
+    return [at for at, each in enumerate(field_types(tuple(means))) if each is scalars.BYTES32]
 
 
 def whole_fields(means: Sequence[str], stored: Iterable[Any]) -> tuple[Any, ...]:

@@ -6,6 +6,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from grail.contract.abi.composites import Coins, Escrows, ForeignCoin, ListOf
+from grail.contract.abi.scalars import U64
+from grail.contract.abi.types import AbiType
 from grail.contract.any_token.amounts import Other
 from grail.contract.bytes32.halves import whole_fields, whole_row
 from grail.contract.call import DEPLOY
@@ -21,7 +24,6 @@ from grail.contract.description import (
     Units,
 )
 from grail.contract.held import CARRIER
-from grail.contract.language.list_parameters import described_list
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.tree import Tree, end_rank
 from grail.contract.plain.around import Around
@@ -111,7 +113,7 @@ class CircuitCall:
             reads,
             [{w.key: w.new for w in outcome.writes if w.shape == tree.shape} for tree in trees],
             [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
-            None if answer is None else (way.answer_type or "Number", outcome.value(answer)),
+            None if answer is None else (way.answer_type or U64.name, outcome.value(answer)),
             [*self._collected(way)],
         )
         return call
@@ -166,7 +168,7 @@ class CircuitCall:
         self._count.clear()
         self._taken = []
         pool = None if name == DEPLOY else self._coin(0)
-        arguments = {n: self._argument(n, type_) for n, type_ in self._method.parameters.items()}
+        arguments = {n: self._argument(n, type_) for n, type_ in self._method.types.items()}
         return Recorded(
             name,
             pool,
@@ -180,19 +182,20 @@ class CircuitCall:
             app=self._app,
         )
 
-    def _argument(self, name: str, type_: str) -> Any:
+    def _argument(self, name: str, type_: AbiType) -> Any:
         if name in self._private:
             return self._private[name]
-        if name in self._foreign:
-            return foreign_coin(self._chain, type_, self._foreign[name])
-        if listed := described_list(type_):
-            return listed.items(name, self._private)
-        escrow, classes = self._description.escrow, [each.name for each in self._description.coins]
-        if escrow is not None and type_ in {escrow.name, f"list[{escrow.name}]"}:
-            self._escrows = self._rows(len(escrow.fields))
-            return self._escrows[0] if type_ == escrow.name else self._escrows
-        if coins := [self._coin(classes.index(n)) for n in type_.split(", ") if n in classes]:
-            return coins if len(coins) > 1 else coins[0]
+        match type_:
+            case ForeignCoin() if name in self._foreign:
+                return foreign_coin(self._chain, type_, self._foreign[name])
+            case ListOf():
+                return type_.items(name, self._private)
+            case Escrows() if escrow := self._description.escrow:
+                self._escrows = self._rows(len(escrow.fields))
+                return self._escrows if type_.is_list else self._escrows[0]
+            case Coins():
+                coins = [*map(self._coin, type_.kinds)]
+                return coins if type_.is_list else coins[0]
         parts = (each.partition(".") for each in self._private)
         return {part: self._private[f"{name}.{part}"] for of, _, part in parts if of == name}
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from grail.contract.abi.composites import ForeignCoin
 from grail.contract.bytes32.halves import whole_fields
 from grail.contract.held import CARRIER
 from grail.contract.plain.around import Around, Found, Waiting, with_payment
@@ -34,10 +35,10 @@ def around_of(chain: Any, app: Any, *, has_maps: bool) -> Around:
     return Around(chain.contract.token.fe, script_fe(chain.script), waiting, apps)
 
 
-def foreign_coin(chain: Any, type_: str, coin: Any) -> Coin:
-    """Return the numbers of another app's coin, whose parameter has a type like `box.Locker`."""
+def foreign_coin(chain: Any, type_: ForeignCoin, coin: Any) -> Coin:
+    """Return the numbers of another app's coin."""
     names = [name for name, _ in chain.description.coins[0].fields]
-    return _numbers(chain.peers[names.index(type_.partition(".")[0])], coin)
+    return _numbers(chain.peers[names.index(type_.field)], coin)
 
 
 def _numbers(chain: Any, coin: Any) -> Coin:

@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import accumulate, groupby
 from typing import Any, NamedTuple
 
+from grail.contract.abi.composites import ForeignCoin, Items, ListOf, Message
+from grail.contract.abi.names import NameOf
+from grail.contract.abi.scalars import ORACLE_KEY, OWNER, TOKEN, Internal, scalar
+from grail.contract.abi.types import AbiType, Scalar
 from grail.contract.debug.explanation import value_text
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, is_secret
 from grail.contract.debug.recorder import Operand, Statement
 from grail.contract.description import CoinClass, Description
-from grail.contract.language.list_parameters import Items, described_list
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.plain.numbers import RoundedUp
-from grail.contract.signed.shape import described_message
-from grail.contract.values import BIAS, text_of
 from grail.display import LINE, Cell, Html, Renderable, amount, html_table, tag, text_table
 from grail.display import text_of as cell_text
 from grail.errors import InvalidInput, Unsatisfied, escaped
@@ -26,12 +27,9 @@ from grail.zk import location
 MAX_LINES = 200
 """Maximum number of lines that a trace shows of one call. `lines` has all of them."""
 
-NameOf = Callable[[str, int], str]
 Value = int | bool | str | None
 
-_UNSHOWN = ("Root", "Size", "Journal", "High")
-"""The types of the SDK's own fields."""
-_FIXED = ("Token", "OracleKey")
+_FIXED = (TOKEN, ORACLE_KEY)
 """The types of fields that are set when a coin is made. They are shown only where they differ."""
 _OF_THE_SDK = ("shares", "opened", "last_block", "serial")
 _CODE = "white-space:pre-wrap;font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
@@ -226,25 +224,27 @@ class Tracer:
         elif run and not lines and not run.has_source:
             lacks = "no lines: Python has no source of the app's methods, or it has been edited"
         if effects is None:
-            types = self._description.methods[call.name].parameters
+            types = self._description.methods[call.name].types
             own = (
-                given for name, given in call.arguments.items() if not self._is_foreign(types[name])
+                given
+                for name, given in call.arguments.items()
+                if not isinstance(types[name], ForeignCoin)
             )
             before = [*filter(None, [call.pool]), *_coins_in(own)]
             reads = run.reads if run else []
             effects = Effects(before, before, [], [], 0, reads, [{} for _ in reads], [])
         refs: Any = self._description.tokens if effects.after else ()
-        tokens = [self._value("Token", effects.after[0][1][ref.field]) for ref in refs]
+        tokens = [self._value(TOKEN, effects.after[0][1][ref.field]) for ref in refs]
         moved = self._description.amounts.moved((*effects.before, *effects.after), effects.paid)
         if moved.tokens:
-            tokens += [self._value("Token", token) for token in moved.tokens]
+            tokens += [self._value(TOKEN, token) for token in moved.tokens]
             sides = (effects.before, effects.after)
             had, has = ([(*coin[:2], moved.holds(coin)) for coin in side] for side in sides)
             effects = effects._replace(before=had, after=has, paid=moved.paid(effects.paid))
         names = [self._name, *map(str, tokens), "sats"]
         method = self._description.methods[call.name]
-        sender = str(self._value("Owner", call.sender)) if method.is_action and call.sender else ""
-        given = ((n, self._argument(method.parameters[n], a)) for n, a in call.arguments.items())
+        sender = str(self._value(OWNER, call.sender)) if method.is_action and call.sender else ""
+        given = ((n, self._argument(method.types[n], a)) for n, a in call.arguments.items())
         return CallTrace(
             self._name,
             call.name,
@@ -270,45 +270,29 @@ class Tracer:
 
     def _answer(self, call: Recorded, means: str, number: int) -> Value:
         """A return value is not on chain, so it may give a secret away."""
-        return "hidden" if call.has_secrets else self._value(means, number)
+        return "hidden" if call.has_secrets else self._value(scalar(means), number)
 
-    def _value(self, means: str, number: int) -> Value:
-        match means.partition("[")[0]:
-            case "Number" | "U128":
-                return number
-            case "I64":
-                return number - BIAS
-            case "Condition":
-                return bool(number)
-            case "Text":
-                return repr(text_of(number))
-            case "Bytes32":  # two values may differ only in their last byte
-                return f"{number:064x}"
-            case "Owner" if not number:
-                return "nobody"
-            case type_:
-                return self._name_of(type_, number) or f"{number:064x}"[:16] + ".."
+    def _value(self, type_: Scalar, number: int) -> Value:
+        return type_.brief(number, self._name_of)
 
-    def _is_foreign(self, type_: str) -> bool:
-        """Return whether a parameter is a coin of another app, such as `box.Locker`."""
-        return "." in type_ and type_.partition(".")[0] in self._description.apps
-
-    def _argument(self, type_: str, given: Any) -> Value:
-        if self._is_foreign(type_):
-            return f"{type_} {given[1][0]}"
-        if isinstance(given, int):
-            return self._value(type_, given)
-        if isinstance(given, Items) and (listed := described_list(type_)):
-            rows = (map(self._value, listed.names, row) for row in given.rows)
-            items = [", ".join(map(cell_text, map(_cell, row))) for row in rows]
-            return f"[{', '.join(f'({i})' if len(listed.parts) > 1 else i for i in items)}]"
-        if isinstance(given, Mapping) and given and (shape := described_message(type_)):
-            fields = (f"{n}={cell_text(_cell(self._value(t, given[n])))}" for n, t in shape.fields)
-            return f"signed {shape.name}({', '.join(fields)})"
+    def _argument(self, type_: AbiType, given: Any) -> Value:
+        match type_:
+            case ForeignCoin():
+                return f"{type_.name} {given[1][0]}"
+            case Scalar() if isinstance(given, int):
+                return self._value(type_, given)
+            case ListOf(types) if isinstance(given, Items):
+                rows = (map(self._value, types, row) for row in given.rows)
+                items = [", ".join(map(cell_text, map(_cell, row))) for row in rows]
+                return f"[{', '.join(f'({i})' if len(types) > 1 else i for i in items)}]"
+            case Message(shape) if given:
+                values = {n: _cell(self._value(t, given[n])) for n, t in shape.types.items()}
+                fields = ", ".join(f"{n}={cell_text(value)}" for n, value in values.items())
+                return f"signed {shape.name}({fields})"
         if is_secret(given):
             return "a note" if NOTE_PART in given else "a sealed number"
         if isinstance(given, Mapping):
-            return f"a {type_}" if given else None
+            return f"a {type_.name}" if given else None
         return " and ".join(self._label(coin, at) for at, coin in enumerate(_coins_in([given])))
 
     def _class_of(self, coin: CoinNumbers) -> CoinClass:
@@ -332,7 +316,7 @@ class Tracer:
         for label in {**sides[0], **sides[1]}:
             before, after = (self._named(side.get(label), tokens) for side in sides)
             held = self._class_of(sides[0].get(label) or sides[1][label])
-            fixed = {n for (n, _), m in zip(held.fields, held.means, strict=False) if m in _FIXED}
+            fixed = {n for (n, _), t in zip(held.fields, held.types, strict=False) if t in _FIXED}
             for name in {**before, **after}:
                 change = Change(before.get(name), after.get(name))
                 is_minor = name in _OF_THE_SDK or name in fixed or name.endswith("]")
@@ -345,11 +329,11 @@ class Tracer:
         if coin is None:
             return {}
         held, found = self._class_of(coin), dict[str, Value]()
-        for (name, _), means, number in zip(held.fields, held.means, coin[1], strict=False):
-            if means.partition("[")[0] not in _UNSHOWN and not (coin[0] < 0 and name == "mark"):
-                listed = means.partition("[")[2].removesuffix("]")
+        fields = zip(held.fields, held.types, held.lists, coin[1], strict=False)
+        for (name, _), type_, listed, number in fields:
+            if not isinstance(type_, Internal) and not (coin[0] < 0 and name == "mark"):
                 shown = f"{listed}[{name.rpartition('_')[2]}]" if listed else name
-                found[shown] = self._value(means, number)
+                found[shown] = self._value(type_, number)
         return found | {f"holds {token}": n for token, n in zip(tokens, coin[2], strict=False)}
 
     def _entries(
@@ -369,7 +353,7 @@ class Tracer:
         return read, wrote
 
     def _entry(self, shape: MapShape, key: Numbers) -> str:
-        parts = (self._value(c.means, n) for c, n in zip(shape.keys, key, strict=True))
+        parts = (self._value(c.abi, n) for c, n in zip(shape.keys, key, strict=True))
         return f"{shape.name}[{', '.join(map(cell_text, parts))}]"
 
     def _content(self, shape: MapShape, values: Numbers | None) -> Value:
@@ -377,11 +361,11 @@ class Tracer:
             return bool(values and values[0])
         if len(shape.values) > 1:
             return self._listed(shape.values, values or shape.zeros)
-        return self._value(shape.values[0].means, (values or shape.zeros)[0])
+        return self._value(shape.values[0].abi, (values or shape.zeros)[0])
 
     def _listed(self, columns: Sequence[Any], row: Numbers) -> str:
         pairs = zip(columns, row, strict=True)
-        return ", ".join(f"{c.name} {cell_text(self._value(c.means, n))}" for c, n in pairs)
+        return ", ".join(f"{c.name} {cell_text(self._value(c.abi, n))}" for c, n in pairs)
 
     def _payments(
         self, effects: Effects, tokens: Sequence[str], sender: str
@@ -390,7 +374,7 @@ class Tracer:
         left = [after for _, after in effects.escrows]
         others = []
         for owner, place, units in effects.paid:
-            others.append((str(self._value("Owner", owner)), tokens[place], units))
+            others.append((str(self._value(OWNER, owner)), tokens[place], units))
         for at, coin in enumerate(left):
             who = f"the owner of {self._label(coin, at)}"
             others += [(who, token, n) for token, n in zip(tokens, coin[2], strict=True) if n]

@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
+from grail.contract.abi.composites import NOTE_PART as NOTE_PART  # noqa: PLC0414 -- exports it
+from grail.contract.abi.scalars import Digest as Digest  # noqa: PLC0414 -- pickles name it here
 from grail.contract.bytes32.halves import halves
 from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.maps.journal import ID_BITS
@@ -32,9 +34,6 @@ from grail.zk.gadgets.poseidon import poseidon
 HASHED = int.from_bytes(b"hash of an app")
 """First input of `grail.hash`, as a domain separator."""
 
-NOTE_PART = "note's secret"
-"""The name of a note's private input. No part of another argument has this name."""
-
 
 class Hash(Id):
     """The result of `grail.hash` in a method. Methods can change a field of this type."""
@@ -57,18 +56,6 @@ class Hash(Id):
             return super().__eq__(Hash.assigned(other) if isinstance(other, int) else other)
 
         __hash__ = Id.__hash__
-
-
-class Digest(int):
-    """The result of `grail.hash` outside a method: a number that prints in hexadecimal."""
-
-    __slots__ = ()
-
-    def __repr__(self) -> str:
-        return f"{int(self):064x}"
-
-    def __format__(self, spec: str) -> str:
-        return repr(self) if spec in {"", ","} else format(int(self), spec)
 
 
 class Note(Mapping[str, int]):

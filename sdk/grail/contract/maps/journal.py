@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from grail.contract.abi.scalars import I64, U64, scalar
+from grail.contract.abi.types import Scalar
 from grail.errors import DecodeError
 
 ID_BITS, WORD_BITS = 253, 128
@@ -44,6 +46,11 @@ class Column:
     means: str
     type: str
     zero: int = 0
+
+    @property
+    def abi(self) -> Scalar:
+        """The type that `means` names."""
+        return scalar(self.means)
 
     @property
     def words(self) -> int:
@@ -89,7 +96,7 @@ class MapShape:
     @property
     def is_ordered(self) -> bool:
         """Whether the tree keeps the keys in their own order. This holds for `U64` and `I64`."""
-        return [key.means for key in self.keys] in (["Number"], ["I64"])
+        return len(self.keys) == 1 and self.keys[0].abi in (U64, I64)
 
     @property
     def root_field(self) -> str:

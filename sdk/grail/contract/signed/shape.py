@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TypeVar
 
-from grail.contract.bytes32.halves import BYTES32, halves
+from grail.contract.abi.scalars import scalar
+from grail.contract.abi.types import ID_BITS, Scalar
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
 
@@ -19,8 +19,6 @@ MAX_FIELDS = MAX_INPUTS - 3
 
 SIGNATURE = ("key x", "key y", "signature x", "signature y", "signature s")
 """The names of the private inputs beside the fields. No field can have such a name."""
-
-_DESCRIBED = re.compile(rf"Signed\[([^\s:]+)((?: [^\s:]+:\w+){{1,{MAX_FIELDS}}})\]")
 
 
 @dataclass(frozen=True)
@@ -40,6 +38,11 @@ class MessageShape:
         """The names of the fields."""
         return tuple(name for name, _ in self.fields)
 
+    @property
+    def types(self) -> dict[str, Scalar]:
+        """The type of each field."""
+        return {name: scalar(type_) for name, type_ in self.fields}
+
     @cached_property
     def inputs(self) -> tuple[str, ...]:
         """The names of all private inputs: the fields, then the key and the signature."""
@@ -51,19 +54,9 @@ class MessageShape:
 
     def digest(self, scope: Sequence[int], fields: Sequence[int]) -> int:
         """Return the hash that is signed, given the stored number of each field."""
-        typed = zip(self.fields, fields, strict=True)
-        parts = (halves(n) if type_ == BYTES32 else (n,) for (_, type_), n in typed)
+        typed = zip(self.types.values(), fields, strict=True)
+        parts = (divmod(n, 1 << 128) if type_.bits > ID_BITS else (n,) for type_, n in typed)
         return poseidon(self.hashed(scope, [each for part in parts for each in part]))
 
     def __str__(self) -> str:
         return f"{self.name}({', '.join(self.names)})"
-
-
-def described_message(type_: str) -> MessageShape | None:
-    """Return the message that a type's name in a description stands for, or None."""
-    if (found := _DESCRIBED.fullmatch(type_)) is None:
-        return None
-    fields = dict(each.split(":") for each in found[2].split())
-    shape = MessageShape(found[1], tuple(fields.items()))
-    are_names = all(name.isidentifier() for name in (shape.name, *fields))
-    return shape if are_names and shape.described == type_ else None

@@ -11,9 +11,11 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
+from grail.contract.abi.parsing import described_message
+from grail.contract.abi.scalars import OWNER, PUBLIC_KEY
+from grail.contract.abi.types import Scalar
 from grail.contract.signed.keys import key_number
-from grail.contract.signed.shape import MessageShape, described_message
-from grail.contract.values import NUMBERS, loaded, text_of
+from grail.contract.signed.shape import MessageShape
 from grail.crypto import babyjub
 from grail.display.user_input import joined
 from grail.errors import GrailError, InvalidInput
@@ -25,7 +27,6 @@ MAX_TEXT = 10_000
 """Maximum number of characters of a message. One with two numbers has about 300."""
 
 _PARTS = re.compile(r"[\w.-]+", re.ASCII)
-_BITS = {"Number": 64, "I64": 64, "U128": 128, "Condition": 1, "Bytes32": 256}
 
 
 class Content(NamedTuple):
@@ -45,17 +46,14 @@ class SignedMessage(str):  # noqa: SLOT000 -- it keeps names
 
     def __repr__(self) -> str:
         shape, inputs, _, key = parse(self)
-        fields = zip(shape.fields, inputs, strict=False)
+        fields = zip(shape.types.items(), inputs, strict=False)
         listed = ", ".join(f"{f}={self._names.get(f) or _shown(t, n)}" for (f, t), n in fields)
-        return f"<{shape.name}({listed}), signed by {_shown('PublicKey', key)}>"
+        return f"<{shape.name}({listed}), signed by {_shown(PUBLIC_KEY, key)}>"
 
 
-def _shown(type_: str, number: int) -> str:
-    if type_ in NUMBERS:
-        return f"{loaded(NUMBERS[type_], number):_}"
-    if type_ in ("Condition", "Text"):
-        return repr(bool(number) if type_ == "Condition" else text_of(number))
-    return f"{number:064x}"[:16] + ".."
+def _shown(type_: Scalar, number: int) -> str:
+    value = type_.brief(number, lambda *_: "")
+    return f"{value:_}" if type(value) is int else str(value)
 
 
 def sign(
@@ -104,17 +102,15 @@ def _verified(word: str) -> Content:
     public, signature = babyjub.Point.unpack(end[64:96]), babyjub.Signature.unpack(end[96:])
     babyjub.verify(public, shape.digest(scope, numbers), signature)
     inputs = (*numbers, public.x, public.y, signature.r8.x, signature.r8.y, signature.s)
-    owners = (
-        cell for (_, type_), cell in zip(shape.fields, cells, strict=True) if type_ == "Owner"
-    )
+    owners = (cell for t, cell in zip(shape.types.values(), cells, strict=True) if t is OWNER)
     return Content(shape, inputs, tuple(filter(None, owners)), key_number(public))
 
 
 def _numbers(shape: MessageShape, cells: Sequence[bytes]) -> list[int]:
     """Return the stored numbers of the fields. Raises `ValueError` for one that does not fit."""
     found = []
-    for (_, type_), cell in zip(shape.fields, cells, strict=True):
-        found.append(script_fe(cell) if type_ == "Owner" and cell else int.from_bytes(cell))
-        if found[-1] >> _BITS.get(type_, 253):
+    for type_, cell in zip(shape.types.values(), cells, strict=True):
+        found.append(script_fe(cell) if type_ is OWNER and cell else int.from_bytes(cell))
+        if found[-1] >> type_.bits:
             raise ValueError
     return found

@@ -16,10 +16,9 @@ from grail.client.exchanges.on_chain import markets
 from grail.client.find_app import find_app
 from grail.client.maps.views import MapView, shown_key
 from grail.contract.call import DEPLOY, STATE
-from grail.contract.maps.journal import Column
 from grail.errors import InvalidInput
 from grail.page.api import words
-from grail.page.api.arguments import KINDS, Parameter, parameters, read
+from grail.page.api.arguments import Parameter, parameters, read
 from grail.page.api.refusals import explained
 from grail.page.api.values import (
     Amount,
@@ -31,7 +30,6 @@ from grail.page.api.values import (
     contract_of,
     events_of,
     name_of,
-    number,
     own_wallet,
     plain,
 )
@@ -291,18 +289,11 @@ def _entry(app: AsyncDeployedApp, view: Any, name: str, text: str) -> Iterator[t
     if len(parts) != len(shape.keys):
         return
     with suppress(InvalidInput):  # no key is written like this
-        key = tuple(map(_key_part, shape.keys, parts))
+        key = tuple(c.abi.from_text(part) for c, part in zip(shape.keys, parts, strict=True))
         if key in view:
             numbers = view._key(key)  # noqa: SLF001 -- private so that a view has only a mapping's names
             value = view[key] if isinstance(view, MapView) else True
             yield shown_key(shape, numbers, app.views(app.now()).part), value
-
-
-def _key_part(column: Column, text: str) -> object:
-    if column.type == "bool":
-        return {"true": True, "false": False}.get(text.lower(), text)
-    is_number = KINDS.get(column.means) == "number"
-    return number(text, "key", signed=True) if is_number else text
 
 
 async def get_events(call: Call, given: NewestEvents) -> list[Emitted]:

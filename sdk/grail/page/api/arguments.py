@@ -2,37 +2,20 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Mapping
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any
 
 from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
+from grail.contract.abi.composites import Handles, ListOf, Message
+from grail.contract.abi.scalars import OWNER, TOKEN
+from grail.contract.abi.types import Kind, Scalar, about
 from grail.contract.description import Method
-from grail.contract.language.list_parameters import described_list
-from grail.contract.signed.shape import described_message
-from grail.contract.values import Signed, loaded, text_of
-from grail.display import user_input
 from grail.errors import InvalidInput
 from grail.page.api.units import own_tokens, takes_only_own_tokens, units
 from grail.page.api.values import Value, number
-
-Kind = Literal[
-    "number", "boolean", "text", "token", "owner", "coin", "escrow", "note", "hash", "object"
-]
-
-KINDS: Mapping[str, Kind] = {
-    **dict.fromkeys(("Number", "int", "U64", "U128", "I64"), "number"),
-    **dict.fromkeys(("Condition", "bool"), "boolean"),
-    **dict.fromkeys(("Text", "str"), "text"),
-    **dict.fromkeys(("OracleKey", "Seal", "Hash", "PublicKey", "Bytes32"), "hash"),
-    "Note": "note",
-    "Token": "token",
-    "Owner": "owner",
-}
 
 
 class Parameter(Struct):
@@ -59,34 +42,26 @@ class Parameter(Struct):
 
 def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
     """The parameters of a method, in order."""
-    description, counted, found = app.description, units(app, method), []
-    for name, written in method.parameters.items():
-        listed = re.fullmatch(r"list\[(\w+).*", written)
-        type_ = listed[1] if listed else written.partition(",")[0]
-        kind = KINDS.get(type_, "object")
-        if of := described_list(written):
-            type_, kind = ":".join(of.written), kind if len(of.parts) == 1 else "object"
-        elif shape := described_message(written):
-            type_, kind = f"Signed[{shape.name}]", "text"
-        elif any(coin.name == type_ for coin in description.coins) or (
-            "." in type_ and type_.partition(".")[0] in description.apps
-        ):
-            kind = "coin"
-        elif description.escrow is not None and description.escrow.name == type_:
-            kind = "escrow"
-        default = _default(type_, method.defaults[name]) if name in method.defaults else None
-        is_list, unit = bool(listed) or "," in written, counted.get(name, "")
-        choices = own_tokens(app) if kind == "token" and takes_only_own_tokens(method, name) else ()
-        length = of.expected if of else ""
-        found.append(Parameter(name, kind, type_, is_list, unit, default, (*choices,), length))
+    counted, found = units(app, method), []
+    for name, type_ in method.types.items():
+        each = Parameter(
+            name, type_.kind, method.parameters[name], list=False, unit=counted.get(name, "")
+        )
+        match type_:
+            case ListOf(types):
+                each.kind = types[0].kind if len(types) == 1 else "object"
+                each.type = ":".join(part.written for part in types)
+                each.list, each.length = True, type_.length
+            case Message(shape):
+                each.type = f"Signed[{shape.name}]"
+            case Handles():
+                each.type, each.list = type_.what, type_.is_list
+            case Scalar() if name in method.defaults:
+                each.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
+        if type_ is TOKEN and takes_only_own_tokens(method, name):
+            each.choices = tuple(own_tokens(app))
+        found.append(each)
     return found
-
-
-def _default(type_: str, value: int) -> object:
-    if type_ == "Owner":
-        return ""  # NOBODY
-    kind, value = KINDS.get(type_), loaded(Signed, value) if type_ == "I64" else value
-    return bool(value) if kind == "boolean" else text_of(value) if kind == "text" else str(value)
 
 
 def read(
@@ -100,58 +75,16 @@ def read(
     Unknown names are kept, so that the app's own check reports them with the missing ones.
     """
     found = dict[str, object](given)
-    for each in parameters(app, method):
-        if each.name not in given:
+    for name, type_ in method.types.items():
+        if name not in given:
             continue
-        value = given[each.name]
-        if of := described_list(method.parameters[each.name]):
-            found[each.name] = of.split(value) if isinstance(value, str) else value
-            continue
-        if each.list and isinstance(value, str):  # as typed into a form
-            value = [part.strip() for part in value.split(",")] if value.strip() else []
-        if each.type == "Owner" and value == each.default == "":
-            del found[each.name]
-        elif each.kind == "note":
+        if type_ is OWNER and given[name] == "" and name in method.defaults:
+            del found[name]  # an empty field of a form
+        elif type_.kind == "note":
             if wallet is None:
-                raise InvalidInput(f"{each.name}: a note belongs to a wallet", hint="name a wallet")
-            found[each.name] = wallet.note(app, number(value, each.name))
-        elif each.list and isinstance(value, list):
-            found[each.name] = [_value(each, part) for part in value]
+                raise InvalidInput(f"{name}: a note belongs to a wallet", hint="name a wallet")
+            found[name] = wallet.note(app, number(given[name], name))
         else:
-            found[each.name] = _value(each, value)
+            with about(name):
+                found[name] = type_.from_json(given[name])
     return found
-
-
-def _value(parameter: Parameter, value: object) -> object:
-    name, kind = parameter.name, parameter.kind
-    if kind in ("number", "coin"):
-        return number(value, name, signed=True)
-    if kind == "boolean" and isinstance(value, str) and parameter.list:
-        return {"true": True, "yes": True, "false": False, "no": False}.get(value.lower(), value)
-    if kind == "escrow" and isinstance(value, str):
-        return user_input.outpoint(value)
-    if parameter.type == "Bytes32":  # the app's reader takes its digits
-        return user_input.joined(value) if isinstance(value, str) else value
-    if kind == "hash" and isinstance(value, str) and not value.lstrip().startswith("{"):
-        text = user_input.joined(value)
-        digits = re.fullmatch(r"(?:0x)?([0-9a-fA-F]{64})", text)
-        return int(digits[1], 16) if digits else number(text, name)
-    return _parts(name, value) if kind in ("hash", "object") else value
-
-
-def _parts(name: str, value: object) -> dict[str, int]:
-    """An object of numbers. It may be given as text, as JSON or Python prints it.
-
-    The errors do not repeat the value, since it may be a secret.
-    """
-    try:
-        if isinstance(value, str):
-            value = json.loads(value.replace("'", '"'), parse_int=str)
-        if isinstance(value, dict):
-            return {part: number(each, name, signed=True) for part, each in value.items()}
-    except (ValueError, RecursionError):
-        pass
-    raise InvalidInput(
-        f"{name}: expected an object with a whole number for each part",
-        hint="paste what Python prints for dict(secret), or for dict(oracle.sign(app, value))",
-    )

@@ -7,6 +7,7 @@ from dataclasses import replace
 from weakref import WeakKeyDictionary
 
 from grail.client.async_app import AsyncDeployedApp
+from grail.contract.abi.scalars import U64
 from grail.contract.description import SATS, ExecutionPath, Method
 from grail.draft.app_call import AppOnChain, Asked
 from grail.errors import GrailError
@@ -36,7 +37,7 @@ def units(app: AsyncDeployedApp, method: Method) -> dict[str, str]:
         elif token := chain.token(ref):
             found[name] = app.labels.show(token)
     unknown = [name for name in method.parameters if name not in found]
-    if unknown and method.is_action and {*method.parameters.values()} <= {"Number", "int", "U64"}:
+    if unknown and method.is_action and all(each is U64 for each in method.types.values()):
         assert chain.pool is not None
         known, key = _FOUND.setdefault(app.session, {}), (app.contract, method.name)
         at, tried = known.get(key, (None, {}))

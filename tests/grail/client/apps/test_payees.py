@@ -4,9 +4,9 @@ import pytest
 from signed_apps import Cheques
 
 import grail
+from grail.contract.abi.parsing import described_message
 from grail.contract.signed import text
 from grail.contract.signed.keys import storable_key
-from grail.contract.signed.shape import described_message
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import fe
 

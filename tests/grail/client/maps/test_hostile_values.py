@@ -7,7 +7,7 @@ from map_apps import elsewhere
 
 import grail
 from grail import U64, Hash, Map, Owner, PooledApp, action
-from grail.client.app_arguments import Reader
+from grail.contract.abi.types import Scalar
 from grail.contract.values import text_number
 from grail.errors import Unavailable
 from grail.payments.known_apps import KnownApps
@@ -37,9 +37,11 @@ def mark(world, board, monkeypatch):
     """Call `mark` with these private inputs, which no honest wallet would give."""
 
     def call(**chosen):
-        read = Reader._number
+        read = Scalar.inputs
         with monkeypatch.context() as patch:
-            patch.setattr(Reader, "_number", lambda *given: chosen.get(given[2], read(*given)))
+            patch.setattr(
+                Scalar, "inputs", lambda t, n, *given: {n: chosen.get(n, read(t, n, *given)[n])}
+            )
             return world.bob.use(board.mark("a", "b", 0, world.bob))
 
     return call

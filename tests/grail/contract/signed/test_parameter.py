@@ -60,7 +60,7 @@ def test_anybody_brings_a_message_as_text(net):
     app, alice, bob, carol = people(net)
     cheque, before = alice.sign(app, Cheque(carol, 5_000, 0)), carol.balance().sats
     assert cheque == alice.sign(app, "Cheque", nonce=0, sats=5_000, to="carol")
-    assert "sats=5_000, nonce=0" in repr(pickle.loads(pickle.dumps(cheque)))
+    assert "to=carol, sats=5_000, nonce=0" in repr(pickle.loads(pickle.dumps(cheque)))
     mailed = "\r\n".join(cheque[at : at + 72] for at in range(0, len(cheque), 72))
     receipt = bob.use(app.cash(f" '{mailed}'\n"))
     assert carol.balance().sats - before == 5_000 + 1_000

@@ -6,9 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from grail.contract.abi.parsing import described_message
 from grail.contract.signed import text
 from grail.contract.signed.keys import key_number, storable_key
-from grail.contract.signed.shape import MessageShape, described_message
+from grail.contract.signed.shape import MessageShape
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import script_fe
 
@@ -49,7 +50,8 @@ def test_each_cut_is_refused():
 @pytest.mark.parametrize("values", [[b"", 2**64, 0], [b"", 0, 2]])
 def test_a_signed_number_that_does_not_fit_its_type_is_refused(values, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(text, "_BITS", {})
+        for each in SHAPE.types.values():
+            patch.setattr(each, "bits", 253)
         signed = text.sign(KEY, SHAPE, (1, 2), values)
     with pytest.raises(InvalidInput):
         text.parse(signed)

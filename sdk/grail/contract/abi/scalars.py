@@ -1,0 +1,346 @@
+"""The types whose value is one stored number, and their registry `SCALARS`."""
+
+# ruff: noqa: ARG002 -- all types have the same methods
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from grail.contract.abi.names import NameOf, Names, Resolver
+from grail.contract.abi.types import ID_BITS, Kind, Scalar
+from grail.contract.language.texts import text_number, text_of
+from grail.display.user_input import advice, as_given, joined, pasted, whole
+from grail.errors import InvalidInput
+from grail.zk.location import centered
+
+_INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
+_HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
+_BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
+
+
+class Digest(int):
+    """The result of `grail.hash` outside a method: a number that prints in hexadecimal."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return f"{int(self):064x}"
+
+    def __format__(self, spec: str) -> str:
+        return repr(self) if spec in {"", ","} else format(int(self), spec)
+
+
+class HexBytes(bytes):
+    """A `Bytes32` outside a method: bytes that print in hexadecimal."""
+
+    __slots__ = ()
+
+    @classmethod
+    def of(cls, number: int) -> HexBytes:
+        """Return the 32 bytes of a number, big-endian."""
+        return cls(number.to_bytes(32))
+
+    def __repr__(self) -> str:
+        return self.hex()
+
+    __str__ = __repr__
+
+
+def _integer(text: str) -> int | None:
+    text = pasted(text)
+    return int(text, 16 if text[:2].lower() == "0x" else 10) if _INTEGER.fullmatch(text) else None
+
+
+def _hexadecimal(value: object) -> int | None:
+    """The number of 64 hexadecimal digits, which may have been wrapped over several lines."""
+    found = _HEX.fullmatch(joined(value)) if isinstance(value, str) else None
+    return None if found is None else int(found[1], 16)
+
+
+def part_number(part: str, value: object) -> int:
+    """One number of a secret or a price, as a file has it. The error does not repeat the value."""
+    if isinstance(value, str) and (number := _integer(value)) is not None:
+        return number  # JavaScript writes large numbers as text
+    if isinstance(value, float) and value.is_integer() and abs(value) < 1 << 53:
+        return int(value)
+    with suppress(InvalidInput):
+        return whole(value, "units")
+    raise InvalidInput(
+        f"{part}: got {type(value).__name__}, expected a whole number",
+        hint="use the numbers as they were saved: a spreadsheet rounds long numbers",
+    )
+
+
+def json_parts(value: object) -> dict[str, int]:
+    """An object of numbers in strings; or its text, as JSON or Python prints it."""
+    with suppress(ValueError, RecursionError):
+        if isinstance(value, str):
+            value = json.loads(value.replace("'", '"'), parse_int=str)
+        if isinstance(value, dict) and all(isinstance(each, str) for each in value.values()):
+            return {part: part_number(part, each) for part, each in value.items()}
+    raise InvalidInput(
+        "expected an object with a whole number for each part",
+        hint="paste what Python prints for dict(secret), or for dict(oracle.sign(app, value)); "
+        "in a shell, @FILE names a JSON file",
+    )
+
+
+class Integer(Scalar):
+    """A whole number. A signed one is stored as its distance from the lowest value."""
+
+    kind: Kind = "number"
+    written = ""
+    expected = "a whole number"
+
+    def __init__(self, name: str, bits: int, *, is_signed: bool = False) -> None:
+        self.name, self.bits, self.stored_as = name, bits, f"u{bits}"
+        self.written = f"{'I' if is_signed else 'U'}{bits}"
+        half = 1 << bits - 1
+        self.range = range(-half, half) if is_signed else range(2 * half)
+        self._limits = f"-2^{bits - 1} to 2^{bits - 1} - 1" if is_signed else f"0 to 2^{bits} - 1"
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        """Take any integer, also NumPy's."""
+        try:
+            number = whole(value, "units")
+        except InvalidInput:
+            raise self.wrong(value, "give amounts in the smallest units") from None
+        if number not in self.range:
+            raise self.wrong(value, expected=self._limits)
+        return number - self.range.start
+
+    def from_text(self, text: str) -> int:
+        """Take decimal digits, or hexadecimal ones after `0x`."""
+        if (number := _integer(text)) is None:
+            raise self._not_digits(text, advice(text[:100], "units"))
+        return number
+
+    def from_json(self, value: object) -> int:
+        """Refuse a JSON number, which JavaScript may have rounded."""
+        if not isinstance(value, str):
+            raise self.wrong(value, 'write it as in "20000"', "a whole number in a string")
+        return self.from_text(value)
+
+    def from_cell(self, cell: object) -> object:
+        """Refuse a float, which pandas may have rounded."""
+        if isinstance(cell, float):
+            hint = "give integers, in the smallest units; in pandas, convert whole floats with "
+            raise self._not_digits(cell, hint + ".astype(int)")
+        return super().from_cell(cell)
+
+    def _not_digits(self, got: object, hint: str) -> InvalidInput:
+        said = f"got {as_given(got, 60)}, expected a whole number, digits only"
+        return InvalidInput(said, hint=hint)
+
+    def to_python(self, number: int, names: Names | None = None) -> Any:
+        """Return an `int`. A method's result may lie outside the range."""
+        return centered(number) + self.range.start if self.range.start else number
+
+
+class _Bool(Scalar):
+    kind: Kind = "boolean"
+    written, expected, stored_as, bits = "bool", "True or False", "bool", 1
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        is_numpy = (
+            getattr(value, "shape", None) == () and str(getattr(value, "dtype", "")) == "bool"
+        )
+        if not isinstance(value, bool) and not is_numpy:
+            raise self.wrong(value)
+        return int(bool(value))
+
+    def from_text(self, text: str) -> bool:
+        if (found := _BOOLS.get(pasted(text).lower())) is None:
+            raise self.wrong(text, expected="yes or no, true or false, 1 or 0")
+        return found
+
+    def from_cell(self, cell: object) -> object:
+        is_plain = isinstance(cell, str | int) or getattr(cell, "shape", None) == ()
+        return self.from_text(str(cell)) if is_plain else cell
+
+    def to_python(self, number: int, names: Names | None = None) -> bool:
+        return bool(number)
+
+
+class _Text(Scalar):
+    kind: Kind = "text"
+    written, expected = "str", "a short text"
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        value = getattr(value, "name", value)  # a wallet stands for its name
+        if not isinstance(value, str):
+            raise self.wrong(value)
+        if any("\ud800" <= char <= "\udfff" for char in value):  # a lone surrogate
+            raise self.wrong(value, "set your terminal to UTF-8", "valid Unicode")
+        return text_number(value)
+
+    def to_python(self, number: int, names: Names | None = None) -> str:
+        return text_of(number)
+
+    def brief(self, number: int, name_of: NameOf) -> str:
+        return repr(text_of(number))
+
+
+class _Id(Scalar):
+    """A number of 253 bits that stands for something else."""
+
+    def brief(self, number: int, name_of: NameOf) -> str:
+        return name_of(self.name, number) or f"{number:064x}"[:16] + ".."
+
+
+class _Owner(_Id):
+    kind: Kind = "owner"
+    expected, given_as = "a wallet or an address", "a wallet, or an address"
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        return resolver.owner(value)
+
+    def to_python(self, number: int, names: Names | None = None) -> str:
+        return (names and names.owner(number)) or f"{number:064x}"
+
+    def brief(self, number: int, name_of: NameOf) -> str:
+        return super().brief(number, name_of) if number else "nobody"
+
+
+class _Token(_Id):
+    kind: Kind = "token"
+    expected, given_as = "a token", "a token, or its name"
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        return resolver.token(value)
+
+    def to_python(self, number: int, names: Names | None = None) -> str:
+        return (names and names.token(number)) or f"{number:064x}"
+
+
+class _Digits(_Id):
+    """A hash or a key. A number below `least` is probably the value that should be hashed."""
+
+    kind: Kind = "hash"
+    least, hint = 1 << 64, ""
+    is_printed_as_number = False
+    """Whether Python shows a plain `int`, whose `hex` may have fewer than 64 digits."""
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        number = value if (digits := _hexadecimal(value)) is None else digits
+        if not isinstance(number, int) or isinstance(number, bool) or not self._is_valid(number):
+            raise self.wrong(value, self.hint)
+        return int(number)
+
+    def _is_valid(self, number: int) -> bool:
+        return self.least <= number < 1 << ID_BITS
+
+    def from_text(self, text: str) -> object:
+        """Take the 64 digits that a state shows, or the number as Python prints it."""
+        word = joined(text)
+        if (number := _hexadecimal(word)) is not None and not number >> ID_BITS:
+            return number
+        is_cut_off = word[:2].lower() == "0x" and not self.is_printed_as_number
+        return text if is_cut_off or (number := _integer(word)) is None else number
+
+    def is_typical(self, cell: object) -> bool:
+        is_text = isinstance(cell, str) and not self.is_printed_as_number
+        return not is_text or _hexadecimal(cell) is not None
+
+
+class _Hash(_Digits):
+    expected, hint = "a hash", "give the result of grail.hash(..)"
+    given_as, pasted = "the result of grail.hash(..)", "paste grail.hash(..)"
+
+    def _is_valid(self, number: int) -> bool:
+        return not number or super()._is_valid(number)  # 0 stands for no hash
+
+    def to_python(self, number: int, names: Names | None = None) -> Digest:
+        return Digest(number)
+
+
+class _PublicKey(_Digits):
+    expected, hint = "a public key", "give wallet.public_key(app)"
+    given_as, pasted = "wallet.public_key(app)", "paste wallet.public_key(app)"
+
+
+class _OracleKey(_Digits):
+    expected, hint = "an oracle's key", "give oracle.key"
+    given_as, pasted = "an oracle", "paste oracle.key"
+    least, in_lists, is_printed_as_number = 1, False, True
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        return super().from_python(getattr(value, "key", value), resolver)
+
+
+class _Seal(_Digits):
+    """The commitment to a secret. It is given as itself, as a `Secret`, or as a secret's parts."""
+
+    expected, hint = "a secret", "wrap the number: grail.Secret(7)"
+    given_as, pasted = "a grail.Secret", "paste secret.seal"
+    file, is_secret, in_lists, is_printed_as_number = "json", True, False, True
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        if isinstance(value, Mapping) and set(value) == {"number", "salt"}:
+            return resolver.seal(*(part_number(part, value[part]) for part in ("number", "salt")))
+        return super().from_python(getattr(value, "seal", value), resolver)
+
+    def from_text(self, text: str) -> object:
+        return json_parts(text) if text.lstrip().startswith("{") else super().from_text(text)
+
+    def from_json(self, value: object) -> object:
+        return self.from_text(value) if isinstance(value, str) else json_parts(value)
+
+
+class _Bytes32(Scalar):
+    """A field stores the low half, and a field of type `HIGH` the high half."""
+
+    kind: Kind = "hash"
+    expected, stored_as, bits, is_secret = "32 bytes", "u128", 256, True
+    given_as, pasted = "32 bytes, or 64 hexadecimal digits", "64 hexadecimal digits"
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        got = type(value).__name__
+        if isinstance(value, str):
+            if (number := _hexadecimal(value)) is not None:
+                return number
+            digits = joined(value).lower().removeprefix("0x")
+            is_hex = re.fullmatch("[0-9a-f]*", digits)
+            got = f"{len(digits)} digits" if is_hex else "a text that is not hexadecimal"
+        elif isinstance(value, bytes | bytearray):
+            if len(value) == 32:
+                return int.from_bytes(value)
+            got = f"{len(value)} bytes"
+        raise InvalidInput(
+            f"got {got}, expected 32 bytes",
+            hint="give 64 hexadecimal digits, or bytes such as hashlib.sha256(..).digest()",
+        )
+
+    def to_python(self, number: int, names: Names | None = None) -> HexBytes:
+        return HexBytes.of(number)
+
+
+class Internal(Scalar):
+    """The type of a field that the SDK maintains, and that views leave out."""
+
+    in_lists = False
+
+    def __init__(self, name: str, stored_as: str) -> None:
+        self.name, self.stored_as = name, stored_as
+
+
+U64, U128, I64 = Integer("Number", 64), Integer("U128", 128), Integer("I64", 64, is_signed=True)
+BOOL, TEXT, OWNER, TOKEN = _Bool("Condition"), _Text("Text"), _Owner("Owner"), _Token("Token")
+HASH, PUBLIC_KEY, BYTES32 = _Hash("Hash"), _PublicKey("PublicKey"), _Bytes32("Bytes32")
+ORACLE_KEY, SEAL = _OracleKey("OracleKey"), _Seal("Seal")
+ROOT, SIZE = Internal("Root", "id"), Internal("Size", "u64")
+JOURNAL, HIGH = Internal("Journal", "u128"), Internal("High", "u128")
+
+SCALARS: dict[str, Scalar] = {
+    each.name: each for each in vars().values() if isinstance(each, Scalar)
+}
+"""The registry: each type above, by its name in a description."""
+
+
+def scalar(name: str) -> Scalar:
+    """Return the type of a field, of a result, or of a part of a map, an event or a message."""
+    return SCALARS.get(name) or Scalar(name)

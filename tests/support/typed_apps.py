@@ -1,0 +1,75 @@
+"""An app with each scalar type in each place, and the ways in which a user gives it a text."""
+
+import csv
+import io
+
+from grail import (
+    I64,
+    U64,
+    U128,
+    Bytes32,
+    Hash,
+    OracleKey,
+    Owner,
+    PooledApp,
+    PublicKey,
+    Seal,
+    Token,
+    action,
+)
+from grail.client.lists.entries import read_items
+from grail.commands.app_arguments import read as from_shell
+from grail.contract.call import DEPLOY
+from grail.page.api.arguments import read as from_api
+
+TYPES = {
+    "u64": U64,
+    "u128": U128,
+    "i64": I64,
+    "flag": bool,
+    "text": str,
+    "owner": Owner,
+    "token": Token,
+    "hash": Hash,
+    "key": PublicKey,
+    "bytes": Bytes32,
+    "oracle": OracleKey,
+    "seal": Seal,
+}
+
+
+def app_with(type_):
+    """A class with this type as a list field and as a parameter."""
+
+    class Typed(PooledApp):
+        items: list[type_] = [...] * 1
+
+        @action
+        def put(self, tx, value: type_):
+            tx.emit("Put", value=value)
+
+    return Typed
+
+
+def by_shell(app, reader, text):
+    method = app.description.method("put")
+    return reader.read(method, (), from_shell(method, [f"value={text}"])[1]).private["value"]
+
+
+def by_api(app, reader, text):
+    method = app.description.method("put")
+    return reader.read(method, (), from_api(app, method, {"value": text})).private["value"]
+
+
+def by_csv(app, reader, text):
+    file, means = io.StringIO(), app.description.method(DEPLOY).parameters["items_0"]
+    csv.writer(file, quoting=csv.QUOTE_ALL).writerows([["key", "label"], [text, "-"]])
+    [entry] = read_items("items", means, io.BytesIO(file.getvalue().encode()), reader.part).entries
+    return entry.key[0]
+
+
+def by_deploy(app, reader, text):
+    return reader.read(app.description.method(DEPLOY), (), {"items": text}).private["items_0"]
+
+
+READERS = {"shell": by_shell, "api": by_api, "csv": by_csv, "deploy": by_deploy}
