@@ -5,6 +5,9 @@
 `--boa` is an interpreter that has titanoboa, and `--earlier` one that has an earlier Grail Pro.
 Each side runs in a process of its own, on the gallery's Uniswap and on the same pool with a map.
 The sides take turns, and a figure is the median of their rounds. All must pay the same amounts.
+
+It also measures three calls of a simulation at two sizes, and with `--earlier`, a swap with proofs
+at the shipped pool in both versions.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
+from timeit import Timer
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "examples" / "apps"))
@@ -27,6 +31,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "examples" / "apps"))
 RESERVES = 10**9, 4 * 10**9
 SUPPLY = 10**13
 ROUNDS = 7
+SIZES = 1_000, 100_000
 
 TOKEN = f"""
 balanceOf: public(HashMap[address, uint256])
@@ -98,7 +103,7 @@ def sell(token: address, amount: uint256) -> uint256:
 Sell = Callable[[int, int], Any]
 """Sells an amount of token 0 or 1, each time in a new block."""
 
-SWAPS = {"boa": 100, "simulate": 5_000, "local": 10}
+SWAPS = {"boa": 100, "simulate": 5_000, "swap": 2_000, "local": 10, "proofs": 10}
 """Number of swaps in a round."""
 
 
@@ -127,7 +132,7 @@ def in_grail(side: str, has_map: bool) -> tuple[Sell, Callable[[Any], int], Any]
 
     import grail
 
-    net = grail.simulate() if side == "simulate" else grail.local(proofs=False, automine=True)
+    net = grail.local(proofs=False, automine=True) if side == "local" else grail.simulate()
     alice = net.wallet("alice")
     tokens = [alice.issue(SUPPLY, name).token for name in ("GOLD", "USD")]
     first = (VolumePair if has_map else Pair)(token0=tokens[0], token1=tokens[1], keeper=alice)
@@ -136,12 +141,28 @@ def in_grail(side: str, has_map: bool) -> tuple[Sell, Callable[[Any], int], Any]
     def sell(side: int, amount: int) -> Any:
         return alice.use(pair.sell(tokens[side], amount))
 
-    return sell, lambda receipt: max(receipt.gets.values()), pair
+    def swap(side: int, amount: int) -> Any:
+        return alice.swap(pair, tokens[side], amount)
+
+    return swap if side == "swap" else sell, lambda receipt: max(receipt.gets.values()), pair
+
+
+def with_proofs() -> tuple[Sell, Callable[[Any], int], Any]:
+    """As `in_boa`, at the shipped pool on `grail.local()`."""
+    import grail
+
+    alice = grail.local(automine=True).wallet("alice")
+    gold, usd = tokens = [alice.issue(SUPPLY, name).token for name in ("GOLD", "USD")]
+    pool = alice.create_pool(gold, RESERVES[0], usd, RESERVES[1]).pool
+    return lambda side, amount: alice.swap(pool, tokens[side], amount), lambda r: r.got, pool
 
 
 def serve(side: str, has_map: bool) -> None:
     """Play as many swaps as each line of the input says, and print their figures."""
-    sell, got, pair = in_boa(has_map) if side == "boa" else in_grail(side, has_map)
+    if side == "proofs":
+        sell, got, pair = with_proofs()
+    else:
+        sell, got, pair = in_boa(has_map) if side == "boa" else in_grail(side, has_map)
     numbers = count()
     print(
         json.dumps([got(sell(n % 2, 10_000 + n)) for _, n in zip(range(4), numbers, strict=False)]),
@@ -185,6 +206,7 @@ def race(options: argparse.Namespace, has_map: bool) -> None:
     pythons = {
         "titanoboa": (options.boa, "boa"),
         "simulate()": (sys.executable, "simulate"),
+        "simulate(), wallet.swap": (sys.executable, "swap"),
         "proofs=False": (options.earlier and sys.executable, "local"),
         "proofs=False, earlier": (options.earlier, "local"),
     }
@@ -196,6 +218,7 @@ def race(options: argparse.Namespace, has_map: bool) -> None:
         times = in_turns(sides)
         for name, us in times.items():
             print(f"  {name:24}{us:12,.1f} µs   titanoboa / this: {times['titanoboa'] / us:.3g}")
+        print(f"  wallet.swap / use: {times['simulate(), wallet.swap'] / times['simulate()']:.2f}")
         if options.trades:
             ours.ask(options.trades)
             late = in_turns({"ours": ours, "peer": peer})
@@ -205,6 +228,53 @@ def race(options: argparse.Namespace, has_map: bool) -> None:
             )
             frame = ours.ask("frame")
             print(f"  to_frame(): {frame['rows']:,} rows in {frame['s']:.1f} s")
+
+
+def race_with_proofs(earlier: str) -> None:
+    """Print the time of a swap at the shipped pool, in this version and in an earlier one."""
+    with ExitStack() as stack:
+        pythons = {"this version": sys.executable, "earlier": earlier}
+        sides = {name: Side(stack, python, "proofs", False) for name, python in pythons.items()}
+        assert sides["this version"].paid == sides["earlier"].paid, "the sides pay differently"
+        print("The shipped pool: CPU time of a swap with proofs")
+        times = in_turns(sides)
+        for name, us in times.items():
+            print(f"  {name:24}{us / 1_000:12,.1f} ms   / earlier: {us / times['earlier']:.3f}")
+
+
+def grown(size: int) -> dict[str, Callable[[], object]]:
+    """Return three calls at an exchange whose ordered map has got `size` entries, one a call."""
+    from volume_pair import LevelPair
+
+    import grail
+
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    gold, usd = (alice.issue(SUPPLY, name).token for name in ("GOLD", "USD"))
+    first = LevelPair(token0=gold, token1=usd, keeper=alice)
+    pair, keys = alice.deploy(first, amount0=RESERVES[0], amount1=RESERVES[1]), count()
+
+    def write() -> object:
+        return alice.use(pair.mark(next(keys) * 7_919 % 1_000_003))
+
+    for _ in range(size):
+        write()
+    return {
+        "an entry of app.state": lambda: pair.state.levels[7_919],
+        "the last price": lambda: sim.prices(pair, last=1),
+        "an ordered map's write": write,
+    }
+
+
+def growth() -> None:
+    """Print what three calls cost at both `SIZES`."""
+    both = [*map(grown, SIZES)]
+    print(f"CPU time at {SIZES[0]:,} and at {SIZES[1]:,} entries and calls")
+    for name in both[0]:
+        timers = [Timer(calls[name], timer=time.process_time) for calls in both]
+        rounds = [[timer.timeit(50) / 50 * 1e6 for timer in timers] for _ in range(ROUNDS)]
+        small, large = map(statistics.median, zip(*rounds, strict=True))
+        print(f"  {name:24}{small:12,.1f} µs{large:12,.1f} µs   ratio: {large / small:.2f}")
 
 
 def main() -> None:
@@ -223,6 +293,9 @@ def main() -> None:
     else:
         race(options, has_map=False)
         race(options, has_map=True)
+        growth()
+        if options.earlier:
+            race_with_proofs(options.earlier)
 
 
 if __name__ == "__main__":

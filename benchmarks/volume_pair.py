@@ -15,3 +15,14 @@ class VolumePair(Pair):
         """Sell exactly this amount for the other token."""
         self.volume[tx.sender] += amount
         super().sell(tx, token, amount)
+
+
+class LevelPair(Pair):
+    """A pair with an ordered map, as an order book has."""
+
+    levels: Map[U64, U64] = Map()
+
+    @action
+    def mark(self, _tx: Call, key: U64) -> None:
+        """Link a key to the one below it."""
+        self.levels[key] = self.levels.up_to(key, 0)
