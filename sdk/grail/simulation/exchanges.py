@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
 
@@ -12,19 +12,21 @@ from grail.apps.pool.quotes import PoolPort, PoolState
 from grail.apps.pool.rules import LOCKED, Pool
 from grail.client.exchanges.market import Fill, Market, Run, not_an_exchange, sales_of
 from grail.client.exchanges.prices import PricePoint, Prices
+from grail.client.together.receipts import SwapReceipt
 from grail.contract.call import DEPLOY
 from grail.contract.held import CARRIER
-from grail.contract.language.sales import Sale
+from grail.contract.language.sales import Sale, is_declared
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.around import without_collected
 from grail.contract.plain.maps import Content, Stored, writes_of
+from grail.contract.plain.stored import Snapshot
 from grail.draft.app_call import NO_COIN
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.history import logged
 from grail.simulation.log import Log
 from grail.simulation.other_apps import state_in
-from grail.simulation.plans import Plan
+from grail.simulation.plans import Plan, Trial
 from grail.simulation.together import SimulatedSum
 from grail.simulation.world import AppState, Deployed, World
 from grail.types import TxOut
@@ -33,18 +35,15 @@ from grail.wallet.coins import Coin
 _NO_LOG = Log()
 
 
-class _Trial(Plan):
-    """A call that only serves a quote. It prints nothing, even if the app refuses it."""
-
-    def show(self) -> None:
-        """Do nothing."""
+class _Trial(Trial):
+    """A trade that is quoted. It is also the `then` of its `Run`."""
 
     def __call__(self) -> Market:
         """Return the exchange after this call."""
-        state, tx = _kept(self.state), self.tx
-        state.pool, state.waiting = tx.after[0], without_collected(state.waiting, tx.collected)
-        for stored, entries in zip(state.maps, tx.maps, strict=True):
-            stored.write(writes_of(entries))
+        state, tx = self.state, self.tx
+        maps = [*map(_with, state.maps, map(writes_of, tx.maps))]
+        waiting = without_collected(state.waiting, tx.collected)
+        state = replace(state, pool=tx.after[0], maps=maps, waiting=waiting)
         return market_of(self.world, state, self.sender)
 
 
@@ -68,9 +67,16 @@ def state_of(world: World, contract: Contract) -> AppState:
     return state
 
 
+def _with(entries: Any, writes: Content) -> Any:
+    """Return a map's entries with some writes, such that later calls do not change them."""
+    if isinstance(entries, Stored):
+        return Snapshot(entries, writes)
+    return Snapshot(Stored(entries), writes) if writes else entries
+
+
 def _kept(state: AppState) -> AppState:
     """Return what a trade reads of an app, such that later calls do not change it."""
-    maps = [*map(Stored, state.maps)]
+    maps = [_with(each, {}) for each in state.maps]
     return AppState(state.app, state.tokens, state.pool, maps, log=_NO_LOG, waiting=state.waiting)
 
 
@@ -83,8 +89,8 @@ def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
 
 
 @lru_cache(maxsize=1024)
-def _sales(app: Deployed) -> tuple[Sale, Sale]:
-    return sales_of(app.outline, app.outline.name)
+def _sales(app: Deployed) -> tuple[tuple[Sale, Sale], bool]:
+    return sales_of(app.outline, app.outline.name), is_declared(app.outline, app.plain.rules.app)
 
 
 def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
@@ -92,7 +98,7 @@ def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
     app, name, pool = state.app, world.app_name(state.app), state.pool
     if app.outline.trades is None:
         raise not_an_exchange(name)
-    ways = _sales(app)
+    ways, declared = _sales(app)
     one, other = pool.fields[ways[0].field], pool.fields[ways[1].field]
     if one == other:
         raise InvalidInput(f"{name} does not name two different tokens")
@@ -100,8 +106,8 @@ def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
         (state.tokens.index(one, 1), state.tokens.index(other, 1)),
         world.at(world.height),
     )
-    if app.plain.apps:
-        then.apps = world.apps | {key: _kept(s) for key, s in _named_by(world, state).items()}
+    if named := _named_by(world, state):
+        then.apps = world.apps | {key: _kept(each) for key, each in named.items()}
     return Market(
         app.contract,
         name,
@@ -110,6 +116,8 @@ def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
         (pool.holds[places[0]], pool.holds[places[1]]),
         pool.fields[app.plain.kinds[0].names.index("shares")],
         partial(_run, then, _kept(state), sender, ways, places),
+        uses=frozenset(each.app.contract for each in named.values()),
+        is_declared=declared,
     )
 
 
@@ -150,13 +158,20 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
     plan = _Trial(world, state, way.method.name, _arguments(state, way, units), sender, shows=False)
     gets, pool = plan.gets, plan.tx.after[0]
     rest = [n for at, n in enumerate(gets[:-1]) if n < 0 and at not in places]
-    return Run(
+    run = Run(
         (gets[one], gets[other]),
         (pool.holds[one], pool.holds[other]),
         plan,
         max(-gets[-1], 0),
         CARRIER * (len(plan.coins) + len(plan.others)),
         bool(rest),
+    )
+    if not state.app.plain.apps:
+        return run
+    tokens = {token for each in (plan, *plan.called) for token in each.tx.read_apps}
+    return run._replace(
+        called=frozenset(each.state.app.contract for each in plan.called),
+        read=frozenset(world.directory.tokens[token].contract for token in tokens),
     )
 
 
@@ -168,8 +183,9 @@ def price_history(world: World, state: AppState, last: int | None) -> Prices:
     for at in range(start, count):
         row = logged(state, at)
         for stored, writes in zip(maps, row.writes, strict=True):
-            stored.write(writes)
-        then = replace(state, pool=row.pool, maps=maps, waiting={})
+            if writes and at > start:
+                stored.write(writes)
+        then = replace(state, pool=row.pool, maps=maps)
         price = market_of(world.at(row.height + 1), then).price
         found.append(PricePoint(row.height + 1, row.action, price))
     return Prices(found, names)
@@ -177,16 +193,15 @@ def price_history(world: World, state: AppState, last: int | None) -> Prices:
 
 def _maps_after(world: World, state: AppState, row: int) -> list[Stored]:
     """Return an app's maps as a row of its log left them. This undoes the later rows' writes."""
-    maps, later = [*map(Stored, state.maps)], range(row + 1, len(state.log))
-    for at, stored in enumerate(maps):
+    maps, later = [*state.maps], range(row + 1, len(state.log))
+    for at, stored in enumerate(state.maps):
         unknown, old = {key for each in later for key in logged(state, each).writes[at]}, {}
         earlier = _writes_back(world, state, row, at)
         while unknown and (writes := next(earlier, None)) is not None:
             old |= {key: numbers for key, numbers in writes.items() if key in unknown}
             unknown.difference_update(writes)
-        stored.write(old)
-        if unknown:
-            maps[at] = Stored({key: n for key, n in stored.items() if key not in unknown})
+        if old or unknown:  # else no row writes to the app's own map
+            maps[at] = Stored({key: n for key, n in (stored | old).items() if key not in unknown})
     return maps
 
 
@@ -197,31 +212,14 @@ def _writes_back(world: World, state: AppState, row: int, at: int) -> Iterator[C
     yield first.get(state.app.plain.maps[at].name, {})
 
 
-@dataclass(frozen=True, repr=False)
-class SimulatedSwap(SimulatedSum):
-    """The receipt of a simulated swap. The attributes are those of `SwapReceipt`."""
+class SimulatedSwap(SimulatedSum, SwapReceipt):
+    """The receipt of a simulated swap. `market` is its only exchange, as the swap found it."""
 
-    gave: int
-    got: int
-    names: tuple[str, str]
-    overtaken: tuple[int, ...]
-    market: Market | None = field(compare=False)
+    market: Market | None
 
     @property
-    def pool_fee(self) -> int:
+    def pool_fee(self) -> int:  # type: ignore[override]
         """The part of the payment that is the exchange's fee; 0 for several exchanges."""
         if self.market is None:
             return 0
         return self.market.fee_in(self.market.names.index(self.names[0]), self.gave, self.got)
-
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, ready for JSON."""
-        told = {"gave": self.gave, "got": self.got, "overtaken": list(self.overtaken)}
-        return super().as_dict() | told
-
-
-def swap(wallet: Any, *given: Any, **named: Any) -> SimulatedSwap:
-    """See `PoolCalls.swap`."""
-    from grail.simulation.shipped.pools import PoolCalls
-
-    return PoolCalls.swap(wallet, *given, **named)

@@ -2,18 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from grail.errors import NotOnThisNetwork
 
 ELSEWHERE = "open grail.local(automine=True) in place of grail.simulate(), or try sim.replay(net)"
-
-_OF_A_TRANSACTION = {
-    **dict.fromkeys(("fee", "fee_rate"), "fees"),
-    **dict.fromkeys(("txid", "vsize", "flow", "outlook"), "transactions"),
-    **dict.fromkeys(("constraints", "proving_seconds"), "proofs"),
-    **dict.fromkeys(("signers", "signing_seconds", "absent"), "operators"),
-}
 
 
 def lacks(what: str, hint: str = ELSEWHERE) -> NoReturn:
@@ -26,15 +19,3 @@ def missing(asked: object, name: str, real: type, called: str) -> NoReturn:
     if not name.startswith("_") and (hasattr(real, name) or name == "keystore"):
         lacks(f"{called}.{name}")
     raise AttributeError(f"{type(asked).__name__} has no attribute {name!r}", name=name, obj=asked)
-
-
-class NoTransaction:
-    """A result that says so when it is asked for a transaction's fee, size or proofs."""
-
-    __slots__ = ()
-
-    def __getattr__(self, name: str) -> Any:
-        if name in _OF_A_TRANSACTION:
-            said = f"a simulation has no {_OF_A_TRANSACTION[name]}, so there is no {name}"
-            raise NotOnThisNetwork(said, hint=ELSEWHERE)
-        missing(self, name, object, "")

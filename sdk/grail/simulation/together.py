@@ -4,48 +4,70 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, Self
 
+from grail.calls.user_warnings import warn
+from grail.client.together.block import TogetherPreview
 from grail.client.together.checks import NAME, OWN_OUTPUT, Block, check_acting, check_apps, followed
 from grail.client.together.linked import RESULT, Formula, Source
-from grail.client.together.receipts import Gain, flow_told, step_rows, total, with_carriers
+from grail.client.together.receipts import (
+    Gain,
+    TogetherReceipt,
+    flow_told,
+    step_rows,
+    total,
+    with_carriers,
+)
 from grail.client.together.steps import Limits, sum_of
 from grail.client.trade_limits import Quoted
 from grail.contract.plain.other_apps import check_order
-from grail.display import Cell, Renderable
+from grail.display import Cell
 from grail.errors import InsufficientFunds
 from grail.simulation.apps import SimulatedAction, SimulatedApp, call_of
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import Balances, Flow, balances_after, commit
-from grail.simulation.lacking import NoTransaction
 from grail.simulation.once import call_identity, paid_once
 from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan, effects_of, step_of
-from grail.simulation.receipts import SimulatedPreview, SimulatedReceipt, quoted
+from grail.simulation.receipts import (
+    Simulated,
+    SimulatedPreview,
+    SimulatedReceipt,
+    SimulatedTransaction,
+    quoted,
+    size_warning,
+)
 from grail.simulation.views import Views
 from grail.simulation.world import World
 from grail.wallet.named_values import Gets
 
 
-@dataclass(frozen=True, repr=False)
-class SimulatedSum(NoTransaction, Renderable):
-    """The receipt or the preview of several steps: their sum `gets`, and each step's own result."""
+class SimulatedSum(SimulatedTransaction, TogetherReceipt):
+    """The receipt of several steps. It adds them up when somebody reads it."""
 
-    what: str
-    gets: Mapping[str, int]
-    steps: tuple[Any, ...]
-    earlier: bool = field(default=False, kw_only=True)
+    _parts: Sequence[SimulatedReceipt]
 
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, ready for JSON."""
-        steps = [{"app": step.app, **step.as_dict()} for step in self.steps]
-        return {"what": self.what, "simulated": True, "gets": dict(self.gets), "steps": steps}
+    @cached_property
+    def steps(self) -> tuple[Any, ...]:  # type: ignore[override]
+        """What each action did."""
+        parts = [object.__new__(SimulatedReceipt) for _ in self._parts]  # a repeat shares `_parts`
+        for part, first in zip(parts, self._parts, strict=True):
+            vars(part).update(vars(first), earlier=self.earlier, _sent_at=self._sent_at)
+        return _with_carriers(parts)
 
-    def _title(self) -> str:
-        return f"{self.what}, simulated"
+    @cached_property
+    def gets(self) -> Mapping[str, int]:  # type: ignore[override]
+        """What the sender got in all, by token; negative for what the sender paid."""
+        return _sum(self.steps)
 
-    def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*step_rows(self.steps), ("in all", f"the sender {flow_told(self.gets)}")]
+    def __getstate__(self) -> dict[str, Any]:
+        _ = self.steps, self.gets
+        return {name: value for name, value in vars(self).items() if name != "_parts"}
+
+
+class SimulatedPlans(Simulated, TogetherPreview):
+    """What a simulated transaction of several steps would do now."""
 
 
 @dataclass(frozen=True)
@@ -76,14 +98,16 @@ def _gains(plans: Sequence[Plan]) -> list[Gain]:
     return gains
 
 
-def steps_of(steps: Sequence[SimulatedPreview | SimulatedReceipt]) -> tuple[Gets, tuple[Any, ...]]:
-    """Return the sum of these results, and the results with the sats that make this sum true."""
+def _with_carriers(steps: Sequence[Any]) -> tuple[Any, ...]:
+    """Give the results of steps the sats that make their sum true."""
+    for step, gets in zip(steps, with_carriers(_gains([s.plan for s in steps])), strict=True):
+        step.gets = Views(step.plan.world, step.plan.state).named(gets)
+    return tuple(steps)
+
+
+def _sum(steps: Sequence[Any]) -> Gets:
     plans = [step.plan for step in steps]
-    world = plans[0].world
-    parts = with_carriers(_gains(plans))
-    for step, gets in zip(steps, parts, strict=True):
-        step.gets = Views(world, step.plan.state).named(gets)
-    return Gets(total(parts), world.labels), tuple(steps)
+    return Gets(total(with_carriers(_gains(plans))), plans[0].world.labels)
 
 
 def _check_acting(plans: Sequence[Plan]) -> None:
@@ -121,11 +145,16 @@ def _checked(plans: Sequence[Plan], what: str) -> Balances:
     return balances
 
 
-def carry_out(plans: Sequence[Plan], what: str) -> None:
-    """Check a transaction of calls that are planned for the present state, and apply it."""
-    world = plans[0].world
-    commit(world, step_of(plans), _checked(plans, what), effects_of(plans))
+def carry_out(plans: Sequence[Plan], what: str) -> dict[str, Any]:
+    """Check and apply a transaction of calls that are planned for the present state.
+
+    Returns the members of its `SimulatedSum`.
+    """
+    world, balances = plans[0].world, _checked(plans, what)
+    sent_at, parts = (world.height + 1, world.count), [*map(SimulatedReceipt, plans)]
+    commit(world, (*step_of(plans), what), balances, effects_of(plans))
     world.last = plans
+    return {"what": what, "_parts": parts, "_sent_at": sent_at}
 
 
 def _quoted(plans: Sequence[Plan]) -> Quoted:
@@ -148,12 +177,12 @@ class SimulatedTogether(Block[SimulatedSum]):
     @property
     def gets(self) -> Mapping[str, int]:
         """The sum of the steps so far, by token; negative for what the sender pays."""
-        return self._so_far().gets
+        if not self._steps:
+            return Gets({}, self._world.labels)
+        return self._receipt.gets if self._receipt else _sum(self._so_far())
 
-    def _so_far(self) -> SimulatedSum:
-        if self._receipt is not None or not self._steps:
-            return self._receipt or SimulatedSum(NAME, Gets({}, self._world.labels), ())
-        return SimulatedSum(NAME, *steps_of([SimulatedReceipt(step.plan) for step in self._steps]))
+    def _so_far(self) -> tuple[Any, ...]:
+        return _with_carriers([SimulatedReceipt(step.plan) for step in self._steps])
 
     def use(self, action: Any, /, *given: object, **named: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
@@ -173,6 +202,8 @@ class SimulatedTogether(Block[SimulatedSum]):
         plans = [each.plan for each in (*self._steps, step)]
         check_apps([SimulatedApp(self._wallet.simulation, each.state.app) for each in plans])
         _check_acting(plans)
+        if step.shown is None and not self._limits.wants_gain and (said := size_warning(plan)):
+            warn(UserWarning(said))
         seen = SimulatedPreview(plan)
         gets, seen.returned = self._linked(seen.gets, seen.returned)
         seen.gets = Views(world, plan.state).named(gets)
@@ -215,22 +246,21 @@ class SimulatedTogether(Block[SimulatedSum]):
             expected = replace(_quoted(before), written={})  # released programs rely on this
             replace(limits, expected=expected).check_shown(_quoted(plans), NAME, shown)
 
-    def preview(self) -> SimulatedSum:
+    def preview(self) -> SimulatedPlans:
         """What the steps so far would do now. `send` then holds to this too, within `slippage`."""
         plans = self._plans()
         _checked(plans, NAME)
         self._limits.check_least(_gains(plans))
         self._limits = replace(self._limits, previewed=_quoted(plans))
-        steps = steps_of([*map(SimulatedPreview, plans)])
-        return SimulatedSum(f"{NAME}, if it were sent now", *steps)
+        steps = _with_carriers([*map(SimulatedPreview, plans)])
+        return SimulatedPlans(gets=_sum(steps), steps=steps)
 
     def send(self) -> SimulatedSum:
         """Carry out all steps as one transaction. The end of a `with` block calls this."""
 
         def pay() -> SimulatedSum:
             self._check_limits(plans := self._plans())
-            carry_out(plans, NAME)
-            return SimulatedSum(NAME, *steps_of([*map(SimulatedReceipt, plans)]))
+            return SimulatedSum(**carry_out(plans, NAME))
 
         self._check_steps()
         identity = [step.identity() for step in self._steps]
@@ -251,4 +281,5 @@ class SimulatedTogether(Block[SimulatedSum]):
         return f"{NAME}, simulated: {self._state()}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return self._so_far()._rows()  # noqa: SLF001 -- both are `Renderable`
+        steps = self._receipt.steps if self._receipt else self._so_far()
+        return [*step_rows(steps), ("in all", f"the sender {flow_told(self.gets)}")]

@@ -144,7 +144,8 @@ class PoolView(Table):
 
     def _title(self) -> str:
         name = self.labels[self.contract.token] if self._id() else self.contract
-        return f"pool {name}" + ("" if self.fee is None else f", fee {100 * self.fee:.2f} %")
+        fee = "" if self.fee is None else f", fee {100 * self.fee:.2f} %"
+        return f"pool {name}{fee}\n{'' if self.port else self._market.refusal}".rstrip()
 
     def _id(self) -> str:
         named = self.labels[self.contract.token] != str(self.contract.token)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from math import isqrt
 from typing import Any
 
@@ -19,7 +19,7 @@ from grail.client.together.steps import Limits
 from grail.display import unit
 from grail.display.user_input import SLIPPAGE, limit, whole
 from grail.draft.fee_limit import FeeLimit
-from grail.protocol.charms.app import Contract
+from grail.payments.receipt import Opened
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.arguments import Owned
 from grail.simulation.exchanges import SimulatedSwap, market_of, plan_of, port_of, state_of
@@ -27,18 +27,20 @@ from grail.simulation.once import paid_once
 from grail.simulation.options import ignore
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPayment, SimulatedReceipt
-from grail.simulation.together import SimulatedTogether, carry_out, steps_of
+from grail.simulation.together import SimulatedTogether, carry_out
 
 
-@dataclass(frozen=True, repr=False)
-class SimulatedOpened(SimulatedPayment):
-    """The receipt for a new pool. `pool` is its id."""
+class SimulatedOpened(SimulatedPayment, Opened):
+    """The receipt for a new pool."""
 
-    pool: Contract = field(kw_only=True)
 
-    def as_dict(self) -> dict[str, Any]:
-        """Plain values, ready for JSON."""
-        return {**super().as_dict(), "pool": str(self.pool)}
+class SimulatedLiquidity(SimulatedReceipt):
+    """The receipt for liquidity that was added or removed."""
+
+    @property
+    def what(self) -> str:  # type: ignore[override]
+        """The kind of call."""
+        return Adding.what if self.action == Adding.action else Removing.what
 
 
 class PoolCalls(Owned):
@@ -71,7 +73,9 @@ class PoolCalls(Owned):
                 warn_of_locked(isqrt(a * b), LOCKED)
             app = self.deploy(Pool, asset_a=first, asset_b=second, fee=fee, a=a, b=b, name=name)
             pool = replace(app.contract, name=name or "")
-            return SimulatedOpened("pool creation", f"{self.name} opens {app.name}", pool=pool)
+            return SimulatedOpened(
+                "pool creation", f"{self.name} opens {name or Pool.__name__}", pool=pool
+            )
 
         return paid_once(self, once, ("pool creation", first, a, second, b, fee, name), pay)
 
@@ -105,15 +109,13 @@ class PoolCalls(Owned):
                 shown, now = (order.promised(each, names) for each in (order.shown, quote))
                 Limits(FeeLimit(None), SLIPPAGE, expected=shown, hint=HINT).check_shown(now, "swap")
             plans = [plan_of(world, *each) for each in zip(states, quote.fills, strict=True)]
-            carry_out(plans, "swap")
             return SimulatedSwap(
-                "swap",
-                *steps_of([*map(SimulatedReceipt, plans)]),
-                quote.paid,
-                quote.taken,
-                (names[0], names[-1]),
-                order.overtaken([quote]),
-                markets[0] if len(markets) == 1 else None,
+                **carry_out(plans, "swap"),
+                gave=quote.paid,
+                got=quote.taken,
+                names=(names[0], names[-1]),
+                overtaken=order.overtaken([quote]),
+                market=markets[0] if len(markets) == 1 else None,
             )
 
         if once is None:
@@ -167,12 +169,9 @@ class PoolCalls(Owned):
             names = world.labels.show(port.asset_a), world.labels.show(port.asset_b)
             action = SimulatedApp(self.simulation, state.app).action(asked.action)
             arguments = action.parameters.read(world, [asked.shares(port.state, names)], {})
-            carry_out(
-                [plan := Plan(world, state, asked.action, arguments, self.number)], asked.what
-            )
-            receipt = SimulatedReceipt(plan)
-            vars(receipt)["what"] = asked.what
-            return receipt
+            plan = Plan(world, state, asked.action, arguments, self.number)
+            carry_out([plan], asked.what)
+            return SimulatedLiquidity(plan)
 
         return paid_once(self, once, (asked.what, state.app.key, asked.sizes), pay)
 

@@ -91,6 +91,7 @@ class SimulatedDeposit(PendingDeposit):
     """A deposit in a simulation. Its outpoint is made up."""
 
     owner: str = field(default="", kw_only=True)
+    _sent_at: tuple[int, int] = field(default=(0, 0), kw_only=True, compare=False)
 
     @property
     def address(self) -> str:
@@ -104,7 +105,8 @@ def _pending(world: World, made: Deposited) -> SimulatedDeposit:
     terms = {"max_fee": made.max_fee, "delay": made.delay}
     deposit = Deposit.of(_context(world), toy.script, toy.internal_key, **terms)
     coin = coin if (coin.height or 0) <= world.height else replace(coin, height=None)
-    return SimulatedDeposit(deposit, coin, world.height, owner=toy.name)
+    sent_at = made.coin.height or 0, 0
+    return SimulatedDeposit(deposit, coin, world.height, owner=toy.name, _sent_at=sent_at)
 
 
 def _unspent(world: World, pending: PendingDeposit) -> Deposited:
