@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right, insort
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from operator import call
 from typing import Any
@@ -14,33 +14,14 @@ from grail.contract.maps.recorder import still_found
 from grail.contract.plain.field_types import FieldTypes
 from grail.contract.plain.numbers import NO, YES, PlainNumber, where
 from grail.contract.plain.refusal import Refusal, is_looking
+from grail.contract.plain.stored import Content as Content  # noqa: PLC0414 -- exports it
+from grail.contract.plain.stored import Snapshot
+from grail.contract.plain.stored import Stored as Stored  # noqa: PLC0414 -- pickles name it here
 from grail.contract.values import misused
 from grail.zk import location
 
-Content = Mapping[Numbers, Numbers]
-"""The entries of a map, in the numbers that a chain stores. A set's value is 1, or 0 if removed."""
-
 MAX_SHOWN = 8
 """Maximum number of entries that a debugger shows of a map."""
-
-
-class Stored(dict[Numbers, Numbers]):
-    """The entries of a map that many calls use. It keeps its keys sorted once a call needs that."""
-
-    _sorted: list[Numbers] | None = None
-
-    def sorted_keys(self) -> Sequence[Numbers]:
-        """Return the keys in their order."""
-        if self._sorted is None:
-            self._sorted = sorted(self)
-        return self._sorted
-
-    def write(self, writes: Content) -> None:
-        """Store what a call has written."""
-        if self._sorted is not None:
-            for key in writes.keys() - self.keys():
-                insort(self._sorted, key)
-        self.update(writes)
 
 
 class MapType:
@@ -157,7 +138,7 @@ class PlainEntries(Entries):
         """Return the stored keys on both sides of a key, and the keys that the call has written."""
         self._finds_keys()
         content = self._content
-        keys = content.sorted_keys() if isinstance(content, Stored) else sorted(content)
+        keys = content.sorted_keys() if isinstance(content, Stored | Snapshot) else sorted(content)
         at = bisect_right(keys, key)
         near = keys[max(0, at - 1) : at + 1]
         self._reads |= {each: content[each] for each in near}
