@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import warnings
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
@@ -10,7 +9,8 @@ from dataclasses import replace
 
 import anyio
 
-from grail.contract import app_bytes, shipped_cache
+from grail.client.apps import lookalikes
+from grail.contract import shipped_cache
 from grail.contract.description import Description
 from grail.contract.language.other_apps import MAX_COLLECTED
 from grail.draft.app_call import AppOnChain
@@ -63,7 +63,7 @@ async def check_deploy(session: Session, app: Description, given: Mapping[str, i
     for name, expected in app.apps.items():
         token = session.ledger.token(given[name])
         found = None if token is None else await fetch(session, token.contract)
-        if found is None or not _has_rules(found, app.app_rules[name]):
+        if found is None or not lookalikes.is_of_class(found, app, name):
             other = "another version of " * (found is not None and found.name == expected)
             got = "no app of this network" if found is None else f"an app of {other}{found.name}"
             raise InvalidInput(
@@ -72,29 +72,10 @@ async def check_deploy(session: Session, app: Description, given: Mapping[str, i
             )
 
 
-def warn_of_other_rules(name: str, app: AppOnChain) -> None:
-    """Warn if a field names an app with other rules than those that its author compiled with.
-
-    The operators compare only the shapes of actions, and a deploy needs no honest wallet.
-    """
-    names = [field for field, _ in app.description.coins[0].fields]
-    for at, other in app.peers.items():
-        if not _has_rules(other.description, app.description.app_rules[names[at]]):
-            warnings.warn(
-                f"{name}.{names[at]} is not an app of the class {app.description.apps[names[at]]} "
-                f"that {name} was written for: its author could take what {name} gives it, or show "
-                "false prices",
-                stacklevel=2,
-            )
-        warn_of_other_rules(f"{name}.{names[at]}", other)
-
-
-def _has_rules(app: Description, about: bytes) -> bool:
-    """Whether a description has this hash, but for the entries with which its maps began."""
-    if app.compiled.bundle.about == about or app.journal is None:
-        return app.compiled.bundle.about == about
-    journal = replace(app.journal, maps=tuple(replace(each, first=b"") for each in app.maps))
-    return hashlib.sha256(app_bytes.serialize(replace(app, journal=journal))).digest() == about
+def warn_of_other_rules(name: str, app: AppOnChain, session: Session | None = None) -> None:
+    """Warn if a field may name an app with other rules than those that its author compiled with."""
+    for doubt in lookalikes.doubts(session, name, app):
+        warnings.warn(doubt, stacklevel=2)
 
 
 def as_owner(session: Session, given: object) -> bytes | None:

@@ -9,8 +9,9 @@ from weakref import WeakKeyDictionary
 import anyio
 
 from grail.client.apps import others
+from grail.client.apps.known_here import is_trusted
 from grail.client.async_app import AsyncDeployedApp
-from grail.contract.description import Description
+from grail.contract.description import Description, ExecutionPath
 from grail.draft.app_call import AppOnChain
 from grail.errors import GrailError
 from grail.payments.keys.acceptance import accepts_single_party, check_app, hides_public_seed
@@ -22,6 +23,9 @@ from grail.runtime.lru import Bounded
 MAX_KEPT = 256_000_000
 """Maximum number of bytes in the circuits of the exchanges that a session keeps parsed."""
 
+MAX_PARSED = 256_000_000
+"""After so many bytes of strangers' circuits, a listing leaves further ones to the next listing."""
+
 _parsed: WeakKeyDictionary[Session, Bounded[bytes, tuple[Description | None]]] = WeakKeyDictionary()
 
 
@@ -32,10 +36,16 @@ async def exchanges(session: Session) -> list[AsyncDeployedApp]:
     likely = [each for each in contracts if _names_two_tokens(session, each)]
     known = _parsed.setdefault(session, Bounded(MAX_KEPT))
     await _look_for(session, (each for each in likely if each.vk not in known))
+    room, new = MAX_PARSED, [each for each in likely if each.vk not in known]
+    for contract in sorted(
+        new, key=lambda each: len(session.known_apps.description(each.vk) or "")
+    ):
+        if contract.vk not in known and is_trusted(session, contract):
+            await _parse(session, contract, known)
+        elif contract.vk not in known and room > 0:
+            room -= await _parse(session, contract, known)
     found = []
     for contract in likely:
-        if contract.vk not in known:
-            await _parse(session, contract, known)
         if (description := (known.get(contract.vk) or (None,))[0]) is not None:
             with suppress(GrailError):
                 check_app(session, description.compiled)
@@ -60,20 +70,27 @@ async def _look_for(session: Session, contracts: Iterable[Contract]) -> None:
 
 async def _parse(
     session: Session, contract: Contract, known: Bounded[bytes, tuple[Description | None]]
-) -> None:
-    """Remember a stored description if it is of an exchange, and else that it is not."""
+) -> int:
+    """Remember a stored description if it is of an exchange, and else that it is not.
+
+    Returns the bytes of its circuits. A malformed one may have had any size before it failed.
+    """
     try:
         found = await anyio.to_thread.run_sync(others.stored, session, contract)
+        if found and found.trades and not accepts_single_party(session.configuration):
+            await anyio.to_thread.run_sync(hides_public_seed, found.compiled)  # for `check_app`
     except GrailError:
         known.put(contract.vk, (None,))
-        return
-    if found is not None and found.trades is None:
+        return MAX_PARSED // 16
+    if found is None:
+        return 0
+    ways = (way for method in found.methods.values() for way in method.ways)
+    size = sum(sum(way.raw.sizes) for way in ways if isinstance(way, ExecutionPath))
+    if found.trades is None:
         known.put(contract.vk, (None,))
-    elif found is not None:
-        if not accepts_single_party(session.configuration):  # `check_app` then finds it cached
-            await anyio.to_thread.run_sync(hides_public_seed, found.compiled)
-        size = sum(len(each.r1cs) + len(each.program) for each in found.compiled.circuits.values())
+    else:
         known.put(contract.vk, (found,), min(size, MAX_KEPT))  # a larger one is an exchange too
+    return size
 
 
 async def _with_named_apps(

@@ -3,22 +3,26 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
 from grail.client.app_arguments import Arguments
+from grail.client.apps.known_here import is_declared, is_trusted
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.budget import Budget
 from grail.client.exchanges.listing import exchanges as exchanges  # noqa: PLC0414 -- exports it
 from grail.client.exchanges.market import Market, Run, not_an_exchange, sales_of
 from grail.client.find_app import find_app
+from grail.contract.compiling.work import OverBudget
 from grail.contract.description import Method, Outcome
 from grail.contract.language.sales import Sale
 from grail.contract.maps.tree import Tree
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
+from grail.draft.other_apps import at_route
 from grail.errors import GrailError, InvalidInput
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, Data, script_fe
@@ -37,12 +41,18 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
 
 
 async def markets(session: Session) -> list[Market]:
-    """The present state of each of `exchanges`."""
-    found = []
-    for app in await exchanges(session):
+    """The present state of each of `exchanges`. Together they have one budget."""
+    apps, found = await exchanges(session), []
+    budget = budget_of(apps)
+    for app in apps:
         with suppress(GrailError):
-            found.append(market_of(app))
+            found.append(budget.limited(market_of(app)))
     return found
+
+
+def budget_of(apps: Iterable[AsyncDeployedApp]) -> Budget:
+    """A budget for those of these exchanges that the user has no reason to trust."""
+    return Budget(app.contract for app in apps if not is_trusted(app.session, app.contract))
 
 
 def market_of(app: AsyncDeployedApp, sender: bytes = b"") -> Market:
@@ -74,8 +84,31 @@ def market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"") -> 
     fields = [name for name, _ in app.description.coins[0].fields]
     shares = chain.pool_fields[fields.index("shares")] if "shares" in fields else 0
     reserves = pool.units(first), pool.units(second)
-    run = partial(_run, app, chain, sender, ways, pair)
-    return Market(app.contract, app.name, pair, names, reserves, shares, run)
+    return Market(
+        app.contract,
+        app.name,
+        pair,
+        names,
+        reserves,
+        shares,
+        partial(_contained, partial(_run, app, chain, sender, ways, pair)),
+        uses=_named(chain),
+        is_declared=is_declared(app.session, app.contract),
+    )
+
+
+def _named(app: AppOnChain) -> frozenset[Contract]:
+    return frozenset(each for peer in app.peers.values() for each in (peer.contract, *_named(peer)))
+
+
+def _contained(run: Callable[[int, int], Run], side: int, units: int) -> Run:
+    """Turn any error into a refusal: the exchange's author has written what `run` follows."""
+    try:
+        return run(side, units)
+    except (GrailError, OverBudget):
+        raise
+    except Exception as exc:
+        raise InvalidInput(f"its description contradicts itself ({type(exc).__name__})") from exc
 
 
 def call_of(app: AsyncDeployedApp, side: int, give: App, units: int) -> tuple[Method, Arguments]:
@@ -114,6 +147,7 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
         gets, sats = Counter(planned.flows), -planned.sats - planned.carrier
         called = (each.outcome.way for each in planned.called)
         outputs += sum(len(each.coins) - 1 + len(each.payments) for each in called)
+    uses = [(at_route(chain, use.route).contract, use.method) for use in outcome.way.links.uses]
     return Run(
         (gets[pair[0]], gets[pair[1]]),
         (held[0].get(pair[0], 0), held[0].get(pair[1], 0)),
@@ -121,6 +155,8 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
         sats=max(sats, 0),
         carriers=CARRIER * outputs,
         takes_more=any(n < 0 for token, n in gets.items() if token not in pair),
+        called=frozenset(other for other, method in uses if method),
+        read=frozenset(other for other, method in uses if not method),
     )
 
 

@@ -9,18 +9,29 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
+from itertools import combinations, permutations
 from math import prod
 from typing import NamedTuple
 
+from grail.client.exchanges.budget import EACH, Budget
 from grail.client.exchanges.market import Fill, Market
 from grail.client.together.receipts import total
 from grail.errors import InvalidInput
-from grail.protocol.charms.app import App
+from grail.protocol.charms.app import App, Contract
+from grail.protocol.charms.spell import MAX_CONTRACTS
 
 MAX_POOLS = 3
 """Maximum number of pools in a path that the search finds."""
+
+WAYS = 16
+"""Number of the best ways to a token in between that the search continues."""
+
+UNSPENT = Fraction(19, 20)
+"""What a path leaves of the offer counts at this part of the price of the path that gives the most.
+
+At the full price, a stranger's exchange would win every route by paying well for one unit."""
 
 HIGH_FEE = 0.1
 """A fee above this counts as a loss for the default limits of a swap."""
@@ -160,8 +171,22 @@ def quote_path(hops: Sequence[Hop], size: int, *, buying: bool = False) -> PathQ
     return found
 
 
-_Way = tuple[int, list[Hop], int]
-"""The units that a path has reached, the path, and the sats that its exchanges take."""
+class _Way(NamedTuple):
+    """A path under construction. With `buying`, it grows from the last exchange backwards.
+
+    - `amount`: the units that it has reached.
+    - `unspent`: what its first exchange leaves of the user's offer.
+    - `uses`: for each exchange, the apps that act in its trade, and those that are read.
+    - `marks`: those of these apps which another exchange may use too, each with whether it acts.
+    """
+
+    amount: int
+    hops: tuple[Hop, ...] = ()
+    unspent: int = 0
+    sats: int = 0
+    uses: tuple[tuple[frozenset[Contract], frozenset[Contract]], ...] = ()
+    marks: frozenset[tuple[Contract, bool]] = frozenset()
+    is_limited: bool = False
 
 
 def best_path(
@@ -173,59 +198,164 @@ def best_path(
     buying: bool = False,
     toll: int = 0,
     per_sat: float = 0,
+    budget: Budget | None = None,
 ) -> Sequence[Hop] | None:
     """The path of at most `MAX_POOLS` pools that gives the most for `units`; None if there is none.
 
     With `buying`, it is the path that gives `units` for the smallest payment. Of equally good
-    paths, the shortest is chosen. The time is linear in the number of pools: more input never gives
-    less output, so only the best ways to each token in between are followed.
+    paths, the shortest is chosen. All trades of the path fit into one transaction. An exchange
+    that is not declared as one is used only if there is no other path.
 
     `toll` is what each pool adds to the transaction's fee, in units of `take`; with `buying`, in
     units of `give`. It counts against the output, or towards the payment. So do the sats that an
-    exchange takes, each as `per_sat` units.
+    exchange takes, each as `per_sat` units. See `UNSPENT` for a path that takes only a part.
     """
-    start, goal = (take, give) if buying else (give, take)
-    leaving = defaultdict[App, list[tuple[Hop, App]]](list)
-    for market in markets:
-        for side, (here, there) in enumerate((market.pair, market.pair[::-1])):
-            leaving[here].append((Hop(market, 1 - side if buying else side), there))
-
-    def rank(way: _Way) -> tuple[int, int]:
-        amount, path, sats = way
-        return (amount if buying else -amount) + toll * len(path) + round(per_sat * sats), len(path)
-
-    reached, found = {start: [(units, list[Hop](), 0)]}, list[_Way]()
-    for left in reversed(range(MAX_POOLS)):
-        further = defaultdict[App, list[_Way]](list)
-        for here, ways in reached.items():
-            for hop, there in leaving[here]:
-                is_of_use = there == goal or (left and there != start)
-                for amount, path, sats in ways if is_of_use else ():
-                    again = any(each.market is hop.market for each in path)
-                    if not again and (fill := _across(hop, amount, buying=buying)):
-                        beyond = fill.offered if buying else fill.taken
-                        further[there].append((beyond, [*path, hop], sats + fill.run.sats))
-        found += further.pop(goal, ())
-        # Two ways, because a round trip may need the pool of the best one for its way back.
-        reached = {token: sorted(ways, key=rank)[:2] for token, ways in further.items()}
-    for _, path, _ in sorted(found, key=rank):
-        with suppress(InvalidInput):  # one odd app must not spoil the search
-            return quote_path(path[::-1], units, buying=True).hops if buying else path
+    every, budget = [*markets], budget or Budget()
+    declared = [market for market in every if market.is_declared]
+    for some in (declared, every)[: 1 + (len(declared) < len(every))]:
+        search = _Search(some, buying, toll, per_sat, budget)
+        found = search.best(give, take, units)
+        if buying and budget.exhausted and search.extends_budget(give, take, found):
+            found = search.best(give, take, units) or found
+        if found is not None:
+            return found.hops
     return None
 
 
-def worth(markets: Iterable[Market], give: App, take: App, units: int) -> int:
+@dataclass(frozen=True)
+class _Search:
+    """Follows the paths from one token, level by level, in a time that is linear in the pools."""
+
+    markets: Sequence[Market]
+    buying: bool
+    toll: int
+    per_sat: float
+    budget: Budget
+
+    def best(self, give: App, take: App, units: int) -> PathQuote | None:
+        """The best swap whose prices can be measured."""
+        ways = self.ways(take, give, units) if self.buying else self.ways(give, take, units)
+        for way in self._ranked(ways, units):
+            hops = way.hops[::-1] if self.buying else way.hops
+            with suppress(InvalidInput), self.budget.measuring([hop.market for hop in hops]):
+                quote = quote_path(hops, units, buying=self.buying)
+                if way.is_limited:
+                    _ = quote.price_impact, quote.cost  # the markets remember their prices
+                return quote
+        return None
+
+    def extends_budget(self, give: App, take: App, best: PathQuote | None) -> bool:
+        """Give more work to stopped exchanges that may beat `best`. Returns whether there are any.
+
+        A purchase takes many runs, and a sale one. So a sale of `best`'s payment shows that.
+        """
+        promising = {*self.budget.exhausted}
+        if best is not None:
+            self.budget.extend(promising, EACH // 2)
+            sales = replace(self, buying=False).ways(give, take, best.paid)
+            better = (way for way in sales if way.amount >= best.taken)
+            promising &= {hop.market.contract for way in better for hop in way.hops}
+        self.budget.extend(promising)
+        return bool(promising)
+
+    def ways(self, start: App, goal: App, units: int) -> list[_Way]:
+        """The ways between two tokens that may be the best."""
+        leaving = defaultdict[App, list[tuple[Hop, App]]](list)
+        for market in self.markets:
+            for side, (here, there) in enumerate((market.pair, market.pair[::-1])):
+                leaving[here].append((Hop(market, 1 - side if self.buying else side), there))
+        for here, hops in leaving.items():  # the budget goes first to those with money at stake
+            hops.sort(key=lambda each: -each[0].market.reserves[each[0].market.side(here)])
+        shared = frozenset[Contract]().union(*(market.uses for market in self.markets))
+        reached, found = {start: [_Way(units)]}, list[_Way]()
+        for left in reversed(range(MAX_POOLS)):
+            further = defaultdict[App, list[_Way]](list)
+            for here, ways in reached.items():
+                for hop, there in leaving[here]:
+                    if there == goal or (left and there != start):
+                        further[there] += self._continued(ways, hop, shared)
+            found += further.pop(goal, ())
+            reached = {token: self._kept(ways, units) for token, ways in further.items()}
+        return found
+
+    def _continued(self, ways: Sequence[_Way], hop: Hop, shared: frozenset[Contract]) -> list[_Way]:
+        """Add a trade to each way, unless the exchange has accepted one that is as good."""
+        (market, side), accepted, found = hop, list[_Way](), list[_Way]()
+        for way in ways:
+            if any(self._covers(each, way) for each in accepted):
+                continue
+            try:
+                with self.budget.trying(market):
+                    fill = (market.buy if self.buying else market.sell)(side, way.amount)
+            except InvalidInput:
+                continue
+            acting, read = fill.run.called | {market.contract}, fill.run.read
+            if _fit_together(uses := (*way.uses, (acting, read))):
+                accepted.append(way)
+                marks = {(app, True) for app in acting & shared} | {(app, False) for app in read}
+                longer = _Way(
+                    fill.offered if self.buying else fill.taken,
+                    (*way.hops, hop),
+                    way.unspent if way.hops or self.buying else fill.offered - fill.paid,
+                    way.sats + fill.run.sats,
+                    uses,
+                    way.marks | marks,
+                    way.is_limited or self.budget.limits(market),
+                )
+                found.append(longer)
+        return found
+
+    def _covers(self, way: _Way, other: _Way) -> bool:
+        """Whether a way is as good as another in each part. More input never gives less output."""
+        return (
+            (way.amount <= other.amount if self.buying else way.amount >= other.amount)
+            and way.unspent >= other.unspent
+            and way.sats <= other.sats
+            and way.marks <= other.marks
+            and way.is_limited <= other.is_limited
+        )
+
+    def _kept(self, ways: Sequence[_Way], units: int) -> list[_Way]:
+        """The best ways to a token. Strangers' exchanges cannot crowd the others out."""
+        ranked = self._ranked(ways, units)
+        return ranked[:WAYS] + [way for way in ranked[WAYS:] if not way.is_limited][:WAYS]
+
+    def _ranked(self, ways: Sequence[_Way], units: int) -> list[_Way]:
+        if not ways:
+            return []
+        most = max(ways, key=lambda way: (way.amount, way.unspent))
+        per_unspent = UNSPENT * Fraction(most.amount, units - most.unspent)
+
+        def loss(way: _Way) -> tuple[Fraction | int, int]:
+            fees = self.toll * len(way.hops) + round(self.per_sat * way.sats)
+            gain = -way.amount if self.buying else way.amount + per_unspent * way.unspent
+            return fees - gain, len(way.hops)
+
+        return sorted(ways, key=loss)
+
+
+def _fit_together(uses: Sequence[tuple[frozenset[Contract], frozenset[Contract]]]) -> bool:
+    """Whether trades can share a transaction. Each is the apps that act in it, and those it reads.
+
+    An app acts once. A read sees an app as it was, so its trade must come before that app's.
+    """
+    acting = [app for apps, _ in uses for app in apps]
+    every = {*acting, *(app for _, read in uses for app in read)}
+    return (
+        len(acting) == len({*acting})
+        and len(every) + len(uses) + 1 <= MAX_CONTRACTS  # the tokens are contracts too
+        and any(
+            all(acts.isdisjoint(read) for (acts, _), (_, read) in combinations(order, 2))
+            for order in permutations(uses)
+        )
+    )
+
+
+def worth(
+    markets: Iterable[Market], give: App, take: App, units: int, budget: Budget | None = None
+) -> int:
     """The units of `take` that `units` of `give` buy on the best path; 0 if there is none."""
     if give == take:
         return units
-    hops = best_path(markets, give, take, units) if units else None
+    hops = best_path(markets, give, take, units, budget=budget) if units else None
     return follow(hops, units).taken if hops else 0
-
-
-def _across(hop: Hop, units: int, *, buying: bool) -> Fill | None:
-    """The trade that sells `units` at an exchange, or with `buying` buys them; None if refused."""
-    market, side = hop
-    try:
-        return market.buy(side, units) if buying else market.sell(side, units)
-    except InvalidInput:
-        return None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from grail.contract.compiler import CompiledApp, KnownFiles
+from grail.contract.compiler import CompiledApp, CompiledCircuit, KnownFiles
 from grail.contract.keys.key_file import seed_setup
 from grail.draft.assembled import Assembled
 from grail.errors import KeysRefused
@@ -41,13 +41,16 @@ def hides_public_seed(app: CompiledApp) -> bool:
     """Whether a bundle claims several parties, although a key of it is the public seed's."""
     if app.bundle.setup.single_party:
         return False
-    for circuit in app.circuits.values():
-        if (vk := _seed_vks.get(circuit.digest)) is None:
-            vk = KnownFiles(circuit.r1cs, circuit.program).vk(circuit.r1cs)
-            _seed_vks.put(circuit.digest, vk)
-        if vk == circuit.vk:
-            return True
-    return _rule(app.bundle) == PUBLIC_SEED
+    is_seeded = any(seed_vk(circuit) == circuit.vk for circuit in app.circuits.values())
+    return is_seeded or _rule(app.bundle) == PUBLIC_SEED
+
+
+def seed_vk(circuit: CompiledCircuit) -> bytes:
+    """Return the verifying key that the public seed gives for a circuit."""
+    if (vk := _seed_vks.get(circuit.digest)) is None:
+        vk = KnownFiles(circuit.r1cs, circuit.program).vk(circuit.r1cs)
+        _seed_vks.put(circuit.digest, vk)
+    return vk
 
 
 def check_app(session: SendContext, app: CompiledApp, tokens: Iterable[Contract] = ()) -> None:

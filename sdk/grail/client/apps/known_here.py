@@ -1,0 +1,36 @@
+"""What this machine knows of an app beyond what its deployer has published."""
+
+from __future__ import annotations
+
+from grail.contract.description import Description
+from grail.contract.language import sales
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+from grail.storage.store import APPS
+
+_PLAIN, _UNDECLARED = b"deployed", b"undeclared"
+
+
+def is_trusted(session: Session, app: Contract) -> bool:
+    """Whether an app has the class of the network's pools, or a name on this machine."""
+    return app.vk in session.apps.pools or session.labels.show(app.token) != str(app.token)
+
+
+def note_deploy(session: Session, description: Description, app: type) -> None:
+    """Remember that this machine has deployed a class, and whether it says that it trades."""
+    said = _PLAIN if sales.is_declared(description, app) else _UNDECLARED
+    session.store.write(_file(description.compiled.vk), said)
+
+
+def was_deployed(session: Session, app: Contract) -> bool:
+    """Whether this machine has deployed an app with the same rules and keys."""
+    return session.store.read(_file(app.vk)) is not None
+
+
+def is_declared(session: Session, app: Contract) -> bool:
+    """Return False if this machine has seen that an exchange's class has no `Trades`."""
+    return app.vk in session.apps.pools or session.store.read(_file(app.vk)) != _UNDECLARED
+
+
+def _file(vk: bytes) -> str:
+    return f"{APPS}/{vk.hex()}.class"

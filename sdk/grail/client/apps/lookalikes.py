@@ -1,0 +1,69 @@
+"""Checks that an app field names an app of the class that its author has compiled with.
+
+The operators compare only the shapes of actions, and a deploy needs no honest wallet.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from dataclasses import replace
+
+from grail.client.apps import known_here
+from grail.contract import app_bytes
+from grail.contract.description import Description
+from grail.contract.keys.key_file import is_seeded
+from grail.draft.app_call import AppOnChain
+from grail.payments.keys.acceptance import seed_vk
+from grail.payments.session import Session
+from grail.protocol.charms.fact_list import LINKS, Name
+
+
+def is_of_class(other: Description, app: Description, field: str) -> bool:
+    """Whether `other` has the description, the actions and the keys that a field of `app` expects.
+
+    A bundle only states its description's hash. Keys from a ceremony are not checked.
+    """
+    bundle, circuits = other.compiled.bundle, other.compiled.circuits
+    at = [name for name, _ in app.coins[0].fields].index(field)
+    facts = (fact for each in app.compiled.bundle.actions.values() for fact in each.facts)
+    links = [fact for fact in facts if fact.number in LINKS and fact.args[0] == at]
+    return (
+        _has_rules(other, app.app_rules[field])
+        and all(link.args[1] == bundle.class_id for link in links)
+        and (bundle.may_be_read or all(link.number != Name.READ for link in links))
+        and bundle.backed is None
+        and circuits.keys() == {action.name for action in bundle.actions.values()}
+        and not (is_seeded(bundle) and any(c.vk != seed_vk(c) for c in circuits.values()))
+    )
+
+
+def _has_rules(app: Description, about: bytes) -> bool:
+    """Whether a description has this hash, but for the entries with which its maps began."""
+    if app.compiled.bundle.about == about or app.journal is None:
+        return app.compiled.bundle.about == about
+    journal = replace(app.journal, maps=tuple(replace(each, first=b"") for each in app.maps))
+    return hashlib.sha256(app_bytes.serialize(replace(app, journal=journal))).digest() == about
+
+
+def doubts(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
+    """Yield a warning for each field, at any depth, whose app may have other rules."""
+    names = [field for field, _ in app.description.coins[0].fields]
+    risk = f"its author could take what {name} gives it, or show false prices"
+    for field, expected in app.description.apps.items():
+        other, path = app.peers.get(names.index(field)), f"{name}.{field}"
+        if other is None or not is_of_class(other.description, app.description, field):
+            of = f"of the class {expected} that {name} was written for"
+            yield f"{path} is not an app {of}: {risk}"
+        elif session and not (
+            is_seeded(other.description.compiled.bundle)
+            or known_here.is_trusted(session, other.contract)
+            or known_here.was_deployed(session, other.contract)
+        ):
+            yield (
+                f"{path} has keys from a ceremony, which only its folder can show to be those of "
+                f"{expected}; else {risk}. Check it with `grail keys verify`, and give the app a "
+                "name on this machine"
+            )
+        if other is not None:
+            yield from doubts(session, path, other)
