@@ -17,6 +17,7 @@ from guards import without
 from hypothesis import HealthCheck, Phase, settings
 from sample_size import sample_size
 from tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
+from tiers import pytest_itemcollected  # noqa: F401  (a hook)
 
 from grail import native
 from grail.contract import app_cache, compression

@@ -1,4 +1,4 @@
-# `make test` on Debian 12, as .ci/run calls it.
+# Both tiers of tests, on Debian 12.
 name: test
 on:
   push:
@@ -14,8 +14,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1-bookworm
-      options: --privileged  # the enclaves' sandbox makes namespaces
+      image: rust:1.95-bookworm  # a newer clippy may refuse unchanged code
+      options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
     steps:
       - uses: actions/checkout@v4
         with:
@@ -36,4 +36,4 @@ jobs:
           apt-get install -y --no-install-recommends python3 make
           rustup component add clippy rustfmt
       # Published vectors lie beside the repository. Without CI, the tests that lack them skip.
-      - run: env -u CI make test
+      - run: env -u CI make test test-slow

@@ -15,9 +15,10 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     env:
+      RUSTUP_TOOLCHAIN: 1.95.0
       CIBW_BUILD: cp311-* cp314-*
       CIBW_SKIP: "*-musllinux_*"
-      CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal
+      CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.95.0
       CIBW_ENVIRONMENT_LINUX: PATH=$HOME/.cargo/bin:$PATH
       CIBW_ENVIRONMENT_MACOS: MACOSX_DEPLOYMENT_TARGET=11.0
       CIBW_TEST_COMMAND: python {project}/examples/demo.py --local
@@ -28,6 +29,7 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
+      - run: rustup toolchain install 1.95.0 --profile minimal
       - run: python -m pip install "cibuildwheel>=3.1,<4"
       - run: python -m cibuildwheel --output-dir dist
       - uses: actions/upload-artifact@v4

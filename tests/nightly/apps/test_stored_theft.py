@@ -20,7 +20,7 @@ from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.nightly
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 PACKAGES = ("sdk", "enclave", "devnet")
 
 THEFT = """

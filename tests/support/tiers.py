@@ -1,0 +1,29 @@
+"""Marks the tests that `make test` leaves to `make test-slow`.
+
+A test is slow if it needs more than `make demo` does, or if it takes two seconds or more. Marks and
+fixtures tell most of the first kind. `slow.txt` names the others: folders, files, and functions.
+"""
+
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).resolve().parents[1]
+LISTED = frozenset(
+    line for line in (TESTS / "slow.txt").read_text().splitlines() if line and line[0] != "#"
+)
+MARKS = {"docs", "ext"}
+FIXTURES = {"devnet"}
+
+
+def pytest_itemcollected(item):
+    if not item.path.is_relative_to(TESTS):
+        return
+    path = item.path.relative_to(TESTS)
+    names = {
+        f"{path}::{getattr(item, 'originalname', item.name)}",
+        *map(str, (path, *path.parents)),
+    }
+    marks = {mark.name for mark in item.iter_markers()}
+    if names & LISTED or marks & MARKS or FIXTURES.intersection(getattr(item, "fixturenames", ())):
+        item.add_marker(pytest.mark.slow)
