@@ -127,7 +127,8 @@ def port_of(world: World, state: AppState) -> PoolPort | None:
         return None
     fields, (_, a, b, sats) = state.pool.fields, state.pool.holds
     named = dict(zip(state.app.plain.kinds[0].names, fields, strict=True))
-    held = PoolState(a, b, named["shares"] + LOCKED, named["fee"])
+    stored = named | {name: named[name].to_bytes(32) for name in ("asset_a", "asset_b")}
+    held = PoolState(a, b, named["shares"] + LOCKED, named["fee"], stored=stored)
     first, second = (world.directory.tokens[token] for token in state.tokens[1:3])
     coin = Coin(NO_COIN, TxOut(CARRIER + sats, b""))
     return PoolPort(state.app.contract, coin, held, first, second)

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from grail.bitcoin import addresses
 from grail.client.apps.old_handles import DeployedClass
+from grail.contract.abi.scalars import OWNER, TOKEN, scalar
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.app import PlainApp, Rules
 from grail.contract.plain.around import Waiting
@@ -73,9 +74,9 @@ class Directory(Immutable):
 
     def name_of(self, type_: str, number: int) -> str:
         """Return what an owner or a token prints as inside a method."""
-        if type_ == "Token" and number in self.tokens:
+        if scalar(type_) is TOKEN and number in self.tokens:
             return self.tokens[number].name
-        return self.owners.get(number, "") if type_ == "Owner" else ""
+        return self.owners.get(number, "") if scalar(type_) is OWNER else ""
 
 
 class Deployed(Immutable):

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import Any
 
 from grail.apps.lending import FIRST_VK
 from grail.client.app_coins import CoinView
-from grail.client.app_history import history
+from grail.client.app_history import AppEvent, history
 from grail.client.find_app import find_app
 from grail.display import Cell, Html, Table, amount, picture, unit
 from grail.display.user_input import whole
@@ -132,19 +133,39 @@ async def loans_view(session: Session, contract: Contract, prices: Sequence[int]
     coming = [whole(price, "units") for price in prices]
     app = await find_app(session, contract)
     state = (await app.state()).fields
-    known = {*state, *app.description.methods}
-    used: list[int] = []
-    if {"asset", "collateral", "last_price", "liquidated_at"} <= known:
-        seen = [event.state.fields["last_price"] for event in await history(app)]
-        used = [price for before, price in pairwise([0, *seen]) if price and price != before]
-    elif contract.vk.hex() != FIRST_VK:
-        raise InvalidInput(
-            f"{app.name} is not a bank that lends against collateral",
-            hint="give an app of the class grail.apps.lending.bank.Bank",
-        )
-    found = [_loan(loan, state["collateral"]) for loan in await app.positions()]
+    has_prices = is_bank({*state, *app.description.methods})
+    if not has_prices and contract.vk.hex() != FIRST_VK:
+        raise not_a_bank(app.name)
+    past = await history(app) if has_prices else []
+    return loans_of(app.name, state, await app.positions(), past, coming)
+
+
+def is_bank(names: set[str]) -> bool:
+    """Whether an app with these fields and methods lends against collateral."""
+    return {"asset", "collateral", "last_price", "liquidated_at"} <= names
+
+
+def not_a_bank(name: str) -> InvalidInput:
+    """Return the error for any other app."""
+    return InvalidInput(
+        f"{name} is not a bank that lends against collateral",
+        hint="give an app of the class grail.apps.lending.bank.Bank",
+    )
+
+
+def loans_of(
+    name: str,
+    state: Mapping[str, Any],
+    positions: Iterable[CoinView],
+    past: Iterable[AppEvent],
+    coming: Sequence[int],
+) -> LoansView:
+    """The view of a bank with these fields, loans and history."""
+    seen = [event.state.fields["last_price"] for event in past]
+    used = [price for before, price in pairwise([0, *seen]) if price and price != before]
+    found = [_loan(loan, state["collateral"]) for loan in positions]
     loans = sorted(found, key=lambda loan: (not loan.lost, -loan.falls_at))
-    return LoansView(app.name, state["asset"], state["collateral"], loans, used, coming)
+    return LoansView(name, state["asset"], state["collateral"], loans, used, coming)
 
 
 def _loan(loan: CoinView, collateral: str) -> Loan:

@@ -8,8 +8,8 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from grail.client.together.linked import RESULT, Formula, Linked, Source, evaluate, formula_of
 from grail.client.trade_limits import stale
+from grail.contract.abi.scalars import Integer
 from grail.contract.description import Method
-from grail.contract.values import NUMBERS, Number
 from grail.display import Renderable
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
@@ -74,26 +74,20 @@ def check_acting(acting: Iterable[tuple[Contract, str]]) -> None:
         seen.add(contract)
 
 
-def number_type(method: Method, name: str) -> type[Number] | None:
-    """The type of a parameter that is one number, or else None."""
-    type_ = method.parameters[name]
-    return NUMBERS.get("Number" if type_ == "int" else type_)
-
-
 def followed(
     app: str, method: Method, links: Mapping[str, Formula], read: Callable[[Source], int]
 ) -> dict[str, int]:
     """The present values of linked parameters. Raises `Refused` if one does not fit its type."""
     found = {}
     for name, formula in links.items():
-        type_ = number_type(method, name)
-        assert type_ is not None  # only numbers are linked
+        type_ = method.types[name]
+        assert isinstance(type_, Integer)  # only numbers are linked
         with suppress(ZeroDivisionError):
-            if (now := evaluate(formula, read)) in type_.RANGE:
+            if (now := evaluate(formula, read)) in type_.range:
                 found[name] = now
                 continue
         said = f"others were faster, and {name} of {app} {method.name} is now out of its range"
-        raise stale(said, "another value", f"{type_.RANGE[0]} to {type_.RANGE[-1]}", "try again")
+        raise stale(said, "another value", f"{type_.range[0]} to {type_.range[-1]}", "try again")
     return found
 
 
@@ -161,7 +155,7 @@ class Block(Renderable, Generic[R]):
             name: formula
             for name in method.parameters
             if (formula := formula_of(values.get(name), self)) is not None
-            and number_type(method, name) is not None
+            and isinstance(method.types[name], Integer)
         }
 
     def _linked(self, gets: Mapping[str, int], returned: Any) -> tuple[dict[str, int], Any]:

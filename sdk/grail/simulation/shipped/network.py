@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import Any
 
 from grail.client.exchanges.prices import Prices, read_last
 from grail.client.rosters import Reserves
 from grail.client.together.routes import ROUTE_EXAMPLE, Route, best_route, read_pools, read_size
+from grail.display.user_input import whole
 from grail.draft.app_call import NO_COIN
 from grail.draft.draft import CARRIER
 from grail.protocol.charms.app import App
 from grail.simulation import exchanges
+from grail.simulation.history import LoggedRows
 from grail.simulation.options import ignore
-from grail.simulation.world import ZKBTC, World
+from grail.simulation.world import SATS_NUMBER, ZKBTC, World
 from grail.types import TxOut
+from grail.views.loans import LoansView, is_bank, loans_of, not_a_bank
 from grail.views.pools import PoolView
 from grail.wallet.coins import Coin
 
@@ -23,6 +27,7 @@ class MarketViews:
     """The calls of a simulation that read the vault and exchanges."""
 
     world: World
+    app: Callable[..., Any]
 
     @property
     def zkbtc(self) -> App:
@@ -32,11 +37,12 @@ class MarketViews:
     def books(self) -> Reserves:
         """The supply of zkBTC, the sats in the vault, and the guarded coins of apps."""
         world = self.world
-        held = [
-            coin.holds[-1]
-            for state in world.apps.values()
-            for coin in (state.pool, *(each.coin for each in state.coins.values()))
-        ]
+        held = list[int]()
+        for state in world.apps.values():
+            held += [c.holds[-1] for c in (state.pool, *(p.coin for p in state.coins.values()))]
+            held += [
+                n * (token == SATS_NUMBER) for token, paid in state.waiting.items() for n in paid
+            ]
         ports = tuple(Coin(NO_COIN, TxOut(CARRIER + sats, b"")) for sats in held)
         return Reserves(sum(coin.sats for coin in world.vault), world.vault, ports, 0, 0)
 
@@ -69,4 +75,15 @@ class MarketViews:
         if among is None:
             return best_route([*exchanges.markets(world)], labels, ends, size)
         states = [exchanges.state_of(world, c) for c in dict.fromkeys(read_pools(labels, among))]
-        return best_route([exchanges.market_of(world, s) for s in states], labels, ends, size)
+        markets = [replace(exchanges.market_of(world, s), is_declared=True) for s in states]
+        return best_route(markets, labels, ends, size)
+
+    def loans(self, bank: Any, *prices: int) -> LoansView:
+        """The loans of a lending app, and the price at which each loan is liquidated."""
+        app = self.app(self.world.labels.contract(bank))
+        state, coming = self.world.apps[app.contract.identity], [whole(n, "units") for n in prices]
+        fields, rows = app.state.fields, LoggedRows(self.world, state)
+        if not is_bank({*fields, *state.app.outline.methods}):
+            raise not_a_bank(app.name)
+        past = map(rows.__getitem__, range(len(rows)))
+        return loans_of(app.name, fields, app.positions, past, coming)

@@ -90,13 +90,13 @@ def _new_coin(sats: int, script: bytes, height: int) -> Coin:
 class SimulatedDeposit(PendingDeposit):
     """A deposit in a simulation. Its outpoint is made up."""
 
-    owner: str = field(default="", kw_only=True)
+    _owner: str = field(default="", kw_only=True)
     _sent_at: tuple[int, int] = field(default=(0, 0), kw_only=True, compare=False)
 
     @property
     def address(self) -> str:
         """A name that no network takes as an address."""
-        return f"{ADDRESS}{self.owner}{DEPOSIT_OF}"
+        return f"{ADDRESS}{self._owner}{DEPOSIT_OF}"
 
 
 def _pending(world: World, made: Deposited) -> SimulatedDeposit:
@@ -106,7 +106,7 @@ def _pending(world: World, made: Deposited) -> SimulatedDeposit:
     deposit = Deposit.of(_context(world), toy.script, toy.internal_key, **terms)
     coin = coin if (coin.height or 0) <= world.height else replace(coin, height=None)
     sent_at = made.coin.height or 0, 0
-    return SimulatedDeposit(deposit, coin, world.height, owner=toy.name, _sent_at=sent_at)
+    return SimulatedDeposit(deposit, coin, world.height, _owner=toy.name, _sent_at=sent_at)
 
 
 def _unspent(world: World, pending: PendingDeposit) -> Deposited:
@@ -203,7 +203,8 @@ class ZkbtcCalls(Owned):
             effects = [self._end(made, "served"), (setattr, (world, "vault", vault))]
             flows = [(made.owner, ZKBTC.fe, output.sats)]
             self._book(("peg-in", now.coin.outpoint, rate), flows, effects)
-            return SimulatedPayment("peg-in", f"{now.owner} gets {amount(output.sats, 'zkBTC')}")
+            owner = world.directory.owners[made.owner]
+            return SimulatedPayment("peg-in", f"{owner} gets {amount(output.sats, 'zkBTC')}")
 
         return paid_once(self, once, ("peg-in", pending.coin.outpoint), pay)
 
