@@ -156,8 +156,8 @@ class Parameters:
 def _parts(hint: Any, value: Any) -> Mapping[str, int]:
     """Return the numbers of a price, a secret or a note by name."""
     if issubclass(hint, Note):
-        [secret] = value.values()
-        return (ToyParts if isinstance(value, ToyNote) else dict)({NOTE_PART: secret})
+        note = value if isinstance(value, Note) else Note(value["secret"])
+        return (ToyParts if isinstance(note, ToyNote) else dict)({NOTE_PART: note.secret})
     if not set(hint.PARTS) <= set(value):
         raise InvalidInput(
             f"got a {type(value).__name__}, expected a {hint.__name__}",

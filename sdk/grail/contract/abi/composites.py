@@ -169,11 +169,13 @@ class NoteParts(Parts):
 
     def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Take a `Note`, or a dict with its `secret`."""
-        is_saved = isinstance(value, Mapping) and value.keys() in ({"secret"}, {NOTE_PART})
-        [secret] = value.values() if isinstance(value, Mapping) and is_saved else [None]
-        if type(secret) is not int or secret >> ID_BITS:
+        if isinstance(value, Mapping) and [*value] == ["secret"]:
+            if type(secret := value["secret"]) is not int or secret >> ID_BITS:
+                raise self.wrong(value, self.hint, "a secret of at most 253 bits")
+            value = {NOTE_PART: secret}
+        elif not isinstance(value, Mapping) or not hasattr(value, "secret"):
             raise self.wrong(value, self.hint)
-        return super().inputs(name, {NOTE_PART: secret}, resolver)
+        return super().inputs(name, value, resolver)
 
 
 @dataclass(frozen=True)
