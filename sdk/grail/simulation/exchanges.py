@@ -82,7 +82,7 @@ def _kept(state: AppState) -> AppState:
 
 def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
     """Return the apps that an app's fields name, at any depth."""
-    found = {}
+    found = dict[bytes, AppState]()
     for other in (state_in(world, state, name) for name in state.app.plain.apps):
         found |= {other.app.key: other, **_named_by(world, other)}
     return found
@@ -196,7 +196,8 @@ def _maps_after(world: World, state: AppState, row: int) -> list[Stored]:
     """Return an app's maps as a row of its log left them. This undoes the later rows' writes."""
     maps, later = [*state.maps], range(row + 1, len(state.log))
     for at, stored in enumerate(state.maps):
-        unknown, old = {key for each in later for key in logged(state, each).writes[at]}, {}
+        unknown = {key for each in later for key in logged(state, each).writes[at]}
+        old: dict[Any, Any] = {}
         earlier = _writes_back(world, state, row, at)
         while unknown and (writes := next(earlier, None)) is not None:
             old |= {key: numbers for key, numbers in writes.items() if key in unknown}
@@ -219,7 +220,7 @@ class SimulatedSwap(SimulatedSum, SwapReceipt):
     market: Market | None
 
     @property
-    def pool_fee(self) -> int:  # type: ignore[override]
+    def pool_fee(self) -> int:
         """The part of the payment that is the exchange's fee; 0 for several exchanges."""
         if self.market is None:
             return 0

@@ -46,24 +46,26 @@ from grail.wallet.named_values import Gets
 class SimulatedSum(SimulatedTransaction, TogetherReceipt):
     """The receipt of several steps. It adds them up when somebody reads it."""
 
-    _parts: Sequence[SimulatedReceipt]
+    _results: Sequence[SimulatedReceipt]
 
     @cached_property
-    def steps(self) -> tuple[Any, ...]:  # type: ignore[override]
+    def steps(self) -> tuple[Any, ...]:
         """What each action did."""
-        parts = [object.__new__(SimulatedReceipt) for _ in self._parts]  # a repeat shares `_parts`
-        for part, first in zip(parts, self._parts, strict=True):
+        parts = [
+            object.__new__(SimulatedReceipt) for _ in self._results
+        ]  # a repeat shares `_results`
+        for part, first in zip(parts, self._results, strict=True):
             vars(part).update(vars(first), earlier=self.earlier, _sent_at=self._sent_at)
         return _with_carriers(parts)
 
     @cached_property
-    def gets(self) -> Mapping[str, int]:  # type: ignore[override]
+    def gets(self) -> Mapping[str, int]:
         """What the sender got in all, by token; negative for what the sender paid."""
         return _sum(self.steps)
 
     def __getstate__(self) -> dict[str, Any]:
         _ = self.steps, self.gets
-        return {name: value for name, value in vars(self).items() if name != "_parts"}
+        return {name: value for name, value in vars(self).items() if name != "_results"}
 
 
 class SimulatedPlans(Simulated, TogetherPreview):
@@ -154,7 +156,7 @@ def carry_out(plans: Sequence[Plan], what: str) -> dict[str, Any]:
     sent_at, parts = (world.height + 1, world.count), [*map(SimulatedReceipt, plans)]
     commit(world, (*step_of(plans), what), balances, effects_of(plans))
     world.last = plans
-    return {"what": what, "_parts": parts, "_sent_at": sent_at}
+    return {"what": what, "_results": parts, "_sent_at": sent_at}
 
 
 def _quoted(plans: Sequence[Plan]) -> Quoted:

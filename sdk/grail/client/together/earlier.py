@@ -80,8 +80,8 @@ class _AsFound(AsyncDeployedApp):
     def _has_spent(self, contract: Contract) -> bool:
         return any(contract.nft in coin.charms for coin in self._spent.values())
 
-    def _on_chain(self, pool: Coin | None) -> AppOnChain:
-        chain = super()._on_chain(pool)
+    def _on_chain(self, pool: Coin | None, visits: Iterator[int] | None = None) -> AppOnChain:
+        chain = super()._on_chain(pool, visits)
         return replace(chain, context=replace(chain.context, height=self._height + 1))
 
     def _guarded(

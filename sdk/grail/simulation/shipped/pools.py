@@ -38,7 +38,7 @@ class SimulatedLiquidity(SimulatedReceipt):
     """The receipt for liquidity that was added or removed."""
 
     @property
-    def what(self) -> str:  # type: ignore[override]
+    def what(self) -> str:
         """The kind of call."""
         return Adding.what if self.action == Adding.action else Removing.what
 
@@ -182,7 +182,7 @@ class PoolCalls(Owned):
         slippage: int | None = None,
         once: str | None = None,
         **options: object,
-    ) -> SimulatedTogether:
+    ) -> Any:
         """Use several apps in one transaction, as `Wallet.together` does."""
         ignore(options, "together")
         limits = limits_of(self.simulation.world.labels, at_least, slippage)

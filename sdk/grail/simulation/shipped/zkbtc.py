@@ -114,7 +114,7 @@ def _unspent(world: World, pending: PendingDeposit) -> Deposited:
     pending.check_network(_context(world).network)
     made = world.deposits.get(pending.coin.outpoint)
     if made is None or made.end is not None:
-        raise gone(pending.coin.outpoint, made and made.end and made.end.txid)
+        raise gone(pending.coin.outpoint, made.end.txid if made and made.end else None)
     return made
 
 

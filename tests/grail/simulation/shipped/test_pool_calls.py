@@ -251,4 +251,5 @@ def test_a_swaps_receipt_keeps_its_values_in_a_pickle_and_a_repeat():
     alice.swap(pool, usd, 10**7)
     for each in (again, first, pickle.loads(pickle.dumps(first))):
         assert (each.gets, each.pool_fee) == ({"GOLD": -(10**6), "USD": 996_006}, 3_000)
+        assert "996,006" in each._repr_html_()
         assert each.steps[0].earlier == each.earlier == (each is again)
