@@ -22,6 +22,7 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 from grail.simulation import old_handles
 from grail.simulation.arguments import Owned, Parameters
+from grail.simulation.call_warnings import may_leak, warn_of_leaks
 from grail.simulation.history import LoggedRows
 from grail.simulation.lacking import lacks
 from grail.simulation.options import split
@@ -45,6 +46,7 @@ class SimulatedAction:
         self.app, self.deployed, self.name = app, deployed, name
         self.simulation = app._simulation  # noqa: SLF001 -- a class of this module
         self.method, self.parameters = deployed.outline.method(name), Parameters(deployed, name)
+        self.may_leak = may_leak(deployed, name)
         example = f"alice.use(app.{name}({', '.join(self.method.parameters)}))"
         vars(self).update(action_help.attributes(self.method, example))
 
@@ -220,6 +222,7 @@ class SimulatedApp(Renderable):
         plan = Plan(world, state, wanted.name, read, wallet.number)
         plan.balances()
         check_collected(plan)
+        warn_of_leaks(plan, *arguments, *keywords.values())
         return SimulatedPreview(plan, size_warning(plan))
 
     def __getattr__(self, name: str) -> Any:

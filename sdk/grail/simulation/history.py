@@ -1,6 +1,6 @@
-"""The history of a simulated app, read from its log.
+"""The past of a simulation: the histories of its apps, its receipts, and traces.
 
-A row of the log has the height at which the call ran, the action, the sender and the journal; then
+A row of an app's log has the call's height, the action, the sender and the journal; then
 the pool's fields and holdings after the call; then what the sender got; then the arguments. The
 journal is None, or has the writes to each map, the events, the answer, and what the sender got of
 tokens that the pool does not name. A fifth part says that a chain would not show the sender.
@@ -17,9 +17,13 @@ from grail.client.app_history import AppEvent, event_cells
 from grail.client.maps.views import Published, plain
 from grail.contract.any_token.amounts import widened
 from grail.contract.call import DEPLOY
+from grail.contract.debug.of_python import accepted
+from grail.contract.debug.trace import Trace, Tracer, no_call, refused_call
 from grail.contract.plain.coins import Coin
 from grail.display.frames import Columns, columns_of
+from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.receipt import Receipts
+from grail.simulation.plans import Plan
 from grail.simulation.receipts import Simulated, SimulatedPayment
 from grail.simulation.views import Views, Writes
 from grail.simulation.world import AppState, World
@@ -63,11 +67,12 @@ class SimulatedEvent(Simulated, AppEvent):
         return {}
 
 
-def _is_hidden(journal: Sequence[Any] | None) -> bool:
+def is_hidden(journal: Sequence[Any] | None) -> bool:
+    """Whether the journal of a row says that a chain would not show the sender."""
     return journal is not None and bool(journal[4:])
 
 
-def receipts_of(world: World) -> Receipts:
+def receipts_of(world: World, *, is_funded: bool) -> Receipts:
     """Return a receipt for each transaction so far. As on a chain, these lack actions' results."""
     found, actions = Receipts(), Counter[bytes]()
 
@@ -77,13 +82,18 @@ def receipts_of(world: World) -> Receipts:
         return f"{world.app_name(state.app)} {state.log[actions[key] - 1][1]}"
 
     for kind, *parts in world.steps:
-        if kind in ("use", DEPLOY):
-            own = [acted(key) for key in parts if isinstance(key, bytes)]
-            actions.update(
-                key for part in parts if kind == "use" and type(part) is tuple for key in part
-            )
-            found.append(SimulatedPayment(own[0] if len(own) == 1 else "together"))
-        else:
+        if kind == DEPLOY:
+            actions[parts[0]] += 1
+            found.append(SimulatedPayment(f"{world.apps[parts[0]].app.outline.name} {DEPLOY}"))
+        elif kind == "use":
+            first, *_ = (acted(key) for key in parts if type(key) is bytes)
+            actions.update(key for part in parts if type(part) is tuple for key in part)
+            found.append(SimulatedPayment(parts[-1] if type(parts[-1]) is str else first))
+        elif kind == "order":
+            app = world.apps[parts[2]].app
+            assert app.outline.escrow is not None
+            found.append(SimulatedPayment(f"{world.app_name(app)} {app.outline.escrow.name}"))
+        elif kind != "wallet" or is_funded:
             found.append(SimulatedPayment(_WHAT.get(kind) or kind))
     return found
 
@@ -109,7 +119,7 @@ class LoggedRows:
             height=row.height + 1,
             action=row.action,
             state=views.coin(row.pool),
-            sender=None if _is_hidden(self._state.log[at][3]) else views.value("Owner", row.sender),
+            sender=None if is_hidden(self._state.log[at][3]) else views.value("Owner", row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             events=views.events(row.events),
@@ -122,7 +132,7 @@ class LoggedRows:
         senders = zip(self._shown("Owner", log.column(2)), log.column(3), strict=True)
         first |= {
             "action": log.column(1),
-            "sender": [None if _is_hidden(j) else s for s, j in senders],
+            "sender": [None if is_hidden(j) else s for s, j in senders],
         }
         published, events = self._journal(log.column(3))
         at = FIRST_FIELD + len(self._state.pool.fields)
@@ -175,3 +185,26 @@ class LoggedRows:
             counts.append(Counter(f"emits {event.name}" for event in events) if events else {})
             cells.append(event_cells(events) if events else {})
         return columns_of(published), columns_of(counts, 0) | columns_of(cells)
+
+
+def trace_of(world: World, which: Any) -> Trace:
+    """See `Simulation.trace`."""
+    if isinstance(which, Unsatisfied):
+        call = refused_call(which)
+        if not isinstance(call.app, tuple):
+            raise InvalidInput("got a refusal of another network", hint="give it to that network")
+        return Trace(calls=[_tracer(*call.app).trace(call, refusal=str(which))])
+    steps = getattr(which, "steps", None) or [which]
+    plans: Any = world.last if which is None else [getattr(each, "plan", None) for each in steps]
+    if not plans or not all(isinstance(each, Plan) for each in plans):
+        raise no_call("the simulation" if which is None else f"this {type(which).__name__}")
+    calls = []
+    for plan in plans:
+        own = accepted(plan.tx)
+        calls.append(_tracer(plan.world, plan.state).trace(own))
+        calls += [_tracer(p.world, p.state).called(accepted(p.tx), own) for p in plan.called]
+    return Trace(calls=calls)
+
+
+def _tracer(world: World, state: AppState) -> Tracer:
+    return Tracer(state.app.outline, world.app_name(state.app), world.directory.name_of)

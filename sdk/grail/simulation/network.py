@@ -18,14 +18,13 @@ from grail.protocol.charms.history import HistoryKind
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.changes import balances_after, commit
 from grail.simulation.compiling import Checked, check, is_edited
-from grail.simulation.history import receipts_of
+from grail.simulation.history import receipts_of, trace_of
 from grail.simulation.lacking import missing
 from grail.simulation.once import paid_once
 from grail.simulation.options import ignore
 from grail.simulation.receipts import SimulatedPayment
 from grail.simulation.replay import Replay, replay
 from grail.simulation.shipped.network import MarketViews
-from grail.simulation.traces import trace_of
 from grail.simulation.wallet import SimulatedWallet
 from grail.simulation.world import SATS_NUMBER, Directory, World
 from grail.types import MAX_MONEY
@@ -94,7 +93,7 @@ class Simulation(MarketViews, Renderable):
     @property
     def receipts(self) -> Receipts:
         """The receipts of all transactions, in order."""
-        return receipts_of(self.world)
+        return receipts_of(self.world, is_funded=bool(self.funds))
 
     def lost(self) -> Listed[Any]:
         """No transactions: a simulation loses none."""
@@ -150,7 +149,9 @@ class Simulation(MarketViews, Renderable):
             receiver = world.directory.owners[owner]
             return SimulatedPayment("payment", f"the faucet pays {amount(sats)} to {receiver}")
 
-        return paid_once(SimulatedWallet(self, "the faucet"), once, (owner, sats), pay)
+        receipt = paid_once(SimulatedWallet(self, "the faucet"), once, (owner, sats), pay)
+        world.height += receipt.earlier  # a real faucet mines its block after a repeat too
+        return receipt
 
     def _fund(self, step: tuple[Any, ...], sats: int, effects: Sequence[Any] = ()) -> None:
         """Pay as a real faucet does, which mines one more block."""
@@ -211,7 +212,7 @@ class Simulation(MarketViews, Renderable):
             )
         wanted, depth = whole(confirmations, "blocks"), max(self.height + 1 - block, 0)
         if depth < wanted:
-            said = f"{receipt.what} has {depth} of {wanted} confirmations"
+            said = f"the transaction has {depth} of {wanted} confirmations"
             raise Unavailable(said, hint="only you make blocks here: net.mine()")
         return depth
 

@@ -228,7 +228,7 @@ class Plan:
         if tx.maps or tx.events or tx.answer is not None or others:
             answer = None if tx.answer is None else state.app.plain.answer_of(tx)
             journal = [*map(writes_of, tx.maps)], tx.events, answer, others
-            if not self._are_numbers and self._hides_sender():
+            if not self._are_numbers and self.pays_own_fee and self.is_private:
                 journal = *journal, True
         if not self._are_numbers:
             arguments = [*map(self._logged, arguments, tx.arguments.values())]
@@ -236,12 +236,17 @@ class Plan:
         row = (*first, *pool.fields, *pool.holds, *gets, *arguments)
         return self._apply, (state.actions, row)
 
-    def _hides_sender(self) -> bool:
-        """Whether a chain would not show the sender: a private call that can pay its own fee."""
-        tx, gets = self.tx, self.gets
+    @property
+    def is_private(self) -> bool:
+        """Whether the caller proves with a note that a map has some key, and stays unnamed."""
         has_note = any(isinstance(each, Mapping) and NOTE_PART in each for each in self.arguments)
-        reads = any(reads_of(each).keys() - writes_of(each).keys() for each in tx.maps)
-        return has_note and reads and not tx.reads_sender and min(gets) >= 0 and gets[-1] > 0
+        reads = (reads_of(each).keys() - writes_of(each).keys() for each in self.tx.maps)
+        return has_note and not self.tx.reads_sender and any(reads)
+
+    @property
+    def pays_own_fee(self) -> bool:
+        """Whether a chain needs no coin of the sender: the call only pays out, and sats too."""
+        return min(self.gets) >= 0 and self.gets[-1] > 0 and not self.tx.paid
 
     def _logged(self, given: Any, seen: Any) -> Any:
         """Return an argument in a form that a replay can give to another network."""

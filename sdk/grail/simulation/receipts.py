@@ -6,7 +6,7 @@ An action's result computes each member only when somebody reads it.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
 from functools import cached_property
 from typing import Any, NoReturn
 
@@ -308,21 +308,30 @@ def size_warning(plan: Plan) -> str:
     given = dict(zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True))
 
     def gets(few: dict[str, int]) -> Mapping[str, int]:
-        arguments = [*(given | few).values()]
+        arguments = [*{**given, **few}.values()]
         trial = Trial(plan.world, plan.state, plan.name, arguments, plan.sender, shows=False)
-        return _Result(trial).gets
+        return SimulatedReceipt(trial).gets
 
     numbers = {name: each for name, each in given.items() if type(each) is int}
-    return large_trade(numbers, _Result(plan).gets, gets)
+    return large_trade(numbers, SimulatedReceipt(plan).gets, gets)
 
 
 def quoted(plan: Plan) -> Quoted:
     """Return a call's result in the form that limits on slippage compare."""
-    views, tx = Views(plan.world, plan.state), plan.tx
-    own = {("", token): units for token, units in SimulatedReceipt(plan).gets.items()}
+    gets = {("", token): units for token, units in SimulatedReceipt(plan).gets.items()}
     for_orders = sum(order.owner != plan.sender for order in plan.orders.values())
-    paid = views.paid(plan.others[for_orders:], plan.tokens)
-    others = {(who, token): units for who, gets in paid.items() for token, units in gets.items()}
+    by_owner = Views(plan.world, plan.state).paid(plan.others[for_orders:], plan.tokens)
+    paid = {(who, token): n for who, each in by_owner.items() for token, n in each.items()}
+    found = _kept(plan, plan.sender)
+    for each in plan.called:
+        found = found.with_callee(each.app_name, _kept(each, plan.sender))
+    return replace(found, own={**gets, **found.own}, others={**paid, **found.others})
+
+
+def _kept(plan: Plan, sender: int) -> Quoted:
+    """Return what a call, or the part of a callee, does to its app's coins and maps."""
+    views, tx = Views(plan.world, plan.state), plan.tx
+    own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
     if plan.called:  # a bad trade of the app is refused as one of the sender's would be
         had, has = (views.units(coins[0].holds) for coins in (tx.before, tx.after))
         others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
@@ -342,7 +351,7 @@ def quoted(plan: Plan) -> Quoted:
         shape = of.shape
         for at, numbers in writes_of(entries).items():
             old, name = reads_of(entries)[at], entry_name(shape, at, views.part)
-            is_own = ("Owner", plan.sender) in zip((c.means for c in shape.keys), at, strict=True)
+            is_own = ("Owner", sender) in zip((c.means for c in shape.keys), at, strict=True)
             for column, was, now in zip(shape.values, old or shape.zeros, numbers, strict=True):
                 change = now - was if column.type in ("u64", "u128") else None
                 part = f"{name}.{column.name}" if len(numbers) > 1 else name

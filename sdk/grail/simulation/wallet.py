@@ -12,7 +12,6 @@ from typing import Any, TypeVar
 
 from grail.bitcoin.script import dust_limit
 from grail.calls.sync_calls import check_arguments
-from grail.calls.user_warnings import warn
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
 from grail.client.apps import messages
@@ -33,7 +32,7 @@ from grail.display.user_input import as_given, payment, whole
 from grail.draft.escrow import DELAY, check_delay
 from grail.errors import InvalidInput
 from grail.payments.operation import read_key
-from grail.payments.receipt import Receipts
+from grail.payments.receipt import Receipt, Receipts
 from grail.protocol.charms.app import App, script_fe
 from grail.simulation import old_handles
 from grail.simulation.apps import (
@@ -45,6 +44,7 @@ from grail.simulation.apps import (
     deployed_of,
 )
 from grail.simulation.arguments import Parameters, SimulatedReader
+from grail.simulation.call_warnings import warn_of_leaks, warn_of_order, warn_of_size
 from grail.simulation.changes import Effect, Flow, balances_after, commit
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
@@ -59,7 +59,6 @@ from grail.simulation.receipts import (
     SimulatedPreview,
     SimulatedReceipt,
     quoted,
-    size_warning,
 )
 from grail.simulation.shipped.pools import PoolCalls
 from grail.simulation.shipped.zkbtc import ZkbtcCalls
@@ -175,8 +174,13 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     def note(self, app: Any, number: int) -> ToyNote:
         """This wallet's note number 0, 1, .. in an app. Anybody can compute it: it is a toy."""
         contract = bytes(deployed_of(self, app).contract)
-        secret = sha256(f"{self.address} {whole(number, '')} ".encode() + contract).digest()
-        return ToyNote(int.from_bytes(secret) % (1 << ID_BITS))
+        if not 0 <= (number := whole(number, "")) < 1 << 32:
+            hint = "write wallet.note(app, 0)"
+            raise InvalidInput(f"note: got {number}, expected 0 to 2^32 - 1", hint=hint)
+        secret = sha256(f"{self.address} {number} ".encode() + contract).digest()
+        note = ToyNote(int.from_bytes(secret) % (1 << ID_BITS))
+        note.app = contract
+        return note
 
     def public_key(self, app: Any) -> str:
         """The key with which this wallet signs for an app, or for the apps of a class."""
@@ -282,6 +286,15 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             self._world.token(token)
         return Receipts()
 
+    def earlier(self, what: str, spending: Any = None, *, once: str | None = None) -> Receipts:  # noqa: ARG002
+        """The receipt of the call with the key `once`, if there was one."""
+        done = None if once is None else self._world.done.get((self.number, read_key(once)))
+        if done is None:
+            return Receipts()
+        receipt = done[1] if isinstance(done[1], Receipt) else SimulatedPayment(what)
+        told = SimulatedPayment(receipt.what, receipt.told, earlier=True)
+        return Receipts([told])
+
     def retry(self) -> Receipts:
         """Do nothing: an interrupted call has taken place as a whole, or not at all."""
         return Receipts()
@@ -356,7 +369,10 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         action.unused_at, wanted, world = None, action.action, self.simulation.world
         arguments = wanted.parameters.read(world, action.given, action.named)
         state = world.state_of(wanted.deployed)
-        return _carry_out(_warned(Plan(world, state, wanted.name, arguments, self.number)))
+        warn_of_size(plan := Plan(world, state, wanted.name, arguments, self.number))
+        if wanted.may_leak:
+            warn_of_leaks(plan, *action.given, *action.named.values())
+        return _carry_out(plan)
 
     def _use_with_options(
         self, action: Any, given: Sequence[object], named: dict[str, Any]
@@ -374,11 +390,13 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         def pay() -> SimulatedReceipt:
             if not isinstance(action, SimulatedPreview):
-                state = world.state_of(app)
-                return _carry_out(_warned(Plan(world, state, name, arguments, self.number)))
+                warn_of_size(plan := Plan(world, world.state_of(app), name, arguments, self.number))
+                warn_of_leaks(plan, *given, *keywords.values())
+                return _carry_out(plan)
             plan = action.again(world, self.number, given, named)
             cause = FASTER if plan.sender == action.plan.sender else ANOTHERS_PREVIEW
             quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage, cause)
+            warn_of_leaks(plan)
             return _carry_out(plan)
 
         return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
@@ -410,6 +428,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             order = Order(Coin(ESCROW, fields, holds), self.number, world.height + 1 + delay)
             flows = [(self.number, t, -n) for t, n in zip(state.tokens, holds, strict=True)]
             flows.append((self.number, SATS_NUMBER, -CARRIER))
+            balances_after(world, flows, lambda: "order")
+            warn_of_order(world, state, order)
             step = ("order", state.app.key, at, order.coin, delay)
             self._pay(step, flows, [(state.orders.__setitem__, (at, order))])
             return SimulatedPayment(f"{app.name} {left.name}", f"{self.name} places it")
@@ -446,17 +466,6 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
 def _is_address(world: World, payee: Any) -> bool:
     return world.directory.owners[world.owner(payee)] not in world.wallets
-
-
-def _warned(plan: Plan) -> Plan:
-    """Warn of a large trade. That takes a second run, which a small share of the pool is spared."""
-    for units, held in zip(plan.gets, plan.tx.after[0].holds):  # noqa: B905 -- faster
-        if units < 0 and -100 * units > held:
-            if said := size_warning(plan):
-                plan.balances()
-                warn(UserWarning(said))
-            break
-    return plan
 
 
 def _carry_out(plan: Plan) -> SimulatedReceipt:

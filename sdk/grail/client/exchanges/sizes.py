@@ -1,12 +1,17 @@
-"""Finds out whether a call of any app is a trade that is large for that app."""
+"""Finds out whether a call of any app, or an order, is a trade that is large for that app."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from grail.apps.pool.fairness import size_warning
-from grail.errors import GrailError
+from grail.apps.pool.fairness import check_limit, check_size, size_warning
+from grail.calls.user_warnings import warn
+from grail.display import amount
+from grail.errors import GrailError, InvalidInput, Unsatisfied
+
+MUCH = 50_000
+"""Sats in an order above which the user is warned, since whoever fills the order keeps them."""
 
 Gets = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
@@ -37,3 +42,35 @@ def large_trade(given: Mapping[str, int], own: Mapping[str, int], *plans: Gets) 
             if not (said := size_warning(-paid, got, small, (gives, wanted))):
                 break
     return said
+
+
+def check_order(what: str, least: int, holds: dict[str, int], sats: int, gets: Gets) -> None:
+    """Warn if an order would move the price a lot, has a minimum far from the quote, or many sats.
+
+    `gets` returns what an order with these units and no minimum would get now, or raises
+    `Unsatisfied`. Raises `InvalidInput` for an order of several tokens that nobody can fill.
+    """
+    try:
+        got = gets(holds)
+    except Unsatisfied:
+        got = {}
+        if len(holds) != 1:  # else the order may become fillable when the price changes
+            raise InvalidInput(
+                f"{what}: nobody can fill an order that sells {len(holds)} tokens",
+                hint="place a separate order for each token",
+            ) from None
+    if len(holds) == len(got) == 1:
+        [(sold, paid)], [(bought, units)] = holds.items(), got.items()
+        check_limit(least, units, bought, waits=True)
+        less = 0
+        with suppress(Unsatisfied):
+            less = gets({sold: paid // 100}).get(bought, 0)
+        check_size(paid, units, (paid // 100, less), (sold, bought))
+        if least > 2 * units:
+            said = f"{what}: least={least:,}, and this would get {amount(units, bought)} now"
+            warn(
+                UserWarning(f"{said}: nobody fills it before the price is more than twice as good")
+            )
+    if sats > MUCH:
+        said = f"{what}: whoever fills it keeps the {amount(sats)} in it"
+        warn(UserWarning(f"{said}; about 1,500 sats are enough to pay the filler's fee"))

@@ -13,6 +13,61 @@ from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.state import kind_of
 
 
+def warn_of_foreign_note(what: str) -> None:
+    """Warn that the call `what` has got a note that was derived for another app."""
+    warn(
+        PrivacyWarning(
+            f"{what}: the note was derived for another app. A search of this app's notes will not "
+            "find it, and its hashes link your calls in both apps: use wallet.note(app, n) with "
+            "this app"
+        )
+    )
+
+
+def warn_of_reused_seal(what: str, coin: str) -> None:
+    """Warn that the call `what` has got a seal that a coin of the class `coin` stores."""
+    warn(
+        PrivacyWarning(
+            f"{what}: another {coin} has the same sealed secret. Revealing the secret for one of "
+            "the two reveals it for both: use a new grail.Secret(..)"
+        )
+    )
+
+
+def coin_leak(*, pays_in: bool, pays_others: bool) -> str:
+    """Return why a private call spends a coin of its wallet, and what to do."""
+    why = "pays out too few sats for its fee"
+    if pays_others:
+        why = "cannot take its fee out of a payment with `to=`"
+    elif pays_in:
+        why = "takes a payment from the sender"
+    return (
+        f"{why}, so it spends a coin of this wallet. Everybody can see whose coin that is: use "
+        "a new wallet, with sats that do not come from yours"
+    )
+
+
+def address_leak(*, pays_a_payer: bool, pays_a_payee: bool) -> str:
+    """Return how a private call pays an address that an earlier call has used; else ""."""
+    if pays_a_payer:
+        return (
+            "pays an address that has paid for an earlier call of this app. Everybody can see "
+            "that: use a new wallet, which needs no coins"
+        )
+    if pays_a_payee:
+        return (
+            "pays an address that an earlier call of this app has paid. Everybody can see that "
+            "the two calls belong together: use a new wallet for each, which needs no coins"
+        )
+    return ""
+
+
+def warn_of_leak(what: str, leak: str) -> None:
+    """Warn of the result of `coin_leak` or `address_leak`, unless that is empty."""
+    if leak:
+        warn(PrivacyWarning(f"{what} is a private call, but it {leak}"))
+
+
 def warn_if_named(session: Session, planned: Planned, what: str) -> None:
     """Warn before a private call spends a user's coin, or pays somebody who has used the app."""
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
@@ -22,39 +77,19 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
         return  # a deposit, which has no earlier call to hide
     spends_a_coin = any(spend.guarded is None for spend in planned.built.spends)
     if spends_a_coin and len(planned.built.acts) > 1:
-        said = (
+        leak = (
             "shares its transaction with a coin of this wallet, which the fee or another step "
             "needs. Everybody can see whose coin that is: send the private call by itself"
         )
     elif spends_a_coin:
-        why = "pays out too few sats for its fee"
-        if planned.outcome.way.payments:
-            why = "cannot take its fee out of a payment with `to=`"
-        elif pays_in:
-            why = "takes a payment from the sender"
-        said = (
-            f"{why}, so it spends a coin of this wallet. Everybody can see whose coin that is: use "
-            "a new wallet, with sats that do not come from yours"
+        leak = coin_leak(pays_in=pays_in, pays_others=bool(planned.outcome.way.payments))
+    else:
+        payers, payees = _earlier(session, planned)
+        leak = address_leak(
+            pays_a_payer=any(out.script in payers for out in planned.built.tx.outputs),
+            pays_a_payee=bool(payees & _paid_for_caller(planned)),
         )
-    elif not (said := _reuse(session, planned)):
-        return
-    warn(PrivacyWarning(f"{what} is a private call, but it {said}"))
-
-
-def _reuse(session: Session, planned: Planned) -> str:
-    """Return how a call pays an address that an earlier call of the app has used; else ""."""
-    payers, payees = _earlier(session, planned)
-    if any(out.script in payers for out in planned.built.tx.outputs):
-        return (
-            "pays an address that has paid for an earlier call of this app. Everybody can see "
-            "that: use a new wallet, which needs no coins"
-        )
-    if payees & _paid_for_caller(planned):
-        return (
-            "pays an address that an earlier call of this app has paid. Everybody can see that "
-            "the two calls belong together: use a new wallet for each, which needs no coins"
-        )
-    return ""
+    warn_of_leak(what, leak)
 
 
 def _paid_for_caller(planned: Planned) -> set[bytes]:

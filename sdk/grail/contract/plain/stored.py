@@ -73,8 +73,7 @@ class Stored(dict[Numbers, Numbers]):
 class Snapshot(Mapping[Numbers, Numbers]):
     """A map's entries as they are now, with `writes` on top. Later writes do not change them."""
 
-    def __init__(self, stored: Content, writes: Content | None = None) -> None:
-        stored = stored if isinstance(stored, Stored) else Stored(stored)
+    def __init__(self, stored: Stored, writes: Content | None = None) -> None:
         self._log = stored.undo_log()
         self._seen, self._size = len(self._log), len(stored)
         self._differing: dict[Numbers, Numbers | None] = {**(writes or {})}

@@ -1,0 +1,134 @@
+"""A simulation's wallets and results are instances of a chain's classes; keys; views of maps."""
+
+import copy
+import dataclasses
+import itertools
+import pickle
+import sys
+import tracemalloc
+
+import pytest
+
+import grail
+from grail import U64, Map, Set
+from grail.client.app_results import AppReceipt
+from grail.client.async_app import Preview
+from grail.errors import InvalidInput, WrongArguments
+from grail.payments.receipt import Issued, Receipt
+
+
+class Table(grail.PooledApp):
+    cells: Map[U64, U64] = Map()
+    used: Set[U64] = Set()
+
+    @grail.action
+    def put(self, _tx, key: U64, value: U64):
+        self.cells[key] = value
+        self.used.add(key)
+
+
+@pytest.fixture
+def sim():
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    for name in "AB":
+        alice.issue(10**15, name)
+    alice.deploy(grail.Pool(asset_a="A", asset_b="B", fee=30), a=10**9, b=10**9, name="POOL")
+    return sim
+
+
+@pytest.fixture
+def alice(sim):
+    return sim.wallet("alice")
+
+
+def test_a_wallet_and_its_results_have_the_classes_of_a_chain(sim, alice):
+    pool = sim.app("POOL")
+    assert isinstance(alice, grail.Wallet)
+    assert isinstance(alice.pay(500, alice), Receipt)
+    assert isinstance(alice.issue(5), Issued)
+    assert isinstance(alice.use(pool.swap(9, a_to_b=True)), AppReceipt)
+    assert isinstance(pool.preview(alice, pool.swap(9, a_to_b=True)), Preview)
+    with pytest.raises(WrongArguments):
+        grail.aio(alice)
+
+
+def test_a_receipt_is_a_dataclass_without_the_members_of_a_transaction(alice):
+    paid = alice.pay(500, alice)
+    assert dataclasses.asdict(paid) == {"what": "payment", "earlier": False}
+    assert pickle.loads(pickle.dumps(paid)) == copy.copy(paid) == paid != alice.pay(500, alice)
+
+
+def test_a_chain_refuses_the_preview_of_a_simulation(sim, alice):
+    pool = sim.app("POOL")
+    seen = pool.preview(alice, pool.swap(9, a_to_b=True))
+    with grail.local(1, 1, proofs=False) as net:
+        bob = net.wallet("bob")
+        for use in (bob.use, bob.together().use):
+            with pytest.raises(InvalidInput):
+                use(seen)
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "alice.swap('POOL', 'A', 1_000, once='key')",
+        "alice.use(sim.app('POOL').swap, 1_000, True, once='key')",
+        "alice.pay(500, alice, once='key')",
+        "alice.issue(5, 'C', once='key')",
+        "sim.faucet(alice, 500, once='key')",
+    ],
+)
+def test_a_key_pays_once_wherever_an_interrupt_comes(sim, alice, call):
+    names, count, tracer = {"sim": sim, "alice": alice}, sim.world.count, sys.gettrace()
+    with sim.undo():
+        expected = type(eval(call, names)), sim.height, count + 1
+    for moment in itertools.count():
+        calls = itertools.count()
+
+        def interrupt(frame, *_, calls=calls, moment=moment):
+            is_ours = frame.f_globals.get("__name__", "").startswith("grail.simulation")
+            is_plain = not frame.f_code.co_name.startswith(("<", "__del"))
+            if is_ours and is_plain and next(calls) == moment:
+                raise KeyboardInterrupt
+
+        with sim.undo():
+            sys.settrace(interrupt)
+            try:
+                eval(call, names)
+                break
+            except KeyboardInterrupt:
+                pass
+            finally:
+                sys.settrace(tracer)
+            assert (type(eval(call, names)), sim.height, sim.world.count) == expected
+    assert moment > 5
+
+
+def test_a_state_keeps_the_entries_of_its_moment(alice):
+    table = alice.deploy(Table)
+    alice.use(table.put(1, 10))
+    state, seen = table.state, table.preview(alice, table.put(2, 20))
+    for key in (1, 3):
+        alice.use(table.put(key, 30))
+    assert (dict(state.cells), set(state.used), 3 in state.used) == ({1: 10}, {1}, False)
+    assert dict(seen.state.cells) == {1: 10, 2: 20}
+    assert dict(table.state.cells) == {1: 30, 3: 30}
+
+
+def test_reading_an_entry_between_writes_copies_no_map(alice):
+    table = alice.deploy(Table)
+    for key in range(10_000):
+        alice.use(table.put(key, 1))
+    state = table.state
+    alice.use(table.put(10_000, 1))
+    tracemalloc.start()
+    try:
+        alice.use(table.put(5, 7))
+        found = state.cells[5], table.state.cells[5], len(table.state.cells), 5 in table.state.used
+        table.preview(alice, table.put(6, 7)).state.cells.get(6)
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert found == (1, 7, 10_001, True)
+    assert peak < 100_000  # a copy takes 300,000 bytes
