@@ -28,7 +28,6 @@ from grail.client.app_coins import (
 from grail.client.apps import past_calls
 from grail.client.maps.views import Published, plain
 from grail.contract.maps.hashes import Digest
-from grail.contract.maps.journal import Column
 from grail.display import Cell, Renderable, text_of
 from grail.draft.app_call import NO_COIN, only_carrier
 from grail.draft.draft import CARRIER
@@ -47,8 +46,6 @@ from grail.wallet.names import Labels
 
 RETURNED = "returned"
 """The folder of a wallet's store that holds the return values."""
-
-OWNER = Column("sender", "Owner", "id")
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -286,7 +283,7 @@ def paid_by(
     for at in [*payouts, *sorted(past_calls.Part.of(session, tx, spelled, contract).pays)]:
         if (output := tx.outputs[at]).script != sender:
             units = _units([Coin(tx.outpoint(at), output, spelled.outs[at])])
-            gets = paid.setdefault(views.part(OWNER, script_fe(output.script)), Counter())
+            gets = paid.setdefault(views.owner(script_fe(output.script)), Counter())
             gets.update({session.labels.show(token): n for token, n in units.items()})
             gets["sats"] += output.sats - CARRIER * bool(units)
     return ByOwner({who: Gets(+gets, session.labels) for who, gets in paid.items()})

@@ -15,6 +15,8 @@ from typing import Any, NamedTuple
 from grail.client.app_coins import beside
 from grail.client.app_history import AppEvent, event_cells
 from grail.client.maps.views import Published, plain
+from grail.contract.abi.scalars import OWNER, U64, U128
+from grail.contract.abi.types import Scalar
 from grail.contract.any_token.amounts import widened
 from grail.contract.call import DEPLOY
 from grail.contract.debug.of_python import accepted
@@ -119,7 +121,7 @@ class LoggedRows:
             height=row.height + 1,
             action=row.action,
             state=views.coin(row.pool),
-            sender=None if is_hidden(self._state.log[at][3]) else views.value("Owner", row.sender),
+            sender=None if is_hidden(self._state.log[at][3]) else views.owner(row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             events=views.events(row.events),
@@ -129,7 +131,7 @@ class LoggedRows:
         """The columns of a real network's history, without `txid`."""
         log, tokens = self._state.log, self._views.token_names
         first: dict[str, Any] = {"height": [height + 1 for height in log.column(0)]}
-        senders = zip(self._shown("Owner", log.column(2)), log.column(3), strict=True)
+        senders = zip(self._shown(OWNER, log.column(2)), log.column(3), strict=True)
         first |= {
             "action": log.column(1),
             "sender": [None if is_hidden(j) else s for s, j in senders],
@@ -152,23 +154,19 @@ class LoggedRows:
                 columns[f"got {name}"] = [max(0, n) for n in gets]
         return columns | events
 
-    def _shown(self, type_: str, numbers: list[int]) -> list[Any]:
-        if type_ in ("Number", "U128"):
+    def _shown(self, type_: Scalar, numbers: list[int]) -> list[Any]:
+        if type_ in (U64, U128):
             return numbers
-        shown = {n: plain(self._views.value(type_, n)) for n in set(numbers)}
+        shown = {n: plain(type_.to_python(n, self._views)) for n in set(numbers)}
         return [*map(shown.__getitem__, numbers)]
 
     def _fields(self) -> dict[str, list[Any]]:
         pool, log = self._state.app.outline.coins[0], self._state.log
-        fields, lists = dict[str, list[Any]](), dict[str, list[list[Any]]]()
-        for at, ((name, _), means) in enumerate(zip(pool.fields, pool.means, strict=True)):
-            type_, _, several = means.removesuffix("]").partition("[")
-            if type_ not in ("Root", "Size"):
-                fields[several or name] = column = self._shown(type_, log.column(FIRST_FIELD + at))
-                if several:
-                    lists.setdefault(several, []).append(column)
-        return fields | {
-            name: [*map(list, zip(*items, strict=True))] for name, items in lists.items()
+        places = range(FIRST_FIELD, FIRST_FIELD + len(pool.fields))
+        fields = pool.shown(places, lambda type_, at: self._shown(type_, log.column(at)))
+        return {
+            name: [*map(list, zip(*column, strict=True))] if name in pool.lists else column
+            for name, column in fields.items()
         }
 
     def _journal(self, journals: list[Any]) -> tuple[dict[str, Any], dict[str, Any]]:

@@ -17,6 +17,7 @@ from grail.client.exchanges.sizes import large_trade
 from grail.client.maps.views import Event, entry_name
 from grail.client.together.receipts import flow_told
 from grail.client.trade_limits import Quoted, Written
+from grail.contract.abi.scalars import OWNER
 from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
@@ -351,7 +352,7 @@ def _kept(plan: Plan, sender: int) -> Quoted:
         shape = of.shape
         for at, numbers in writes_of(entries).items():
             old, name = reads_of(entries)[at], entry_name(shape, at, views.part)
-            is_own = ("Owner", sender) in zip((c.means for c in shape.keys), at, strict=True)
+            is_own = (OWNER, sender) in zip((c.abi for c in shape.keys), at, strict=True)
             for column, was, now in zip(shape.values, old or shape.zeros, numbers, strict=True):
                 change = now - was if column.type in ("u64", "u128") else None
                 part = f"{name}.{column.name}" if len(numbers) > 1 else name

@@ -12,15 +12,13 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_value
+from grail.contract.abi.scalars import scalar
 from grail.contract.any_token.amounts import widened
-from grail.contract.bytes32.halves import HexBytes
 from grail.contract.held import CARRIER
-from grail.contract.maps.hashes import Digest
 from grail.contract.maps.journal import Column, EventShape, Numbers
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Content
 from grail.contract.plain.refusal import Refusal
-from grail.contract.values import BIAS, text_of
 from grail.simulation.arguments import SimulatedReader
 from grail.simulation.other_apps import around_of
 from grail.simulation.world import ADDRESS, AppState, Order, Position, World
@@ -57,32 +55,26 @@ class Views:
 
     def remembering(self) -> Views:
         """Return views that look up each owner and token only once, for many rows."""
-        made, value = Views(self._world, self._state), cache(self.value)
-        vars(made)["part"] = lambda c, n: n if c.means == "Number" else value(c.means, n)
+        made = Views(self._world, self._state)
+        vars(made).update(owner=cache(self.owner), token=cache(self.token))
         return made
+
+    def owner(self, number: int) -> OwnerName:
+        """Return an owner as users see it."""
+        return owner_name(self._world, number)
+
+    def token(self, number: int) -> TokenName | None:
+        """Return a token as users see it, or None for an unknown one."""
+        token = self._world.directory.tokens.get(number)
+        return None if token is None else TokenName(self.shown(number), token)
 
     def value(self, type_: str, number: int) -> Any:
         """Return a stored number as users see it. `type_` is its name in a description."""
-        if type_ in ("Number", "U128"):
-            return number
-        if type_ == "Owner":
-            return owner_name(self._world, number)
-        if type_ == "Token" and number in self._world.directory.tokens:
-            return TokenName(self.shown(number), self._world.directory.tokens[number])
-        match type_:
-            case "I64":
-                return number - BIAS
-            case "Condition":
-                return bool(number)
-            case "Bytes32":
-                return HexBytes.of(number)
-            case "Text":
-                return text_of(number)
-        return Digest(number) if type_ == "Hash" else f"{number:064x}"
+        return scalar(type_).to_python(number, self)
 
     def part(self, column: Column, number: int) -> Any:
         """Return a part of a key, of a value or of an event."""
-        return self.value(column.means, number)
+        return column.abi.to_python(number, self)
 
     def answer(self, answer: tuple[type, int] | None) -> Any:
         """Return what a method has returned, given as by `PlainApp.answer_of`."""
@@ -117,18 +109,11 @@ class Views:
             *units, sats = holds
             more = [*units, sats + CARRIER * (not any(units))]
             total[owner] = [*map(sum, zip(total.get(owner, [0] * len(more)), more, strict=True))]
-        return ByOwner({self.value("Owner", o): self.units(n, tokens) for o, n in total.items()})
+        return ByOwner({self.owner(o): self.units(n, tokens) for o, n in total.items()})
 
     def fields(self, kind: int, numbers: Sequence[int]) -> dict[str, Any]:
         """Return a coin's fields by name. The items of a list are one list."""
-        held, fields = self._outline.coins[kind], dict[str, Any]()
-        for (name, _), means, number in zip(held.fields, held.means, numbers, strict=True):
-            type_, _, several = means.removesuffix("]").partition("[")
-            if several:
-                fields.setdefault(several, []).append(self.value(type_, number))
-            elif type_ not in ("Root", "Size"):
-                fields[name] = self.value(type_, number)
-        return fields
+        return self._outline.coins[kind].shown(numbers, lambda type_, n: type_.to_python(n, self))
 
     def coin(self, coin: Coin, seen: Position | None = None) -> CoinView:
         """Return the view of the pool, or of a guarded coin."""
@@ -170,8 +155,7 @@ class Views:
             view = self.coin(each.coin, Position(cast(Any, None), each.birth) if follow else each)
             answers: dict[str, Any] = {}
             for name, method in self._outline.methods.items():
-                is_about = [*method.parameters.values()] == [view.what] and not method.is_action
-                if is_about and name not in view.fields:
+                if method.is_about(each.coin.kind) and name not in view.fields:
                     answers[name] = None
                     with suppress(Refusal):
                         tx = self._plain.run(
@@ -189,7 +173,7 @@ class Views:
         assert left is not None
         own = {name: n for (name, _), n in zip(left.fields[1:], order.coin.fields[1:], strict=True)}
         first, last = (
-            {"owner": self.value("Owner", order.owner)},
+            {"owner": self.owner(order.owner)},
             {"take_back_at": order.take_back_at},
         )
         return CoinView(left.name, beside(first, own, last), self.units(order.coin.holds), at)
