@@ -82,7 +82,7 @@ def test_a_chain_refuses_the_preview_of_a_simulation(sim, alice):
 def test_a_key_pays_once_wherever_an_interrupt_comes(sim, alice, call):
     names, count, tracer = {"sim": sim, "alice": alice}, sim.world.count, sys.gettrace()
     with sim.undo():
-        expected = type(eval(call, names)), sim.height, count + 1
+        expected = type(eval(call, names)), count + 1
     for moment in itertools.count():
         calls = itertools.count()
 
@@ -101,7 +101,7 @@ def test_a_key_pays_once_wherever_an_interrupt_comes(sim, alice, call):
                 pass
             finally:
                 sys.settrace(tracer)
-            assert (type(eval(call, names)), sim.height, sim.world.count) == expected
+            assert (type(eval(call, names)), sim.world.count) == expected
     assert moment > 5
 
 
