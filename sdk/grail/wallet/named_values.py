@@ -10,13 +10,14 @@ from typing import Any, Self, TypeVar
 
 from grail.contract.held import Sats
 from grail.contract.values import NOBODY
+from grail.display.plain_data import PlainScalar, write_to_yaml_as
 from grail.protocol.charms.app import App, script_fe
 from grail.wallet.names import Labels
 
 V = TypeVar("V")
 
 
-class _Name(str):
+class _Name(str, PlainScalar):
     """A name that also equals the thing that it names. It hashes as its text."""
 
     __slots__ = ()
@@ -46,7 +47,7 @@ class OwnerName(_Name):
 
     def __new__(cls, name: str, number: int, address: str = "") -> Self:
         """Attach an owner to a name."""
-        made = super().__new__(cls, name)
+        made = str.__new__(cls, name)
         made.number, made.address = number, address
         return made
 
@@ -72,7 +73,7 @@ class TokenName(_Name):
 
     def __new__(cls, name: str, token: App) -> Self:
         """Attach a token to a name."""
-        made = super().__new__(cls, name)
+        made = str.__new__(cls, name)
         made.token = token
         return made
 
@@ -122,6 +123,9 @@ class _ByName(dict[str, V]):
         return not self == other
 
     __hash__ = None
+
+
+write_to_yaml_as(_ByName, dict)
 
 
 class Gets(_ByName[int]):
