@@ -12,11 +12,17 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterator, Sequence
+from decimal import Decimal
+from functools import partial
+from importlib import import_module
 from numbers import Integral, Real
 from typing import Any
 
 import numpy as np
 import pandas as pd  # type: ignore[import-untyped]  # it ships no types
+
+from grail.display.frame_numbers import number
+from grail.storage.pickles import Versioned
 
 _EXTENSIONS = pd.api.extensions
 _CONTAINERS = (pd.Series, pd.Index, pd.DataFrame)
@@ -27,7 +33,21 @@ _SELECTING = {"first", "last", "min", "max", "cummin", "cummax"}
 _ORDERING = {"rank", "idxmin", "idxmax"}
 """Operations on groups that depend only on the order of the values."""
 
+_EXACT_STATISTICS = {"sum", "prod", "min", "max", "cumsum", "cumprod"}
+
+_STATISTICS = {*_EXACT_STATISTICS, "mean", "std", "var"}
+
+_OF_ARRAYS = {"reshape", "flatten", "squeeze", "nonzero", "clip", "item", "tobytes"}
+"""The methods of NumPy's arrays that a column answers with its `to_numpy()`."""
+
 _EXACT_UFUNCS = {"maximum", "minimum", "square", "sign", "gcd", "lcm"}
+
+_MOST_DIGITS = (38, 76)
+"""The precisions of Arrow's decimals of 128 and of 256 bits."""
+
+
+class _Value(np.int64):
+    """The type by which pandas classifies a column, as in `select_dtypes("integer")`."""
 
 
 @_EXTENSIONS.register_extension_dtype
@@ -35,7 +55,7 @@ class BigIntDtype(_EXTENSIONS.ExtensionDtype):  # type: ignore[misc,name-defined
     """Integers of any size. A gap is `pd.NA`."""
 
     name = "BigInt"
-    type = int
+    type = _Value
     kind = "i"
     na_value = pd.NA
     _is_numeric = True
@@ -119,7 +139,7 @@ def _comparison(op: Callable[[Any, Any], Any]) -> Any:
     return method
 
 
-class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined]
+class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined]
     """A column of `BigIntDtype`.
 
     `numbers` has the type `int64` if all fit into it, and else holds Python's integers. It is 0
@@ -190,7 +210,9 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
 
     def __getitem__(self, key: Any) -> Any:
         if isinstance(key, Integral):
-            return pd.NA if self.gaps[key] else int(self.numbers[key])
+            return pd.NA if self.gaps[key] else number(int(self.numbers[key]))
+        if key is None or (isinstance(key, tuple) and any(each is None for each in key)):
+            return self.to_numpy()[key]  # a column has only one dimension
         key = pd.api.indexers.check_array_indexer(self, key)
         return type(self)(self.numbers[key], self.gaps[key])
 
@@ -203,6 +225,21 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
         self.numbers[key], self.gaps[key] = (
             (values, given.gaps) if several else (values[0], given.gaps[0])
         )
+
+    def __getattr__(self, name: str) -> Any:
+        """Answer as a NumPy array does, since `column.values` is this object."""
+        if name in _STATISTICS:
+            return partial(self._statistic, name)
+        if name in _OF_ARRAYS:
+            return getattr(self.to_numpy(), name)
+        raise AttributeError(f"a BigInt column has no {name!r}: convert it with .to_numpy()")
+
+    def _statistic(self, name: str, axis: int | None = None, **how: Any) -> Any:
+        """A statistic by NumPy's rules: a gap spreads, and `std` is that of the population."""
+        how = {key: value for key, value in how.items() if value is not None and key != "skipna"}
+        if how or axis not in {None, 0, -1} or name not in _EXACT_STATISTICS:
+            return getattr(np.asarray(self), name)(axis, **how)
+        return (self._accumulate if name.startswith("cum") else self._reduce)(name, skipna=False)
 
     @property
     def nbytes(self) -> int:
@@ -236,13 +273,13 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
         copy: bool = False,  # noqa: ARG002 -- pandas' signature
         na_value: Any = _EXTENSIONS.no_default,
     ) -> Any:
-        """A copy as a NumPy array: `int64` if possible, and floats if small values have gaps."""
+        """A copy as a NumPy array: `int64` if possible, floats if exact. A gap is NaN."""
         if not self.gaps.any():
             return self.numbers.astype(dtype or self.numbers.dtype)
+        if na_value is _EXTENSIONS.no_default:
+            na_value = np.nan if dtype is None or np.dtype(dtype).kind == "f" else pd.NA
         if dtype is None:
             dtype = float if self._largest() <= 1 << 53 else object
-        if na_value is _EXTENSIONS.no_default:
-            na_value = np.nan if np.dtype(dtype).kind == "f" else pd.NA
         values = self.numbers.astype(object)
         values[self.gaps] = na_value
         return values.astype(dtype)
@@ -258,12 +295,26 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
         dtype = pd.api.types.pandas_dtype(dtype)
         if dtype == self.dtype:
             return self.copy() if copy else self
+        if dtype == np.dtype(object):
+            return np.frompyfunc(number, 1, 1)(self.to_numpy(object))
         if isinstance(dtype, np.dtype):
             return self.floats().astype(dtype) if dtype.kind == "f" else self.to_numpy(dtype)
         return pd.array(self.to_numpy(object), dtype)
 
     def __arrow_array__(self, type: Any = None) -> Any:  # noqa: A002 -- pyarrow's signature
-        return self.astype("Int64").__arrow_array__(type)
+        """Arrow's `int64` if the values fit into it, and else its decimals, which are exact."""
+        fitted = self.copy()
+        if fitted.numbers.dtype != object:
+            return fitted.astype("Int64").__arrow_array__(type)
+        pa, digits = import_module("pyarrow"), len(str(self._largest()))
+        if digits > _MOST_DIGITS[1]:
+            raise OverflowError(
+                f"got a number of {digits} digits, expected at most {_MOST_DIGITS[1]}: convert "
+                "the column with .astype(str) or .astype(float)"
+            )
+        wide = digits > _MOST_DIGITS[0]
+        decimals = (pa.decimal256 if wide else pa.decimal128)(_MOST_DIGITS[wide], 0)
+        return pa.array([*map(Decimal, self.numbers)], type or decimals, mask=self.gaps)
 
     def _largest(self) -> int:
         return max(int(self.numbers.max(initial=0)), -int(self.numbers.min(initial=0)))
@@ -284,7 +335,7 @@ class BigIntArray(_EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined
         known = self.numbers[~self.gaps].astype(object)
         too_few = len(known) < how.get("min_count", name in {"min", "max"})
         found = pd.NA if too_few or (not skipna and self.gaps.any()) else getattr(known, name)()
-        return self._from_sequence([found]) if keepdims else found
+        return self._from_sequence([found]) if keepdims else number(found)
 
     def _accumulate(self, name: str, *, skipna: bool = True, **_: Any) -> BigIntArray:
         ufunc = {"sum": np.add, "prod": np.multiply, "min": np.minimum, "max": np.maximum}[name[3:]]
@@ -387,6 +438,40 @@ _OPERATORS = {
     *("equal", "not_equal", "less", "less_equal", "greater", "greater_equal"),
 }
 """The functions of NumPy that pandas passes on to the operators."""
+
+
+class _Factorizer:
+    """Numbers the keys of a `merge` in which only one side has `BigInt`.
+
+    pandas has no public hook for that: it looks up a factorizer by the type of the values.
+    """
+
+    def __init__(self, *_: Any, **__: Any) -> None:
+        self._codes: dict[int, int] = {}
+        self.table = self.uniques = self
+
+    def get_count(self) -> int:
+        return len(self._codes)
+
+    def to_array(self) -> Any:
+        return np.array([*self._codes], object)
+
+    def factorize(self, keys: BigIntArray, **_: Any) -> Any:
+        for key in keys.numbers[~keys.gaps].tolist():
+            self._codes.setdefault(key, len(self._codes))
+        return self.lookup(keys)
+
+    def lookup(self, keys: BigIntArray, *_: Any) -> Any:
+        codes = np.array([self._codes.get(key, -1) for key in keys.numbers.tolist()], np.intp)
+        codes[keys.gaps] = -1
+        return codes
+
+    def hash_inner_join(self, keys: BigIntArray, *_: Any) -> tuple[Any, Any]:
+        found = self.lookup(keys)
+        return found[found >= 0], np.flatnonzero(found >= 0)
+
+
+getattr(import_module("pandas.core.reshape.merge"), "_factorizers", {})[_Value] = _Factorizer
 
 
 def big_integers(values: Any) -> BigIntArray:

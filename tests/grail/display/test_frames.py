@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import io
+import json
 import operator
 import pickle
 from array import array
 
 import matplotlib as mpl
+import msgspec
 import numpy as np
 import pandas as pd
 import pytest
+import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_size import sample_size
@@ -89,6 +92,17 @@ pd.concat([f, f]); f.merge(f, on="x"); f.melt("who"); f.T; pd.cut(f.x, 2).cat.co
 f.x.astype(float); f.x.astype(int); f.x.astype("Int64"); f.x.astype(str); f.select_dtypes("number")
 f.to_csv(); f.to_json(); f.to_string().split(); f.to_html(); f.to_dict("records"); [*f.itertuples()]
 pickle.loads(pickle.dumps(f)); f.x.is_monotonic_increasing; f.x.dot(f.y); f.info(buf=io.StringIO())
+f.x.values.sum(); f.x.values.mean(); f.x.values.std(); f.x.values.max(); f.x.values.cumsum().tolist()
+f.x.values.reshape(-1, 1); f.x.values[:, None]; f.x.values[None, :]; f.x.values.flatten()
+np.sum(f.x.values); np.max(f.x.values); np.add.reduce(f.x.values); np.std(f.x.values); f.x.values.argmax()
+f.select_dtypes("integer"); f.select_dtypes(int); f.select_dtypes("int64"); f.select_dtypes(exclude=np.integer)
+f.x.max().item(); f.x.sum().astype(float); (f.x[1] / f.y[2]).round(1); (100 * f.x[1] / f.y[2] - 1).round(2)
+(f.x[1] - f.y[2]).item(); f.x.mean().round(1); f.at[1, "x"].item(); f"{f.x.max():,} {f.x[1]}"
+np.log(f[["x", "y"]][3:].to_numpy()).astype(float)
+f.merge(K, on="x"); K.merge(f, on="x"); f.merge(K, on="x", how="left"); f.merge(K, on="x", how="outer")
+f.merge(K, on="x", how="right"); f.merge(K, on="x", sort=True); f.join(K.set_index("x"), on="x")
+f.merge(K.astype({"x": "Int64"}), on="x"); f.merge(K.astype({"x": "int32"}), on="x"); f.x.map(K.set_index("x").kind)
+f.merge(K.assign(who="b"), on=["x", "who"])
 """
 
 
@@ -107,6 +121,7 @@ def plain(result):
 def test_usual_work_gives_what_pandas_own_integers_give(largest) -> None:
     columns = {**SMALL, "x": [*SMALL["x"][:-1], largest]}
     names = {"np": np, "pd": pd, "io": io, "pickle": pickle, "assigned": assigned}
+    names["K"] = pd.DataFrame({"x": [7, 0, 5], "kind": ["seven", "none", "five"]})
     wrong = []
     for code in USUAL.strip().replace("\n", "; ").split("; "):
         expected = plain(eval(code, {**names, "f": pd.DataFrame(columns)}))
@@ -144,10 +159,41 @@ def test_a_parquet_file_names_a_type_that_pandas_knows() -> None:
     assert pd.api.types.pandas_dtype(stored) == pd.Int64Dtype()
 
 
+def test_a_merge_tells_large_keys_apart_and_joins_gaps() -> None:
+    table = frame_of_columns({"x": [2**70, 2**62 + 1, None, 2**62]})
+    other = pd.DataFrame({"x": pd.array([None, 2**62], "Int64"), "kind": ["gap", "even"]})
+    assert [*table.merge(other, on="x", how="left").kind.fillna("")] == ["", "", "gap", "even"]
+    assert [*other[1:].astype({"x": int}).merge(table, on="x").x] == [2**62]
+
+
+def test_a_value_of_a_column_is_exact_and_plain_data() -> None:
+    column = frame_of_columns({"x": [2**62, 3]}).x
+    largest, half = column.max(), column[1] / 2
+    assert (largest * largest, column.values.prod(), repr(half)) == (2**124, 3 * 2**62, "1.5")  # noqa: PD011
+    assert json.loads(json.dumps([largest, half])) == [2**62, 1.5]
+    assert yaml.safe_load(yaml.safe_dump([largest, half])) == [2**62, 1.5]
+    assert msgspec.json.decode(msgspec.json.encode([largest, half])) == [2**62, 1.5]
+    assert [*map(type, pickle.loads(pickle.dumps([largest, half])))] == [int, float]
+
+
+@pytest.mark.parametrize("largest", [5, 2**63, 10**38 - 1, 10**38, 10**76 - 1])
+@pytest.mark.parametrize("gap", [[], [None]])
+def test_a_parquet_file_keeps_the_exact_values(largest: int, gap: list[None]) -> None:
+    values = [largest, -largest, 0, *gap]
+    loaded = pd.read_parquet(io.BytesIO(frame_of_columns({"x": values}).to_parquet()))
+    assert [None if pd.isna(each) else int(each) for each in loaded.x] == values
+
+
+def test_a_number_that_parquet_cannot_hold_is_refused_with_a_way_out() -> None:
+    with pytest.raises(OverflowError, match="astype"):
+        frame_of_columns({"x": [10**76]}).to_parquet()
+
+
 def test_numbers_of_128_bits_can_be_plotted(pyplot) -> None:
     table = frame_of_columns({"sum": [0, 2**100, None], "$a_$": [1, 2, 3], "who": [*"abc"]})
     assert table.plot(y="sum").lines[0].get_ydata()[1] == 2.0**100
     assert pyplot.plot(table["sum"].dropna())[0].get_xydata()[1, 1] == 2.0**100
+    assert pyplot.plot(table["sum"].diff())[0].get_xydata()[1, 1] == 2.0**100
     table.plot.scatter("$a_$", "sum")
     table["sum"].plot.bar()
     first, second = plot(table, ["sum", "$a_$"])

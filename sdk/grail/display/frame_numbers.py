@@ -1,0 +1,73 @@
+"""The numbers that come out of a `BigInt` column: Python's own, with the methods of NumPy's.
+
+So `column.max() ** 2` is exact, and `column.max().item()` works. This module imports NumPy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Self
+
+import numpy as np
+
+from grail.display.plain_data import PlainScalar, builtin
+
+
+class _Number(PlainScalar):
+    def item(self) -> Any:
+        """The number as an `int` or a `float`."""
+        return builtin(self)
+
+    def round(self, decimals: int = 0) -> Any:
+        """The number, rounded to this many decimals."""
+        return number(round(builtin(self), decimals))
+
+    def astype(self, dtype: Any) -> Any:
+        """The number as one of NumPy's."""
+        return np.array(builtin(self), dtype)[()]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(builtin(self)), (builtin(self),)
+
+
+class Integer(int, _Number):
+    """A value of a column, or what was computed from it."""
+
+    def __new__(cls, value: int) -> Self:
+        """Wrap an integer."""
+        return int.__new__(cls, value)
+
+
+class Float(float, _Number):
+    """A quotient of a column's values, or what was computed from it."""
+
+    def __new__(cls, value: float) -> Self:
+        """Wrap a float."""
+        return float.__new__(cls, value)
+
+
+def number(value: Any) -> Any:
+    """An `int` as an `Integer`, and a `float` as a `Float`. Any other value stays as it is."""
+    if type(value) is int:
+        return int.__new__(Integer, value)
+    return float.__new__(Float, value) if type(value) is float else value
+
+
+def _operator(method: Callable[..., Any]) -> Callable[..., Any]:
+    return lambda *operands: number(method(*operands))
+
+
+def _function(ufunc: np.ufunc) -> Callable[..., Any]:
+    return lambda value: ufunc(float(value))
+
+
+for _kind in (Integer, Float):
+    for _name in ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow"):
+        for _method in (f"__{_name}__", f"__r{_name}__"):
+            setattr(_kind, _method, _operator(getattr(_kind, _method)))
+    for _method in ("__neg__", "__abs__"):
+        setattr(_kind, _method, _operator(getattr(_kind, _method)))
+
+# pandas makes an array of objects from several columns. On that, `np.log` calls each one's `log`.
+for _ufunc in (np.log, np.log2, np.log10, np.log1p, np.exp, np.expm1, np.sqrt, np.cbrt, np.tanh):
+    setattr(Integer, _ufunc.__name__, _function(_ufunc))
