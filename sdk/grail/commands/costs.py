@@ -50,6 +50,7 @@ def costs(
     """
     from grail.contract.measure import saved_costs
     from grail.contract.measure.costs import costs as measure
+    from grail.contract.measure.costs import measured
 
     if save and check:
         raise InvalidInput(
@@ -63,7 +64,8 @@ def costs(
         with named(file):
             saved = saved_costs.parse(raw)
     with prints_apart():
-        found = measure(loaded(source), timed=not (save or check))
+        app = loaded(source)
+        found = measure(app, timed=not (save or check))
     folder = file.resolve().parent
     place = _place(source, folder)
     key = saved_costs.key_of(saved, found.app, place, partial(_exists, folder))
@@ -73,6 +75,14 @@ def costs(
     elif check:
         changes = saved_costs.changes(saved, found, key, tolerance)
         said = [f"{file}: all costs are within {tolerance:g} %"]
+        if changes and saved_costs.is_of_0_4(saved, key):
+            with prints_apart():
+                as_then = measured(app, timed=False, one_token_output=True)
+            if not saved_costs.changes(saved, as_then, key, tolerance):
+                changes = []
+                said.append(
+                    "it is from 0.4.0, which counted fewer vbytes: --save renews it"
+                )
         if changes:
             said = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
             said.append("if you meant this, run the command with --save, and commit the file")

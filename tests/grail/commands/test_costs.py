@@ -76,6 +76,34 @@ def test_a_file_without_sources_still_fits(saved):
     assert check() == (0, [])
 
 
+SWAP = """
+import grail
+
+class Swap(grail.PooledApp):
+    gold: grail.Token
+    usd: grail.Token
+
+    def start(self, tx):
+        tx.pay_in(self.usd, 1_000_000)
+
+    @grail.action
+    def sell(self, tx, amount: grail.U64):
+        tx.pay_in(self.gold, amount)
+        tx.pay_out(self.usd, 2 * amount)
+"""
+
+
+@pytest.mark.parametrize(
+    ("vbytes", "source", "code"), [(866, "", 0), (800, "", 1), (866, "two_tokens.py:Swap", 1)]
+)
+def test_a_file_of_0_4_0_is_checked_by_the_vbytes_of_that_version(vbytes, source, code):
+    Path("two_tokens.py").write_text(SWAP)
+    deploy = {"constraints": [606, 606], "vbytes": [697, 697], "source": source}
+    sell = {"constraints": [1455, 1455], "vbytes": [vbytes, vbytes]}
+    FILE.write_text(json.dumps({"Swap": {"deploy": deploy, "sell": sell}}))
+    assert shell.grail("app", "costs", "two_tokens.py:Swap", "--check").returncode == code
+
+
 def test_a_new_or_a_removed_action_fails(saved):
     FILE.write_text(saved.replace('"vote"', '"elect"'))
     assert check() == (1, [["elect:", "is"], ["vote:", "is"]])

@@ -144,11 +144,19 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
             f"got {as_given(app, 60)}, expected a class of an app",
             hint="give the class itself: grail.costs(Lending)",
         )
+    return measured(app, timed=timed, progress=progress)
+
+
+def measured(
+    app: type[PooledApp], *, timed: bool, progress: bool = True, one_token_output: bool = False
+) -> Costs:
+    """Compute `costs`. With `one_token_output`, the vbytes are those that version 0.4.0 saved."""
     description = describe(app)
     tracer, circuits = Tracer(app, description), description.compiled.circuits
     methods = {name: each for name, each in description.methods.items() if each.is_action}
     runs = {name: [*tracer.traces(name).values()] for name in methods}
     sizer = Sizer(description, [call for calls in runs.values() for call in calls])
+    sizer.one_token_output = one_token_output
     actions = {}
     with showing(f"costs of {app.__name__}", len(methods), shown=progress and timed) as step:
         for name, method in methods.items():

@@ -51,6 +51,11 @@ def key_of(saved: Saved, name: str, source: str, exists: Callable[[str], bool]) 
     return source if sources.get(name) and exists(sources[name]) else name
 
 
+def is_of_0_4(saved: Saved, key: str) -> bool:
+    """Return whether version 0.4.0 has saved this app's costs."""
+    return DEPLOY in saved.get(key, {}) and not saved[key][DEPLOY].source
+
+
 def with_app(saved: Saved, costs: Costs, key: str, source: str) -> str:
     """Return the file's text with this app's costs. Each action has one line, for short diffs."""
     own = {

@@ -53,6 +53,8 @@ class Sizer:
         self, description: Description, calls: Iterable[Any], contract: Contract = CONTRACT
     ) -> None:
         self._description, self._contract = description, contract
+        self.one_token_output = False
+        """Whether the sender gets all his tokens in one output, as version 0.4.0 assumed."""
         self._kinds = {coin.name: kind for kind, coin in enumerate(description.coins)}
         self._tokens: dict[AppRef, App] = {OWN: contract.token}
         for i, ref in enumerate(description.tokens, 1):
@@ -86,7 +88,8 @@ class Sizer:
         outs += [self._units((r, n.element) for r, n in units.items()) for _, units in call.paid]
         chosen = self._add_chosen(call, outs)
         flows = {ref: self._flow(call, ref) for ref in self._tokens}
-        outs += [{token: units} for token, units in self._units(flows.items()).items()]
+        if rest := self._units(flows.items()):
+            outs += [rest] if self.one_token_output else [{t: n} for t, n in rest.items()]
         # The sender needs a coin of a token unless each term of what he gets is positive.
         owed = sum(any(centered(by) < 0 for by in flow.terms.values()) for flow in flows.values())
         outs += [{token: LARGEST["u64"]} for token in chosen]
