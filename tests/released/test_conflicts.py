@@ -1,0 +1,90 @@
+"""Where 0.4.0 and 0.5.0 cannot both be served, 0.5.0 stays, and docs/upgrade.md says what helps.
+
+Each test has the two programs that cannot both pass.
+"""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+
+import pandas as pd
+import pytest
+
+import grail
+from grail import SATS, U64, Map, Token, action
+from grail.contract import pooled_compiler
+from grail.contract.language import edition
+from grail.contract.language.edition import Edition
+from grail.display.frames import frame_of_columns
+
+SEATS = {
+    "0.4.0": "763997c652fa60a831e444dfae2064424980b006bfddc4bf5c7adf6d98093374",
+    "0.5.0": "66fc4f225d13b7fce1612ffcb2235c49b1bc707af705494bf2c99cfb2f55b53b",
+}
+"""The vks that the releases gave to `Seats` with the prices {1: 5_000}."""
+
+
+class Seats(grail.PooledApp):
+    prices: Map[U64, U64] = Map(..., capacity=7)
+
+    @action
+    def buy(self, tx, seat: U64):
+        print("sold to", tx.sender)
+        tx.pay_in(SATS, self.prices[seat])
+
+
+class Buyer(grail.PooledApp):
+    a: Token
+    b: Token
+    pool: grail.Pool
+
+    @action
+    def buy(self, tx, amount: U64):
+        tx.pay_in(self.a, amount)
+        tx.call(self.pool.swap(amount, True))
+        tx.pay_out(self.b, self.holds(self.b))
+
+
+@pytest.fixture(scope="module")
+def net():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield net
+
+
+def test_a_loop_over_a_difference_meets_the_gap_of_0_5_0() -> None:
+    steps = frame_of_columns({"total": [10, 110, 390, 460]}).total.diff()
+    assert [step for step in steps if step is not pd.NA] == [100, 280, 70]  # 0.5.0
+    with pytest.raises(TypeError):  # 0.4.0 had NaN, which is not `pd.NA`, and can be compared
+        [step > 90 for step in steps].count(True)
+    assert [step > 90 for step in steps.astype(float)].count(True) == 2
+
+
+@pytest.mark.devnet
+def test_a_class_that_prints_has_the_id_of_0_5_0_and_opens_its_app_of_0_4_0(
+    net, monkeypatch
+) -> None:
+    alice = net.wallet("alice")
+    assert alice.deploy(Seats, prices={1: 5_000}).contract.vk.hex() == SEATS["0.5.0"]
+    with monkeypatch.context() as release:
+        release.setattr(edition, "_edition", ContextVar("edition", default=Edition.THIRD))
+        release.setattr(pooled_compiler, "_apps", {})
+        old = alice.deploy(Seats, prices={1: 5_000}, name="SEATS")
+    assert old.contract.vk.hex() == SEATS["0.4.0"]
+    with pytest.warns(UserWarning, match="earlier version"):
+        seats = net.app("SEATS", Seats)
+    assert (seats.state.prices, alice.use(seats.buy(1)).gets) == ({1: 5_000}, {"sats": -5_000})
+
+
+@pytest.mark.devnet
+def test_a_program_of_0_4_0_trades_in_a_pool_that_an_app_has_called(net) -> None:
+    """The same program fails with 0.4.0 installed, which cannot check the call's proof.
+
+    That proof has facts that 0.4.0 does not know, and the caller's id of 0.5.0 binds them.
+    """
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    alice.issue(10**9, "A"), alice.issue(10**9, "B")
+    alice.create_pool("A", 10**6, "B", 10**6, name="POOL")
+    alice.transfer("A", 1_000, bob)
+    buyer = alice.deploy(Buyer(a="A", b="B", pool=net.app("POOL")))
+    assert alice.use(buyer.buy(1_000)).gets == {"A": -1_000, "B": 996}  # 0.5.0
+    assert bob.swap("POOL", "A", 1_000).got == 994  # 0.4.0
