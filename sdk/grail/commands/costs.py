@@ -80,9 +80,7 @@ def costs(
                 as_then = measured(app, timed=False, one_token_output=True)
             if not saved_costs.changes(saved, as_then, key, tolerance):
                 changes = []
-                said.append(
-                    "it is from 0.4.0, which counted fewer vbytes: --save renews it"
-                )
+                said.append("it is from 0.4.0, which counted fewer vbytes: --save renews it")
         if changes:
             said = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
             said.append("if you meant this, run the command with --save, and commit the file")

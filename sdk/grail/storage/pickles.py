@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import MISSING, fields, is_dataclass
 from types import MemberDescriptorType
-from typing import Any, SupportsIndex, TypeVar
+from typing import Any, SupportsIndex, TypeVar, cast
 
 from grail.errors import InvalidInput
 from grail.runtime.copying import Immutable
@@ -70,7 +70,7 @@ class Versioned:
     __slots__ = ()
 
     def __reduce_ex__(self, protocol: SupportsIndex) -> Any:
-        make, arguments, *rest = super().__reduce_ex__(protocol)
+        make, arguments, *rest = cast("tuple[Any, ...]", super().__reduce_ex__(protocol))
         return _load, (_VERSION, make, arguments), *rest
 
     def __setstate__(self, state: Any) -> None:
