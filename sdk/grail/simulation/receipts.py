@@ -68,6 +68,10 @@ class Simulated:
             raise NotOnThisNetwork(said, hint=ELSEWHERE)
         missing(self, name, object, "")
 
+    def __dir__(self) -> list[str]:
+        """Leave out what only the simulation's own modules use."""
+        return [name for name in super().__dir__() if name not in ("again", "market", "plan")]
+
     def _compared(self) -> object:
         compared = (each.name for each in fields(self) if each.compare)  # type: ignore[arg-type]
         return self._sent_at, [getattr(self, name) for name in compared]
@@ -151,9 +155,6 @@ class _Result(Simulated, ActionResult):
 
     def __hash__(self) -> int:
         return hash(self._compared())
-
-    def __dir__(self) -> list[str]:
-        return [name for name in super().__dir__() if name not in ("plan", "again")]
 
     @cached_property
     def _views(self) -> Views:
