@@ -83,6 +83,7 @@ def test_each_effect_agrees(stages, effect):
     assert results[0] == results[1]
 
 
+@pytest.mark.filterwarnings("ignore::grail.PrivacyWarning")
 @pytest.mark.parametrize("effect", EFFECTS, ids=str)
 def test_each_effect_reports_what_the_balances_show(stages, effect):
     stage = stages[0]

@@ -167,7 +167,7 @@ def differences(stages):
     return {story: compared(stages, story) for story in stories()}
 
 
-@pytest.mark.parametrize("story", stories(), ids=lambda story: story[:60])
+@pytest.mark.parametrize("story", [*stories()], ids=lambda story: story[:60])
 def test_a_story_differs_only_as_the_manual_says(differences, story):
     assert {name: pair for name, pair in differences[story].items() if name not in ALLOWED} == {}
 
