@@ -1,232 +1,197 @@
-"""Reads the market's prices from a list, a frame or a file."""
+"""Reads the market's prices from a list, a frame or a file, and says what it has read."""
 
 from __future__ import annotations
 
+import math
 import re
-import warnings
 from collections.abc import Sequence
-from dataclasses import dataclass
-from datetime import datetime
-from itertools import pairwise
+from dataclasses import dataclass, replace
+from datetime import datetime, time
 from pathlib import Path
 from typing import Any
 
-from grail.client.lists.sources import SAMPLE, Form, Row, Wanted, file_name, source_of
+from grail.calls.user_warnings import warn
+from grail.client.lists.sources import file_name
 from grail.comparison import cells
-from grail.display.user_input import as_given, nearest
-from grail.errors import InvalidInput
+from grail.comparison.price_order import is_ordering, ordered
+from grail.comparison.price_table import Table, by_name, price_word, table_of, words
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput, escaped
 
 MAX_MOVE = 10**9
 """Maximum ratio of the highest price to the lowest. Amounts of 64 bits cannot follow more."""
 
-_PRICE_NAMES = ("adj close", "close", "closing", "price", "last", "mid", "rate")
-"""Words in the name of a column of prices. An earlier one wins."""
+_NO_PRICES = {"sqrt", "log", "tick", "change", "chg", "impact", "return", "funding", "amount"}
+_NO_PRICES |= {"volume", "vol", "size", "qty", "quantity", "supply", "cap", "liquidity", "hash"}
+"""Words in the names of numbers that are no prices, even beside the word price or rate."""
 
-_TIME_NAME = re.compile(r"(?i)date|datum|time|zeit|unix|^(day|ts)$|_at$")
+_BESIDE_PRICE = {"close", "closing", "price", "last", "adj", "adjusted", "in", "usd", "usdt", "eur"}
+"""Words that leave no doubt about a name such as `Close/Last` or `price_usd`."""
+
+_SUMMARY = re.compile(r"(?i)(grand |sub)?(total|sum|average|mean)\b")
 
 
 @dataclass(frozen=True)
 class Prices:
-    """Prices from the oldest to the newest, with their times if those are known."""
+    """Prices from the oldest to the newest, with their times if those are known.
+
+    `about` says what was read and what was guessed. It is empty for a plain list of numbers.
+    """
 
     path: Sequence[float]
     times: Sequence[datetime] | None = None
     about: str = ""
 
 
-def read_prices(given: Any, column: Any = None, order: Any = None) -> Prices:  # noqa: ARG001
-    """Read a list, a Series, a DataFrame or a CSV file. Raises `InvalidInput`.
+def read_prices(given: Any, column: object = None, order: object = None) -> Prices:
+    """Read a list, a Series, a DataFrame, or a CSV or JSON file. Raises `InvalidInput`.
 
-    Rows with dates are put in their order. Rows without a price are left out, with a warning.
+    `column` has the prices: a name, the names in two rows of a header, or a position from 0.
+    `order` is the column of times, or "oldest first" or "newest first". A warning tells of each
+    guess, and of rows that are left out since they have no price.
     """
+    if column is None and order is None and _is_path(given):
+        return Prices([*given])
     given = Path(given).expanduser() if isinstance(given, str) else given
     where = file_name(given) or "prices"
     try:
-        head, rows = _table(given)
-        at = _price_column(head, rows, column)
-        prices, doubts = _read(head, rows, at)
+        prices, doubts = _read(table_of(given), column, order)
     except InvalidInput as exc:
         raise type(exc)(f"{where}: {exc}", hint=exc.hint) from None
     for doubt in doubts:
-        warnings.warn(f"{where}: {doubt}", stacklevel=3)
+        warn(UserWarning(escaped(f"{where}: {doubt}")))
     return prices
 
 
-def _table(given: Any) -> tuple[list[str], list[Row]]:
-    """The names of the columns, and rows of as many cells. Without a header, names are empty."""
-    if hasattr(given, "iloc"):
-        given = given.to_frame(given.name or "price") if given.ndim == 1 else given
-        if given.index.nlevels == 1 and given.index.dtype.kind not in "iuf":
-            given = given.rename_axis(given.index.name or "time")
-    source = source_of(given, Wanted("prices", 1, 1, _is_data))
-    rows, head = source.rows, [*source.head.cells] if source.head else []
-    if source.form is Form.ITEMS:
-        rows = [Row(at, item if isinstance(item, list | tuple) else [item]) for at, [item] in rows]
-    elif source.form is Form.TEXT:
-        head, rows = _below_header(
-            [row for row in rows if not row.cells[0].startswith(("# ", "```"))]
-        )
-    if len(rows) < 2:
-        raise InvalidInput(f"got {'one row' if rows else 'no rows'}, expected at least two prices")
-    head = head or [""] * max(len(row.cells) for row in rows[:SAMPLE])
-    for place, row in rows:
-        if not all(map(cells.is_missing, row[len(head) :])):
-            raise InvalidInput(
-                f"{place} has {len(row)} cells, expected {len(head)}",
-                hint='put a number with a comma between quotes: "1,234.5"',
-            )
-    return head, [Row(at, [*row, *[""] * len(head)][: len(head)]) for at, row in rows]
+def _is_path(given: Any) -> bool:
+    """Whether this is a list of valid prices already, as `random_walk` gives it."""
+    if type(given) is not list or len(given) < 2 or {*map(type, given)} != {float}:
+        return False
+    return math.isfinite(sum(given)) and 0 < max(given) <= MAX_MOVE * min(given)
 
 
-def _is_data(row: Sequence[str]) -> bool:
-    return any(map(cells.is_number, row))
-
-
-def _below_header(rows: list[Row]) -> tuple[list[str], list[Row]]:
-    """Split off the header, and the titles around it. They have no numbers and no dates."""
-    is_text = [not _is_data(row) and not any(map(cells.is_time, row)) for _, row in rows[:SAMPLE]]
-    data = next((at for at in range(len(is_text)) if not any(is_text[at : at + 2])), len(is_text))
-    if not (above := [at for at in range(data) if is_text[at]]):
-        return [], rows
-
-    def rank(at: int) -> tuple[bool, bool, int, int]:
-        filled = sum(map(bool, rows[at].cells))
-        return filled > 1, bool(_by_name(rows[at].cells)), filled, at
-
-    at = max(above, key=rank)
-    head = [*rows[at].cells]
-    body = [row for row in rows[at + 1 :] if row.cells != rows[at].cells]
-    if len(head) > 1:
-        return head, body[sum(n > at and rows[n].cells != head for n in above) :]
-    if body and len(body[0].cells) > 1 and cells.times(body[0].cells[:1]):
-        return [], body  # it was a title
-    return head, [Row(place, [",".join(row)]) for place, row in body]  # commas of numbers
-
-
-def _by_name(head: Sequence[str]) -> list[int]:
-    """The columns whose names fit a price best."""
-    names = [
-        " ".join(re.findall(r"[a-z]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()))
-        for name in head
-    ]
-    for word in _PRICE_NAMES:
-        found = [at for at, name in enumerate(names) if f" {word} " in f" {name} "]
-        if found := [at for at in found if not _TIME_NAME.search(head[at])]:
-            return found
-    return []
-
-
-def _price_column(head: Sequence[str], rows: Sequence[Row], column: str | None) -> int:
+def _read(table: Table, column: object, order: object) -> tuple[Prices, list[str]]:
+    table, close = _with_candles(table)
     if column is not None:
-        wanted = str(column).strip().casefold()
-        found = [at for at, name in enumerate(head) if name.casefold() == wanted]
-        if len(found) != 1:
-            raise InvalidInput(
-                f"{len(found)} columns are called {as_given(column)}, expected one",
-                hint=nearest(str(column), head) or f"there are: {_listed(head)}",
-            )
-        return found[0]
-    sample = [*zip(*(row.cells for row in rows[:: len(rows) // SAMPLE + 1]), strict=True)]
-    numeric = [
-        at
-        for at, name in enumerate(head)
-        if any(map(cells.is_number, sample[at])) and not _TIME_NAME.search(name)
-    ]
-    if len(numeric) > 1 and not head[0] and cells.times(sample[0]):
+        at, guess = table.find(column, "column"), ""
+    elif close is not None:
+        at = close
+        guess = f"the close is a guess: column {at - table.start}, as in candles; column= decides"
+    else:
+        at, guess = _price_column(table)
+    prices, gaps = _values(table, at)
+    rows, times, order_guess = ordered(table, at, prices, order)
+    _check_count(len(rows))
+    doubts = [each for each in (guess, order_guess, gaps) if each]
+    told = [table.called(at), f"{len(rows):,} prices"]
+    if times:
+        told.append(_span(times[0], times[-1]))
+    else:
+        told.append(f"from {table.place(rows[0])} to {table.place(rows[-1])}")
+    if repeated := len(prices) - len(rows):
+        told.append(f"without {repeated:,} repeated {'row' if repeated == 1 else 'rows'}")
+    if not times and len(table.columns) == 1 and order is None:
+        told.append("taken as oldest first (order= decides)")
+    is_bare = table.labels == [()] and table.place(0).startswith("entry") and not doubts
+    about = "" if is_bare else escaped(". ".join([", ".join(told), *map(_sentence, doubts)]))
+    return Prices([prices[row] for row in rows], times, about), doubts
+
+
+def _sentence(text: str) -> str:
+    return text[0].upper() + text[1:]
+
+
+def _span(first: datetime, last: datetime) -> str:
+    form = "%Y-%m-%d" if first.time() == last.time() == time() else "%Y-%m-%d %H:%M"
+    return f"{first:{form}} to {last:{form}}"
+
+
+def _with_candles(table: Table) -> tuple[Table, int | None]:
+    """Name the close in candles without a header, and return its column.
+
+    Exchanges write a time and four prices, in several orders. One price is always the highest, and
+    one the lowest. Of the two others, the open comes first.
+    """
+    if len(table.columns) < 5 or any(map(table.name, range(1, len(table.columns)))):
+        return table, None
+    four = {at: cells.numbers(table.sample(at)) for at in range(1, 5)}
+    if not cells.times(table.sample(0)) or any(None in each for each in four.values()):
+        return table, None
+    rows: list[Any] = [*zip(*four.values(), strict=False)]
+    highs, lows = [*map(max, rows)], [*map(min, rows)]
+    for high, low, close in ((2, 3, 4), (2, 1, 4), (3, 4, 2)):
+        if rows and four[high] == highs and four[low] == lows:
+            labels = [*table.labels]
+            labels[close] = ("close",)
+            return replace(table, labels=labels), close
+    return table, None
+
+
+def _price_column(table: Table) -> tuple[int, str]:
+    """The column of the prices, and what to tell the user if it is a guess."""
+    every = range(len(table.columns))
+    numeric = [at for at in every if any(map(cells.is_number, table.sample(at)))]
+    numeric = [at for at in numeric if not is_ordering(table, at)]
+    if len(numeric) > 1 and not table.name(0) and cells.times(table.sample(0)):
         numeric = [at for at in numeric if at]
-    named = [numeric[at] for at in _by_name([head[at] for at in numeric])]
-    found = named or [at for at in numeric if head[at]] or numeric
-    if not found:
+    numeric = [at for at in numeric if table.name(at)] or numeric
+    if not numeric:
+        first = as_given([column[0] for column in table.columns])
         raise InvalidInput(
-            f"no column has prices; {rows[0].place} is {as_given([*rows[0].cells])}",
+            f"no column has prices; {table.place(0)} is {first}",
             hint="give a column of numbers, such as 1234.5",
         )
-    if len(found) > 1:
-        names = _listed([head[at] for at in found])
+    likely = [at for at in numeric if _NO_PRICES.isdisjoint(words(table.name(at)))]
+    letters = {table.name(at): at for at in numeric}
+    if {"o", "h", "l", "c"} <= letters.keys():
+        return letters["c"], ""
+    found = by_name(table, likely) or likely or by_name(table, numeric) or numeric
+    plain = [at for at in found if any(map(_is_plain, table.labels[at]))]
+    if len(found := plain or found) > 1:
         raise InvalidInput(
             f"got {len(found)} columns that could have the prices, expected one",
-            hint=f"choose with column=: {names}" if names else "add a header, such as date,price",
+            hint=f"choose with column=: {table.listed(found)}",
         )
-    return found[0]
+    [at] = found
+    if at in likely and (len(numeric) == 1 or plain):
+        return at, ""
+    return at, f"the column {as_given(table.called(at), 42)} is a guess; column= decides"
 
 
-def _listed(names: Sequence[str]) -> str:
-    return ", ".join(as_given(name, 40) for name in names[:20] if name)
+def _is_plain(name: str) -> bool:
+    word = price_word(name)
+    return word not in {"", "rate"} and {*words(name)} <= {*_BESIDE_PRICE, word}
 
 
-def _time_column(head: Sequence[str], rows: Sequence[Row], price: int) -> list[Any] | None:
-    """The cells that say when. A column of dates and one of hours count as one."""
-    first = {at: rows[0].cells[at] for at in range(len(head)) if at != price}
-    named = [at for at in first if _TIME_NAME.search(head[at])]
-    dated = [at for at in first if cells.is_time(first[at])]
-    stamped = [at for at in first if (at in named or not head[at]) and cells.times([first[at]])]
-    hours = [at for at in first if re.fullmatch(r"\d\d?:\d\d(:\d\d)?( [AP]M)?", str(first[at]))]
-    if not (found := dated or stamped or named):
-        return None
-    if dated and hours and ":" not in str(first[dated[0]]):
-        return [f"{row.cells[dated[0]]} {row.cells[hours[0]]}" for row in rows]
-    return [row.cells[found[0]] for row in rows]
-
-
-def _read(head: Sequence[str], rows: list[Row], at: int) -> tuple[Prices, list[str]]:
-    """The prices of a column, and what the user should know about them."""
-    left_out = [row for row in rows if cells.is_missing(row.cells[at]) or _is_summary(row)]
-    places, doubts = {row.place for row in left_out}, []
-    rows = [row for row in rows if row.place not in places]
-    if left_out:
-        doubts.append(f"rows without a price are left out: {len(places):,}, first {left_out[0][0]}")
-    values = []
-    for row, value in zip(rows, cells.numbers([row.cells[at] for row in rows]), strict=True):
-        if value is None or value <= 0:
+def _values(table: Table, at: int) -> tuple[dict[int, float], str]:
+    """The price of each row that has one, and what to tell the user of the other rows."""
+    column, prices = table.columns[at], {}
+    rows = [n for n, cell in enumerate(column) if not cells.is_missing(cell)]
+    rows = [n for n in rows if not _is_summary(table, n)]
+    for row, value in zip(rows, cells.numbers([column[n] for n in rows]), strict=True):
+        if value is None or value < 0:
             raise InvalidInput(
-                f"{row.place}: got {as_given(row.cells[at], 40)}, expected a price above 0",
+                f"{table.place(row)}: got {as_given(column[row], 40)}, expected a price above 0",
                 hint="write all prices in one way, such as 1234.5",
             )
-        values.append(value)
-    if len(values) < 2:
-        raise InvalidInput(f"got {len(values)} prices, expected at least 2")
-    if max(values) > MAX_MOVE * min(values):
-        raise InvalidInput(f"got {min(values):g} and {max(values):g}: over {MAX_MOVE:,} times more")
-    when = _time_column(head, rows, at)
-    if when is None:
-        return Prices(values), doubts
-    if not (readings := cells.times(when)):
-        if None not in (counts := cells.numbers(when)):  # such as a spreadsheet's numbers of days
-            return Prices([values[n] for n in _order(counts, rows)]), doubts
-        odd = next((n for n, cell in enumerate(when) if not cells.times([cell])), None)
-        raise InvalidInput(
-            "the dates have several formats"
-            if odd is None
-            else f"{rows[odd].place}: got {as_given(when[odd], 40)}, expected a date",
-            hint="write all dates as 2024-01-31, or give only the prices, the oldest first",
-        )
-    readings = [each for each in readings if _is_sorted(each)] or readings
-    order, *others = (_order(each, rows) for each in readings)
-    if any(other != order for other in others):
-        raise InvalidInput(
-            f"{rows[0].place}: in {as_given(when[0], 40)}, the day or the month could come first",
-            hint="write the dates as 2024-01-31",
-        )
-    times = None if others else [readings[0][n] for n in order]
-    return Prices([values[n] for n in order], times), doubts
+        if value:  # data sites write 0 for the days before the first trade
+            prices[row] = value
+    _check_count(len(prices))
+    least, most = min(prices.values()), max(prices.values())
+    if most > MAX_MOVE * least:
+        raise InvalidInput(f"got {least:g} and {most:g}: over {MAX_MOVE:,} times more")
+    if not (gaps := [row for row in range(len(column)) if row not in prices]):
+        return prices, ""
+    return prices, f"rows without a price are left out: {len(gaps):,}, first {table.place(gaps[0])}"
 
 
-def _is_summary(row: Row) -> bool:
-    first = next((cell for cell in row.cells if isinstance(cell, str) and cell), "")
-    return bool(re.match(r"(?i)(grand |sub)?(total|sum|average|mean)\b", first))
+def _check_count(count: int) -> None:
+    if count < 2:
+        raise InvalidInput(f"got {count} prices, expected at least 2")
 
 
-def _is_sorted(times: Sequence[datetime]) -> bool:
-    return sorted(times) in ([*times], [*reversed(times)])
-
-
-def _order(times: Sequence[Any], rows: Sequence[Row]) -> list[int]:
-    """The numbers of the rows, from the oldest. Raises `InvalidInput` if a time comes twice."""
-    order = sorted(range(len(times)), key=times.__getitem__)
-    for one, other in pairwise(order):
-        if times[one] == times[other]:
-            raise InvalidInput(
-                f"{rows[one].place} and {rows[other].place} have the same time",
-                hint="keep the rows of one token, and one price for each time",
-            )
-    return order
+def _is_summary(table: Table, row: int) -> bool:
+    for column in table.columns:
+        if isinstance(cell := column[row], str) and cell:
+            return bool(_SUMMARY.match(cell))
+    return False

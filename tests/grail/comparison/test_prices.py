@@ -90,6 +90,7 @@ def test_pandas_numpy_lists_and_paths(tmp_path):
     "text",
     [
         "price|n/a|1|2",
+        "price|0.00|1|<nil>|2",
         "date,price|2024-01-11,1|2024-01-12,null|2024-01-13,2",
         "date,price|2024-01-11,1|2024-01-13,2|Total,3",
     ],
@@ -103,7 +104,6 @@ def test_a_row_without_a_price_is_left_out_with_a_warning(text):
     ("text", "facts"),
     [
         ("price|#DIV/0!|1|2", ["line 2", "#DIV/0!"]),
-        ("price|1|0|2", ["line 3"]),
         ("price|1|-5|2", ["line 3", "-5"]),
         ("date,price|2024-01-11,1,234.5|2024-01-12,999", ["line 2"]),
         ("date,gold,iron|2024-01-11,1,2|2024-01-12,3,4", ["'gold', 'iron'", "column="]),

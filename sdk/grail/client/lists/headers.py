@@ -1,13 +1,14 @@
 """Finds the header of a table, and the columns that hold the keys and the values.
 
 A row that could be a faulty entry is never taken for a header, and a column is never guessed among
-several of its type. Both would lose or change entries without an error.
+several of its type. Both would lose or change entries without an error. A table that can be right
+as it stands is read, with a doubt for the user.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -29,7 +30,10 @@ _VALUES |= {"prize", "payout"}
 """Words that headers use for owners, for other keys, and for values; without a plural's s."""
 
 _NO_AMOUNTS = _KEYS | {"row", "line", "rank", "place", "position", "date", "year", "phone"}
+_NO_AMOUNTS |= {"percent", "percentage", "pct", "block", "time", "timestamp", "decimal"}
 """Words that headers use for numbers that are seldom amounts."""
+
+_FLAG_OR_LIST = re.compile(r"(?i)yes|no|true|false|\[.*\]")
 
 _NO_VALUE = re.compile(r"#.*|n/?a|nan|none|null|nil|tb[adc]|todo|unknown|missing", re.IGNORECASE)
 """What people and programs write in place of a value."""
@@ -102,7 +106,7 @@ def of_text(shape: MapShape, rows: list[Row], reads: Reads) -> Table:
     head, *body = _without_blank_columns(rows[at:], len(columns_of(shape)))
     table = _below(shape, head, body, reads)
     left_out = f"{head.place} is the header" + ", below a title" * bool(at)
-    return Table(table.rows, [left_out, *table.notes])
+    return Table(table.rows, [left_out, *table.notes], table.doubts)
 
 
 def _without_blank_columns(rows: list[Row], needed: int) -> list[Row]:
@@ -148,12 +152,6 @@ def _is_header(shape: MapShape, row: Row, reads: Reads) -> bool:
         if cells[1:] == [*map(str, range(len(cells) - 1))]:
             return True
     if cells == [*map(str, range(len(cells)))]:  # pandas' names for columns without names
-        if len(cells) == len(columns) > 1 and all(map(reads, columns, cells)):
-            raise InvalidInput(
-                f"{row.place}: {','.join(cells)} can be an entry, or the header that pandas writes",
-                hint=f"for an entry, write the header {','.join(names_of(shape))} above it; for a "
-                "header, delete it",
-            )
         return len(cells) >= len(columns) and not all(map(reads, columns, cells))
     names = [cell for cell in cells if cell]
     if len(names) < len(columns) or any(map(_looks_like_data, names[: len(columns)])):
@@ -189,9 +187,13 @@ def _without_header(shape: MapShape, rows: Sequence[Row]) -> tuple[list[str], li
     if not rows:
         return [], []
     place, cells = rows[0]
+    said = f"{place}, {as_given(','.join(cells), 60)}, is read as an entry"
+    if len(cells) > 1 and cells == [*map(str, range(len(cells)))]:
+        header = ",".join(names_of(shape))
+        cure = f"If it is the header that pandas writes, delete it; else write {header} above it"
+        return [], [f"{said}. {cure}"]
     if cells != ["0"] and any(column.means != "Text" for column in columns_of(shape)):
         return [], []
-    said = f"{place}, {as_given(','.join(cells), 60)}, is read as an entry"
     if all(_words(cell) & (_OWNERS | _KEYS | _VALUES) for cell in cells):
         return [], [f"{said}. If it is a header, write {','.join(names_of(shape))} there"]
     return [said], []
@@ -226,13 +228,13 @@ def _below(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
                 f"{place}: got {len(cells)} values, but the header has {len(names)}",
                 hint="name each column in the header; and write 1000, not 1,000",
             )
-    chosen = _chosen(shape, Row(head.place, names), rows[:SAMPLE], reads)
+    chosen, doubts = _chosen(shape, Row(head.place, names), rows[:SAMPLE], reads)
     first, keys = chosen[0], [cells[chosen[0]] for _, cells in rows if len(cells) > chosen[0]]
     is_unnamed = names[first] in {"", "Unnamed: 0"} and not shape.is_set
     if is_unnamed and [*map(str, keys)] == [*map(str, range(len(keys)))]:
-        raise InvalidInput(
-            f"{head.place}: the keys would be the row numbers, since their column has no name",
-            hint="add a column of keys; if these are the keys, call their column key",
+        doubts.append(
+            f"{head.place}: the keys are the row numbers, whose column has no name. If that is "
+            "meant, call their column key. Else add a column of keys"
         )
     for at in sorted({*range(len(names))} - {*chosen}):
         _check_left_out(shape, names[at], at, chosen, rows)
@@ -242,7 +244,7 @@ def _below(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
     is_plain = [_plain(names[at]) for at in chosen] == [*map(_plain, names_of(shape))]
     kinds = {_kind(column) for column in columns_of(shape)}
     is_evident = len(names) == len(chosen) == len(kinds)
-    return Table(picked, [] if is_plain or is_evident else [told])
+    return Table(picked, [] if is_plain or is_evident else [told], doubts)
 
 
 def _check_left_out(
@@ -274,12 +276,20 @@ def _cell(cells: Sequence[Any], at: int) -> Any:
     return cells[at] if at < len(cells) else None
 
 
+_NUMBER = Column("", "Number", "u64")
+
+
 def _kind(column: Column) -> Column:
-    return Column("", "Number", "u64") if column.means in NUMBERS else Column("", column.means, "")
+    return _NUMBER if column.means in NUMBERS else Column("", column.means, "")
 
 
-def _chosen(shape: MapShape, head: Row, rows: Sequence[Row], reads: Reads) -> list[int]:
-    """The position of each part's column: by its name, else by its type, else by the order."""
+def _chosen(
+    shape: MapShape, head: Row, rows: Sequence[Row], reads: Reads
+) -> tuple[list[int], list[str]]:
+    """The position of each part's column: by its name, else by its type, else by the order.
+
+    Also returns the doubts about that choice.
+    """
     columns, parts, names = columns_of(shape), names_of(shape), head.cells
     free = [*range(len(names))]
     if len(free) > len(columns) and names[0] in {"", "Unnamed: 0"}:
@@ -295,24 +305,42 @@ def _chosen(shape: MapShape, head: Row, rows: Sequence[Row], reads: Reads) -> li
             hint=f"give only these columns, or call them {', '.join(parts)}",
         )
     chosen |= zip(lacking, by_type or free, strict=False)
+    doubts = []
     if not shape.is_set and {0, len(shape.keys)} <= {*lacking}:
         key, value = (names[chosen[part]] for part in (0, len(shape.keys)))
         if _kind(shape.keys[0]) == _kind(shape.values[0]) and _leaning(key) > _leaning(value):
-            raise InvalidInput(
-                f"{head.place}: the keys would come from {as_given(key, 40)}, and the values from "
-                f"{as_given(value, 40)}, which looks like the wrong order",
-                hint="put the keys first, or call the columns key and value",
+            doubts.append(
+                f"{head.place}: the keys come from {as_given(key, 40)}, and the values from "
+                f"{as_given(value, 40)}. To say which is which, call the columns key and value"
             )
     for part in lacking:
         # as the only column after the keys, it is where the author has put the values
         is_guess = len(names) > len(columns) or chosen[part] < chosen[0]
         if is_guess and part >= len(shape.keys) and columns[part].means in NUMBERS:
-            _check_amounts(shape, head, names[chosen[part]], parts[part])
-    return [chosen[part] for part in range(len(columns))]
+            doubts += _check_amounts(shape, head, names[chosen[part]], parts[part])
+    if parts[-1] == "value" and len(columns) - 1 not in lacking and _kind(columns[-1]) == _NUMBER:
+        # An explorer lists a holder's units as Quantity, and their worth in dollars as Value.
+        value = names[chosen[len(columns) - 1]]
+        doubts += [
+            f"{head.place}: the values come from {as_given(value, 40)}, and not from "
+            f"{as_given(names[at], 40)}. Delete the column that is not meant"
+            for at in free
+            if at not in chosen.values() and _is_amounts(names[at])
+        ][:1]
+    return [chosen[part] for part in range(len(columns))], doubts
 
 
-def _check_amounts(shape: MapShape, head: Row, name: str, part: str) -> None:
-    """Refuse to guess that a column has the amounts, if its name suggests row numbers or dates."""
+def _is_amounts(name: str) -> bool:
+    """Whether a column's name suggests amounts, and nothing else. `token_id` does not."""
+    words = _words(name)
+    return bool(words & _VALUES - {"token"}) and not words & _NO_AMOUNTS
+
+
+def _check_amounts(shape: MapShape, head: Row, name: str, part: str) -> list[str]:
+    """Refuse to guess that a column has the amounts, if its name suggests row numbers or dates.
+
+    Returns a doubt if its name suggests both, as `token_id` does.
+    """
     words = _words(name)
     is_other = name in {"", "Unnamed: 0", "#"} or (words & _NO_AMOUNTS and not words & _VALUES)
     if is_other and not _names_field(name, shape):
@@ -321,6 +349,10 @@ def _check_amounts(shape: MapShape, head: Row, name: str, part: str) -> None:
             "look like amounts",
             hint=f"add a column of amounts, or fill it in; if this is the one, call it {part}",
         )
+    if words & _NO_AMOUNTS and not _names_field(name, shape):
+        said = f"{head.place}: {part} comes from {as_given(name, 40)}, which may not be amounts"
+        return [f"{said}. If it is meant, call it {part}"]
+    return []
 
 
 def _leaning(name: str) -> int:
@@ -359,10 +391,25 @@ def _by_type(
             if at not in chosen.values()
             and _could_be(kind, names[at], [_cell(cells, at) for _, cells in rows], reads)
         ]
+        if len(places) > len(parts) == 1:
+            cells = {at: [str(_cell(row.cells, at)) for row in rows] for at in places}
+            places = _likely(kind, names, cells)
         if len(places) != len(parts):
             return None
         chosen |= zip(parts, places, strict=True)
     return [chosen[part] for part in range(len(columns))]
+
+
+def _likely(kind: Column, names: Sequence[str], cells: Mapping[int, Sequence[str]]) -> list[int]:
+    """Of several columns that fit a type, those that are not plainly something else."""
+    left = [at for at in cells if not all(map(_FLAG_OR_LIST.fullmatch, cells[at]))]
+    if kind == _NUMBER:  # as in index,address,amount
+        left = [at for at in left if not _words(names[at]) & _NO_AMOUNTS]
+        return left if all(_is_amounts(names[at]) for at in left) else [*cells]
+    # An explorer's label for an address could be a wallet's name.
+    if any(_words(names[at]) & {"address", "wallet"} for at in left):
+        return [at for at in left if not _words(names[at]) & {"tag", "nametag", "label"}]
+    return left
 
 
 def _could_be(kind: Column, name: str, cells: Sequence[Any], reads: Reads) -> bool:

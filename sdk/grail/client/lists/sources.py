@@ -7,13 +7,14 @@ import io
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from itertools import islice
 from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from grail.client.lists.json_tables import table_in
 from grail.contract.secret import Secret
 from grail.display.user_input import as_given, saved_json, saved_text
 from grail.errors import InvalidInput, TooLarge
@@ -34,6 +35,9 @@ UNREADABLE = "\ufffd"
 """Stands for each byte above 127 in a file that is neither UTF-8 nor UTF-16."""
 
 _DELIMITERS = ";\t,|"  # on a tie the semicolon wins, since "1,5" is a number in such files
+
+_LOOSE_DELIMITERS = "= "
+"""Airdrop tools also take `address=100` and `address 100`."""
 
 _NOT_TEXT = {
     b"PK\x03\x04": "a workbook (.xlsx, .ods) or a ZIP file",
@@ -152,9 +156,15 @@ def _of_open_file(file: Any, wanted: Wanted) -> Source:
 
 def _of_file(raw: bytes, suffix: str, wanted: Wanted) -> Source:
     if len(raw) > MAX_FILE:
-        raise TooLarge(f"more than {MAX_FILE:,} bytes", hint="delete the columns that are not used")
+        raise TooLarge(
+            f"more than {MAX_FILE:,} bytes",
+            hint="delete the columns that are not used; in Python, you can also give a DataFrame",
+        )
     text = _decoded(raw)
-    if suffix.lower() == ".json" or re.match(r'\s*(\{\s*["}]|\[\s*(["\[{]|[\d\s,]*\]\s*$))', text):
+    if re.match(r'\s*\{\s*".*\}[ \t\r]*\n\s*\{', text):  # JSON Lines
+        lines = filter(str.strip, text.split("\n"))
+        return _of_json(saved_json(f"[{','.join(lines)}]".encode()), wanted)
+    if suffix.lower() == ".json" or re.match(r'\s*(\{\s*["}]|\[\s*(["\[{]|[\d\s,.]*\]\s*$))', text):
         return _of_json(saved_json(raw), wanted)
     return Source(Form.TEXT, _limited(_csv_rows(text, wanted)))
 
@@ -177,7 +187,14 @@ def _decoded(raw: bytes) -> str:
 def _csv_rows(text: str, wanted: Wanted) -> Iterator[Row]:
     if stated := re.match(r'"?sep=(.)"?(?=[\r\n])', text):  # Excel's way to name the delimiter
         return _split(text[stated.end() :], stated[1])
-    return _split(text, _delimiter(text, wanted))
+    delimiter = _delimiter(text, wanted)
+    lines = [line for line in text[: 1 << 16].splitlines()[:SAMPLE] if line.strip()]
+    if wanted.values and not any(delimiter in line for line in lines[1:] or lines):
+        for loose in _LOOSE_DELIMITERS:
+            rows = ([cell.strip() for cell in line.split(loose) if cell] for line in lines)
+            if any(len(cells) > 1 and wanted.fits(cells) for cells in rows):
+                return _split(text, loose)
+    return _split(text, delimiter)
 
 
 def _delimiter(text: str, wanted: Wanted) -> str:
@@ -215,7 +232,7 @@ def _split(text: str, delimiter: str) -> Iterator[Row]:
         for cells in reader:
             if is_over:
                 raise InvalidInput(f"line {line}: {unclosed}")
-            if any(stripped := [cell.strip() for cell in cells]):
+            if any(stripped := [cell.strip() for cell in cells if cell or delimiter != " "]):
                 yield Row(f"line {line}", stripped)
             line = reader.line_num + 1
     except csv.Error as exc:
@@ -226,6 +243,12 @@ def _of_json(found: object, wanted: Wanted) -> Source:
     if isinstance(found, dict) and [*found] == [wanted.name] and wanted.values < 2:
         inner = found[wanted.name]
         found = inner if isinstance(inner, list | dict) else found
+    if isinstance(found, dict) and wanted.values < 2 and (table := table_in(found, wanted.name)):
+        path, rows = table
+        source = _of_collection(rows, wanted)
+        is_beside = path not in {"", wanted.name} and source.head is None
+        doubts = [f"the entries are those under {as_given(path, 60)}"] * is_beside
+        return replace(source, doubts=doubts)
     if not isinstance(found, list | dict):
         raise InvalidInput(f"got {json.dumps(found)[:60]}, expected a list or an object")
     return _of_collection(found, wanted)
@@ -256,11 +279,10 @@ def _of_series(series: Any, wanted: Wanted) -> Source:
         return Source(Form.ITEMS, _numbered(series.tolist()))
     index, doubts = series.index, []
     if len(index) and series.name is not None and index.name is None and index.dtype.kind == "i":
-        said = f"the keys would be the row numbers of the column {as_given(series.name, 40)}"
-        hint = "give the DataFrame with both columns; or name the index: .rename_axis('key')"
-        if index.tolist() == [*range(len(index))]:
-            raise InvalidInput(said, hint=hint)
-        doubts.append(f"its keys are the index of the column. If they are row numbers, {hint}")
+        doubts.append(
+            f"its keys are the row numbers of the column {as_given(series.name, 40)}. If that is "
+            "meant, name the index: .rename_axis('key'). Else give the DataFrame with both columns"
+        )
     pairs = zip(index.tolist(), series.tolist(), strict=True)
     return Source(Form.ITEMS, _numbered(pairs), doubts=doubts)
 

@@ -159,16 +159,12 @@ def test_headers_and_columns_are_understood(of, given, expected):
         (CODES, 'red\n"blue\ngreen', "line 2"),
         (CODES, "red\ngr\xfcn".encode("cp1252"), "line 2.*UTF-8"),
         (WINNERS, "address,amount,bonus\nbob,1,2", "line 1.*bonus"),
-        (WINNERS, "id,address,amount\n1,bob,", "line 1"),
+        (WINNERS, "id,address,amount\n1,bob,", "line 2"),
         (WINNERS, "id,address,email\n1,bob,a@b.c", "line 1.*'id'"),
         (WINNERS, "rank,winner\n1,bob", "line 1.*'rank'"),
         (WINNERS, "name,date,gewinn\nbob,20270101,", "line 1.*'date'"),
         (WINNERS, FRAME[["address"]].to_csv(), "line 1"),
         (WINNERS, FRAME[["address"]].reset_index(), "'index'"),
-        (PRICES, "price,seat\n10,5", "line 1.*price"),
-        (PRICES, "0,1\n5,10", "line 1"),
-        (PRICES, SEATED["price"], "row numbers"),
-        (PRICES, SEATED["price"].to_csv(), "row numbers"),
         (PRICES, SEATED[["price"]], "DataFrame"),
         (WINNERS, pd.read_csv(io.StringIO("alice,100\nbob,200")), "alice, 100"),
         (WINNERS, {"alice": 100, "bob": -7}, "entry 2.*bob"),
@@ -189,6 +185,24 @@ def test_headers_and_columns_are_understood(of, given, expected):
 def test_a_fault_is_refused_with_its_place(of, given, named):
     with pytest.raises(InvalidInput, match=f"^{of.name}: .*{named}"):
         read(of, given)
+
+
+@pytest.mark.parametrize(
+    ("of", "given", "expected", "named"),
+    [
+        (PRICES, "quantity,discount\n10,5", [(10, 5)], "'quantity'"),
+        (PRICES, "price,seat\n10,5", [(10, 5)], "'price'"),
+        (PRICES, "0,1\n1,2", [(0, 1), (1, 2)], "line 1"),
+        (PRICES, SEATED["price"], [(0, 10), (1, 20)], "'price'"),
+        (PRICES, SEATED["price"].to_csv(), [(0, 10), (1, 20)], "line 1"),
+        (WINNERS, "token_id,owner\n7041,bob", [("bob", 7041)], "'token_id'"),
+        (WINNERS, "Rank,Address,Quantity,Value\n1,bob,250,500", [("bob", 500)], "'Quantity'"),
+    ],
+)
+def test_a_table_that_can_be_right_is_read_with_a_doubt(of, given, expected, named):
+    assert cells(of, given) == expected
+    [doubt] = read(of, given).doubts
+    assert named in doubt
 
 
 def test_a_first_line_that_could_be_a_header_is_never_read_in_silence():

@@ -1,0 +1,66 @@
+"""Finds the table in the JSON of APIs and airdrop tools, such as `{"result": {"rows": []}}`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from grail.contract.secret import Secret
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+
+MAX_DEPTH = 6
+"""Maximum number of objects around a table."""
+
+
+def table_in(found: dict[Any, Any], name: str) -> tuple[str, Any] | None:
+    """The path of the table in an object, and its rows; or None if the object has no table.
+
+    Of several tables, the one called `name` is taken. Raises `InvalidInput` if there is none such.
+    """
+    tables = [*_tables(found, ())]
+    tables = [each for each in tables if each[0][-1:] == (name,)] or tables
+    if len(tables) > 1:
+        paths = ", ".join(as_given(".".join(path), 40) for path, _ in tables[:10])
+        raise InvalidInput(
+            f"got {len(tables):,} tables, expected one: {paths}", hint="give only one of them"
+        )
+    return next(((".".join(path), rows) for path, rows in tables), None)
+
+
+def _tables(found: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], Any]]:
+    if isinstance(found, list):
+        if found and all(isinstance(row, list | dict) for row in found):
+            yield path, found
+    elif isinstance(found, dict) and len(path) <= MAX_DEPTH:
+        if rows := _keyed_rows(found) or _columns(found):
+            yield path, rows
+        else:
+            for key, inner in found.items():
+                yield from _tables(inner, (*path, str(key)))
+
+
+def _keyed_rows(found: dict[Any, Any]) -> list[dict[Any, Any]]:
+    """The rows of `{key: {name: cell}}`; or of `{name: {key: cell}}`, which pandas writes."""
+    first = next(iter(found.values()), None)
+    if not isinstance(first, dict) or len(first) < 2 or {*first} == {*Secret.PARTS}:
+        return []
+    if not all(isinstance(row, dict) and row.keys() == first.keys() for row in found.values()):
+        return []
+    if all(re.fullmatch(r"\d[^a-z]*", str(key)) for key in first):
+        return [{"": key} | {name: found[name][key] for name in found} for key in first]
+    if len(found) == 1 and any(_tables(first, ("",) * (MAX_DEPTH - 1))):
+        return []  # an object around a table
+    return [{"key": key} | row for key, row in found.items()]
+
+
+def _columns(found: dict[Any, Any]) -> list[dict[Any, Any]]:
+    """The rows of `{name: [cell, ..]}`."""
+    lists = {name: cells for name, cells in found.items() if isinstance(cells, list)}
+    lengths = {*map(len, lists.values())}
+    if len(lengths) != 1 or min(lengths) < 2:
+        return []
+    if any(isinstance(cells[0], list | dict) for cells in lists.values()):
+        return []
+    return [dict(zip(lists, row, strict=True)) for row in zip(*lists.values(), strict=True)]

@@ -1,0 +1,75 @@
+"""Lists of holders in the layouts of real exports give the clean result, or name the cause."""
+
+import io
+import json
+
+import pytest
+
+import grail
+from grail import U64, Map, Owner
+from grail.errors import InvalidInput
+
+
+class Drop(grail.PooledApp):
+    winners: Map[Owner, U64]
+    claimed: U64 = 0
+
+    @grail.action
+    def claim(self, tx):
+        self.claimed += self.winners[tx.sender]
+
+
+CLAIMS = {"@a": {"index": 0, "amount": "0x04e2", "proof": ["0xab"]}}
+CLAIMS["@b"] = {"index": 1, "amount": "0x64", "proof": ["0xcd"]}
+ROWS = [{"address": "@a", "balance": 1250}, {"address": "@b", "balance": 100}]
+
+CLEAN = {
+    "explorer": 'HolderAddress,Balance,PendingBalanceUpdate|"@a","1250","No"|"@b","100","Yes"',
+    "ranks and labels": "Rank,Address,Name Tag,Quantity,Percent|1,@a,Fund,1250,93%|2,@b,,100,7%",
+    "index": "index,address,amount|0,@a,1250|1,@b,100",
+    "query": "block_number,holder,balance,block_time|9,@a,1250,2025-03-14|9,@b,100,2025-03-14",
+    "spaces": "@a 1250|@b   100 ",
+    "spaces with a header": "address amount|@a 1250|@b 100",
+    "equals": "@a=1250|@b = 100",
+    "tabs": "@a\t1250|@b\t100",
+    "semicolons below a title": "Holders||address;amount|@a;1250|@b;100|;",
+    "claims of a Merkle drop": json.dumps({"merkleRoot": "0x01", "claims": CLAIMS}),
+    "objects by address": json.dumps(CLAIMS),
+    "an API's answer": json.dumps({"status": "1", "result": ROWS}),
+    "a query's answer": json.dumps({"result": {"rows": ROWS, "metadata": {"row_count": 2}}}),
+    "JSON Lines": "|".join(map(json.dumps, ROWS)),
+    "columns": json.dumps({"address": ["@a", "@b"], "amount": [1250, 100]}),
+}
+
+REFUSED = {
+    "thousands": ('address,balance|@a,"1,250"|@b,100', ["line 2", "1250"]),
+    "decimals": ("address,balance|@a,12.5|@b,100", ["line 2", "12.5"]),
+    "exponent": ("address,balance|@a,1.25E+3|@b,100", ["line 2", "1250"]),
+    "a holder twice": ("@a 1250|@b 100|@a 5", ["line 3", "line 1"]),
+    "mixed delimiters": ("@a 1250|@b=100", ["line"]),
+    "two amounts": ("address,amount,balance|@a,1,2", ["amount", "balance"]),
+    "transfers": ("from,to,amount|@a,@b,5", ["from", "to"]),
+    "ranks only": ("rank,address|1,@a", ["rank"]),
+    "two tables": (json.dumps({"old": ROWS, "new": ROWS}), ["old", "new"]),
+}
+
+
+def deployed(text, encoding="utf-8"):
+    sim = grail.simulate()
+    alice, bob = sim.wallet("alice"), sim.wallet("bob")
+    text = text.replace("@a", alice.address).replace("@b", bob.address).replace("|", "\r\n")
+    return dict(alice.deploy(Drop, winners=io.BytesIO(text.encode(encoding))).state.winners)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("name", CLEAN)
+def test_an_export_gives_its_holders(name, encoding):
+    assert deployed(CLEAN[name], encoding) == {"alice": 1250, "bob": 100}
+
+
+@pytest.mark.parametrize("name", REFUSED)
+def test_an_unclear_export_is_refused_with_its_cause(name):
+    text, facts = REFUSED[name]
+    with pytest.raises(InvalidInput) as refused:
+        deployed(text)
+    assert [fact for fact in facts if fact not in f"{refused.value} {refused.value.hint}"] == []
