@@ -28,7 +28,7 @@ QUICK = settings(max_examples=60, derandomize=True, deadline=None)
 
 
 class Offline(Reader):
-    def _owner(self, _method, _name, given):
+    def owner(self, given):
         if not isinstance(given, str) or given not in PEOPLE:
             raise InvalidInput(f"no wallet is called {given!r}")
         return PEOPLE.index(given) + 1
