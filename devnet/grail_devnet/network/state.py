@@ -231,10 +231,11 @@ class StateFolder:
     def check_not_stopped(self) -> None:
         """Raise `InvalidInput` if a stopped network is here. No other network may replace it."""
         if self.stopped.exists():
+            which = "" if self.path.name == "default" else f" --name {self.path.name}"
             raise InvalidInput(
                 f"a stopped devnet lies in {self.path}",
-                hint="continue it with `grail devnet start`, or delete it and its wallets with "
-                "`grail devnet down`",
+                hint=f"continue it with `grail devnet start{which}`, or delete it and its wallets "
+                f"with `grail devnet down{which}`",
             )
 
     @property

@@ -5,7 +5,8 @@ for both transactions (CPFP). A child is preferred, because the first transactio
 
 A replacement is the same transaction with a smaller change output (BIP 125). The operators sign it
 without a new vote, because their vote does not cover that amount (threat G9). Transactions that
-spend outputs of the replaced transaction become invalid.
+spend outputs of the replaced transaction become invalid. If a payment of only sats has too little
+change, its replacement spends more of the wallet's confirmed coins.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import Literal
 
 from grail.bitcoin import script
 from grail.bitcoin.psbt import Psbt
-from grail.bitcoin.tx import Tx, verify_inputs
+from grail.bitcoin.tx import Tx, TxIn, verify_inputs
 from grail.calls.user_warnings import PrivacyWarning, warn
 from grail.display import amount
 from grail.draft.assembled import Assembled
@@ -337,7 +338,6 @@ class _FeeBump:
                 hint="raise the fee by a child transaction instead",
             )
         prevouts = await self._prevouts()
-        index = self._change()
         fee = self.rate * self.entry.vsize
         if fee <= self.entry.fee:
             raise InvalidInput(
@@ -345,7 +345,12 @@ class _FeeBump:
                 hint="ask for a higher rate",
             )
         fee = max(fee, self.entry.fee + INCREMENT * self.entry.vsize)
-        left = old.outputs[index].sats - (fee - self.entry.fee)
+        own = _past_the_spell(old, self.account.script)
+        left = (old.outputs[own[-1]].sats if own else 0) - (fee - self.entry.fee)
+        is_plain = spells.parse(old) is None and not self._quorum_inputs(prevouts)
+        if left < script.dust_limit(self.account.script) and is_plain:
+            return await self._with_more_coins(prevouts, own[-1] if own else len(old.outputs))
+        index = self._change()
         if left < script.dust_limit(self.account.script):
             raise InsufficientFunds(
                 f"the change of {amount(old.outputs[index].sats)} does not pay "
@@ -360,8 +365,33 @@ class _FeeBump:
         with session.outbox.reserve([txin.outpoint for txin in made.inputs]):
             return await self._signed(made, prevouts, fee)
 
+    async def _with_more_coins(self, prevouts: Sequence[TxOut], change: int) -> Receipt:
+        """Replace a payment by one with more inputs, whose output `change` takes the rest."""
+        old, own = self.tx, self.account.script
+        # BIP 125 allows no new input that is unconfirmed.
+        spare = plain(coin for coin in self.session.purse(own).coins if coin.height is not None)
+        before, after = old.outputs[:change], old.outputs[change + 1 :]
+        for count in range(1, len(spare) + 1):
+            spent = (*prevouts, *(coin.output for coin in spare[:count]))
+            added = (TxIn(coin.outpoint, witness=old.inputs[0].witness) for coin in spare[:count])
+            made = replace(old, inputs=(*old.inputs, *added))
+            vsize = replace(made, outputs=(*before, TxOut(Sats(0), own), *after)).vsize
+            fee = max(self.rate * vsize, self.entry.fee + INCREMENT * vsize)
+            left = sum(out.sats for out in spent) - sum(out.sats for out in before + after) - fee
+            if left >= script.dust_limit(own):
+                self._check(fee, vsize)
+                bare = tuple(replace(txin, witness=()) for txin in made.inputs)
+                made = replace(old, inputs=bare, outputs=(*before, TxOut(Sats(left), own), *after))
+                with self.session.outbox.reserve([txin.outpoint for txin in bare]):
+                    return await self._signed(made, spent, fee)
+        raise InsufficientFunds(
+            f"{old.txid} has too little change for {self.rate} sat/vB, even with the wallet's "
+            f"{len(spare)} other confirmed coins without tokens",
+            hint="add sats to the wallet and wait for a block, or ask the receiver to raise the fee",
+        )
+
     async def _signed(self, made: Tx, prevouts: Sequence[TxOut], fee: int) -> Receipt:
-        quorum = self._quorum_inputs(prevouts)
+        quorum = self._quorum_inputs(prevouts[: len(self.tx.inputs)])
         for index in range(len(made.inputs)):
             if index not in quorum:
                 made = self.account.sign(made, prevouts, index)

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial, wraps
 from importlib import import_module
 from importlib.machinery import PathFinder
-from inspect import iscoroutinefunction, signature
+from inspect import getattr_static, iscoroutinefunction, signature
 from types import ModuleType
 from typing import Any, TypeVar, cast
 
@@ -51,6 +51,14 @@ def old_members(names: str) -> Callable[[C], C]:
         return owner
 
     return add
+
+
+class HidesOldMembers(type):
+    """The metaclass of a class whose old names `help` and completion leave out."""
+
+    def __dir__(cls) -> list[str]:
+        names = super().__dir__()
+        return [name for name in names if not isinstance(getattr_static(cls, name), OldMember)]
 
 
 class OldMember:

@@ -30,6 +30,11 @@ def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
     """Raise `InvalidInput` unless each app field gets a deployed app of exactly its class."""
     for field, wanted in app.plain.apps.items():
         what, name = f"deploy: {field}", wanted.__name__
+        if field not in fields:
+            raise InvalidInput(
+                f"{what}: an app field can have no default",
+                hint=f"write `{field}: {name}`, and give a deployed {name} to the deploy",
+            )
         other = world.apps.get(world.directory.tokens[fields[field]].identity)
         if other is None:
             raise InvalidInput(

@@ -51,8 +51,10 @@ from grail.contract.plain.frozen import Constants, Frozen
 from grail.contract.plain.ids import NameOf, PlainId, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
+from grail.contract.plain.mistakes import explain
 from grail.contract.plain.numbers import Truth
 from grail.contract.plain.refusal import TOO_MUCH, Refusal
+from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import MAX_AMOUNT, in_python
 from grail.protocol.charms.app import script_fe
@@ -138,6 +140,7 @@ class PlainApp:
         self._has_wide = self.layout.has_wide
         self.divisions = Divisions(self.layout)
         self._places: dict[tuple[int, ...], Places] = {}
+        self._remembered = Remembered(frozen.mutable.values()) if frozen.mutable else None
 
     @cached_property
     def others(self) -> Mapping[str, PlainApp]:
@@ -265,8 +268,18 @@ class PlainApp:
             if not str(exc).endswith((" not in list", " not in tuple")):
                 raise
             raise _refusal("the value is not in the list", exc) from None
+        except (AttributeError, TypeError) as exc:
+            explain(exc)
+            raise
         finally:
             in_python.reset(outer)
+            changed = self._remembered is not None and self._remembered.restore()
+        if changed:
+            said = (
+                f"{self.layout.app.__name__}.{name} changes {changed[0]}, which is no field, so the "
+                "change is forgotten after the call. Keep state in fields and maps"
+            )
+            warnings.warn(said, stacklevel=1)
         return tx
 
     def _finish(self, tx: PlainCall) -> None:

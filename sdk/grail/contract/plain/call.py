@@ -69,6 +69,8 @@ class PlainCall(Call):
     """With coins of any token: the token and the line of each payment to others."""
     moved: Moved | None = None
     """The order of `gets`, if the call has a token that the pool does not name."""
+    printed: Sequence[int] = ()
+    """The quotients that were printed before their first use decided how they are rounded."""
     reads_sender = False
     is_looking = False
     """Whether the method's values are only looked at now: see `refusal.is_looking`."""

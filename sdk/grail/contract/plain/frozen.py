@@ -11,7 +11,7 @@ import copy
 import dis
 import sys
 import sysconfig
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, MutableMapping, MutableSequence, Sequence
 from contextlib import suppress
 from enum import Enum, IntEnum
 from functools import cached_property, lru_cache, partial
@@ -67,6 +67,9 @@ class Frozen:
         self.constants: dict[tuple[str, str], object] = {}
         self.functions: list[FunctionType] = []
         """The copies of the app's functions."""
+        self.mutable: dict[int, tuple[str, Any]] = {}
+        """The copied containers that a function could change, with their variables' names."""
+        self._variable = ""
 
     def code(self) -> Code:
         """Return the functions that have been copied."""
@@ -98,13 +101,15 @@ class Frozen:
         if kind is partial:
             return partial(self.of(value.func), *self.of(value.args), **self.of(value.keywords))
         if kind is list:
-            items: list[Any] = self._keep(value, [])
+            items: list[Any] = self._keep(value, self._watched([]))
             items += map(self.of, value)
             return items
         if kind is dict:
-            entries: dict[Any, Any] = self._keep(value, {})
+            entries: dict[Any, Any] = self._keep(value, self._watched({}))
             entries |= {self.of(key): self.of(each) for key, each in value.items()}
             return entries
+        if kind is set:
+            return self._keep(value, self._watched({*map(self.of, value)}))
         if kind in COLLECTIONS:
             return kind(map(self.of, value))
         return self._instance(value)
@@ -125,7 +130,13 @@ class Frozen:
         self._made[id(old)] = new
         return new
 
+    def _watched(self, made: Any, name: str = "") -> Any:
+        if isinstance(made, MutableSequence | MutableMapping | set):
+            self.mutable[id(made)] = name or self._variable, made
+        return made
+
     def _named(self, holder: str, name: str, value: object) -> Any:
+        self._variable = "a parameter's default" if name == "__defaults__" else name
         if not is_data(value):
             return self.of(value)
         found = self.of(self._earlier.get((holder, name), value))
@@ -139,10 +150,12 @@ class Frozen:
         is_written = type(kind) is type and kind.__flags__ & _HEAP_TYPE
         is_own = kind is SimpleNamespace or (is_written and self._is_own(kind.__module__))
         if not is_own:
-            return self._keep(value, copy.copy(value)) if is_table(value) else value
+            return self._keep(value, self._watched(copy.copy(value))) if is_table(value) else value
         if isinstance(value, cached_property) or not (parts := _attributes(value)):
             return value
         made = self._keep(value, copy.copy(value))
+        if not any(isinstance(m, cached_property) for c in kind.__mro__ for m in vars(c).values()):
+            self._watched(getattr(made, "__dict__", None))
         holder = f"{kind.__qualname__} {len(self.constants)}"
         for name, each in parts.items():
             object.__setattr__(made, name, self._named(holder, name, each))
@@ -199,6 +212,8 @@ class Frozen:
         for name in _globals_of(old.__code__):
             if name in outer:
                 inner[name] = self._used(old.__module__, name, outer[name], names)
+        for name in _globals_of(old.__code__, ("STORE_GLOBAL",)):
+            self._watched(inner, name)
         if "len" in names:
             inner.setdefault("len", length)
         if not printing.LOOKS.isdisjoint(names):
@@ -225,10 +240,12 @@ _HEAP_TYPE = 1 << 9
 
 
 @lru_cache(maxsize=1024)
-def _globals_of(code: CodeType) -> Sequence[str]:
+def _globals_of(
+    code: CodeType, uses: tuple[str, ...] = ("LOAD_GLOBAL", "LOAD_NAME")
+) -> Sequence[str]:
     """Return the globals that a function reads. `self.fee` does not read a global `fee`."""
     steps = (step for each in source.codes(code) for step in dis.get_instructions(each))
-    return [step.argval for step in steps if step.opname in ("LOAD_GLOBAL", "LOAD_NAME")]
+    return [step.argval for step in steps if step.opname in uses]
 
 
 def _attributes(value: object) -> dict[str, object]:

@@ -20,6 +20,7 @@ from typing import Any, NoReturn
 
 from grail.contract import values
 from grail.contract.plain.refusal import Compared, Refusal, is_looking
+from grail.zk import location
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import BY_ZERO, MOST, TOO_LARGE
 
@@ -91,6 +92,10 @@ def state_that(holds: object, message: str) -> None:
         raise Refusal(message, compared=found.compared)
 
 
+_EXACT = {"add", "subtract", "multiply", "floor_divide", "remainder", "minimum", "maximum"}
+"""The functions of NumPy whose results can be an app's numbers."""
+
+
 class PlainNumber(int):
     """Base class of an app's numbers. `Unsigned` has shortcuts for the common cases."""
 
@@ -107,6 +112,18 @@ class PlainNumber(int):
 
     def __rdivmod__(self, other: Any) -> Any:
         return other // self, other % self
+
+    def __array_ufunc__(self, ufunc: Any, method: str, *inputs: Any, **options: Any) -> Any:
+        """Make NumPy compute with Python's integers, as it does in a circuit, and not in 64 bits."""
+        numpy = sys.modules["numpy"]
+        bare = [*map(_bare, inputs)]
+        is_whole = all(numpy.asarray(each).dtype.kind in "iuO" for each in bare)
+        if is_whole and ufunc.__name__ in _EXACT and not is_looking():
+            bare = [numpy.asarray(each).astype(object) for each in bare]
+            for at, each in enumerate(inputs):
+                if isinstance(each, PlainNumber):
+                    bare[at][()] = each
+        return getattr(ufunc, method)(*bare, **options)
 
     __hash__ = int.__hash__
 
@@ -164,6 +181,14 @@ class Quotient(PlainNumber):
 
     __slots__ = ()
 
+    def __format__(self, spec: str) -> str:
+        if (call := values.in_python.get()) is not None and call.shows and call.is_looking:
+            call.printed = [*call.printed, self]
+        return format(int(self), spec)
+
+    def __repr__(self) -> str:
+        return format(self)
+
 
 class RoundedUp(PlainNumber):
     """A quotient that `tx.pay_in` has rounded up: its value is one more than its digits."""
@@ -217,6 +242,8 @@ def _is_printing() -> bool:
 
 
 def _no_number(value: object) -> NoReturn:
+    if isinstance(type_ := getattr(value, "TYPE", None), str) and hasattr(value, "number"):
+        values.misused(f"got {type_}, expected a number", "pass a U64 or an int")
     values.as_number(bool(value) if isinstance(value, Truth) else value)
     values.misused("got a number of a circuit", "make numbers inside the method")
 
@@ -249,8 +276,12 @@ def unsigned(value: Any) -> Any:
 def rounded_up(value: Any) -> Any:
     """Round a quotient up, unless it is used already. Any other number stays as it is."""
     if type(value) is Quotient:
-        if _is_printing():
-            return Unsigned(int(value) + 1)
+        if (call := values.in_python.get()) is not None:
+            if call.is_looking:
+                return Unsigned(int(value) + 1)
+            if call.printed and any(value is each for each in call.printed):
+                at, down = location.place(*location.app_line()), int(value)
+                sys.stderr.write(f"{at}: the printed {down:,} is rounded up to {down + 1:,} here\n")
         value.__class__ = RoundedUp  # type: ignore[assignment]
     return unsigned(value)
 
