@@ -17,13 +17,18 @@ SIGNS = ("<=", ">=", "==", "!=", "//", "<", ">", "+", "-", "*", "%", "&", "|", "
 
 _BETWEEN = re.compile(rf"( (?:{'|'.join(map(re.escape, SIGNS))}) |, |[()~])")
 
+_SIGN_TEST = re.compile(r"\(0 - -\d{10}")
+"""The compiler finds a sign by subtracting the lowest value. Names are part of an app's id."""
+
 
 def as_written(name: str, factor: int = 1) -> str:
     """Return the formula that names a value, without unnecessary parentheses.
 
     With `factor`, returns the name without this leading factor. The result is empty if the name
-    does not begin with the factor.
+    does not begin with the factor, or if it is the compiler's own formula for a number's sign.
     """
+    if _SIGN_TEST.search(name):
+        return ""
     if len(name) > LONGEST:
         return name if factor == 1 else ""
     parts = _BETWEEN.split(name)  # for Python's parser, `USD in the pool` must become one word

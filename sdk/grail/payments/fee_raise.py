@@ -387,7 +387,7 @@ class _FeeBump:
         raise InsufficientFunds(
             f"{old.txid} has too little change for {self.rate} sat/vB, even with the wallet's "
             f"{len(spare)} other confirmed coins without tokens",
-            hint="add sats to the wallet and wait for a block, or ask the receiver to raise the fee",
+            hint="add confirmed sats to the wallet, or ask the receiver to raise the fee",
         )
 
     async def _signed(self, made: Tx, prevouts: Sequence[TxOut], fee: int) -> Receipt:

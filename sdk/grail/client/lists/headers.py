@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.client.lists.sources import SAMPLE, Row, is_gap
+from grail.contract.abi.scalars import BOOL, HASH, OWNER, SEAL, TEXT, U64, Integer
 from grail.contract.maps.journal import Column, MapShape
-from grail.contract.values import NUMBERS
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
@@ -123,7 +123,7 @@ def _without_blank_columns(rows: list[Row], needed: int) -> list[Row]:
 def _header_at(shape: MapShape, rows: Sequence[Row], reads: Reads) -> int | None:
     """The position of the first row that is a header, if only titles stand above it."""
     columns = columns_of(shape)
-    owners = [column for column in columns if column.means == "Owner"]
+    owners = [column for column in columns if column.abi is OWNER]
     for at, row in enumerate(rows):
         if _is_header(shape, row, reads):
             below = rows[at + 1 : at + 2]  # a title can look like a header too
@@ -133,14 +133,14 @@ def _header_at(shape: MapShape, rows: Sequence[Row], reads: Reads) -> int | None
         has_owner = any(reads(owner, filled[0]) for owner in owners[:1])
         is_address = len(filled[0]) > 25 and " " not in filled[0]
         # A title has one cell. In a map without owners, that could also be a key without its value.
-        is_key = not owners and columns[0].means != "Text" and reads(columns[0], filled[0])
+        is_key = not owners and columns[0].abi is not TEXT and reads(columns[0], filled[0])
         if len(filled) > 1 or is_entry or has_owner or is_address or is_key:
             return None
     return None
 
 
 def _is_plain_header(shape: MapShape, row: Row, reads: Reads) -> bool:
-    is_typed = any(column.means != "Text" for column in columns_of(shape))
+    is_typed = any(column.abi is not TEXT for column in columns_of(shape))
     is_known = all(cell.isalpha() and _is_known(cell, shape) for cell in row.cells)
     return is_typed and is_known and _is_header(shape, row, reads)
 
@@ -162,13 +162,13 @@ def _is_header(shape: MapShape, row: Row, reads: Reads) -> bool:
 def _has_names(shape: MapShape, cells: Sequence[str], reads: Reads) -> bool:
     """Whether a row of words is a header, and not an entry, even a mistyped one."""
     columns = columns_of(shape)
-    typed = [(c, cell) for c, cell in zip(columns, cells, strict=False) if c.means != "Text"]
+    typed = [(c, cell) for c, cell in zip(columns, cells, strict=False) if c.abi is not TEXT]
     if not typed:
         return _names_all(shape, cells)
     is_known = all(_is_known(cell, shape) for _, cell in typed)
     if any(reads(column, cell) for column, cell in typed):  # a wallet may be called "owner"
         return is_known and not all(reads(column, cell) for column, cell in typed)
-    if all(column.means == "Owner" for column, _ in typed):
+    if all(column.abi is OWNER for column, _ in typed):
         return any(_is_known(cell, shape) and not re.search(r"\d", cell) for cell in cells)
     # "USD 100" may be an amount. "amount 2027" is none.
     return all(_is_known(cell, shape) or not re.search(r"\d", cell) for _, cell in typed)
@@ -192,7 +192,7 @@ def _without_header(shape: MapShape, rows: Sequence[Row]) -> tuple[list[str], li
         header = ",".join(names_of(shape))
         cure = f"If it is the header that pandas writes, delete it; else write {header} above it"
         return [], [f"{said}. {cure}"]
-    if cells != ["0"] and any(column.means != "Text" for column in columns_of(shape)):
+    if cells != ["0"] and any(column.abi is not TEXT for column in columns_of(shape)):
         return [], []
     if all(_words(cell) & (_OWNERS | _KEYS | _VALUES) for cell in cells):
         return [], [f"{said}. If it is a header, write {','.join(names_of(shape))} there"]
@@ -205,7 +205,7 @@ def _without_header(shape: MapShape, rows: Sequence[Row]) -> tuple[list[str], li
 def of_named(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
     """The entries of a DataFrame, or of a list of dicts. Raises `InvalidInput`."""
     pairs = zip(columns_of(shape), head.cells, strict=False)
-    valid = [reads(c, n) and not _is_known(n, shape) for c, n in pairs if c.means != "Text"]
+    valid = [reads(c, n) and not _is_known(n, shape) for c, n in pairs if c.abi is not TEXT]
     if any(valid) and [*head.cells] != [*map(str, range(len(head.cells)))]:
         raise InvalidInput(
             f"{head.place} has the columns {as_given(', '.join(head.cells), 100)}, which look "
@@ -260,7 +260,7 @@ def _check_left_out(
                     hint="keep only the rows of members, and delete that column",
                 )
     before = dict(zip(chosen, columns_of(shape), strict=True)).get(at - 1)
-    if before is None or before.means not in NUMBERS:
+    if before is None or not isinstance(before.abi, Integer):
         return
     is_numbers = all(text.isdigit() for text in texts)
     for row, text in zip(rows, texts, strict=True):
@@ -276,11 +276,11 @@ def _cell(cells: Sequence[Any], at: int) -> Any:
     return cells[at] if at < len(cells) else None
 
 
-_NUMBER = Column("", "Number", "u64")
+_NUMBER = Column("", U64.name, "")
 
 
 def _kind(column: Column) -> Column:
-    return _NUMBER if column.means in NUMBERS else Column("", column.means, "")
+    return _NUMBER if isinstance(column.abi, Integer) else Column("", column.abi.name, "")
 
 
 def _chosen(
@@ -316,7 +316,7 @@ def _chosen(
     for part in lacking:
         # as the only column after the keys, it is where the author has put the values
         is_guess = len(names) > len(columns) or chosen[part] < chosen[0]
-        if is_guess and part >= len(shape.keys) and columns[part].means in NUMBERS:
+        if is_guess and part >= len(shape.keys) and isinstance(columns[part].abi, Integer):
             doubts += _check_amounts(shape, head, names[chosen[part]], parts[part])
     if parts[-1] == "value" and len(columns) - 1 not in lacking and _kind(columns[-1]) == _NUMBER:
         # An explorer lists a holder's units as Quantity, and their worth in dollars as Value.
@@ -382,8 +382,8 @@ def _by_type(
 ) -> list[int] | None:
     """The columns that look like each type, if there are exactly as many as that type needs."""
     chosen: dict[int, int] = {}
-    order = ["Owner", "Hash", "Seal", "Number", "Condition", "Text"]
-    for kind in sorted({*map(_kind, columns)}, key=lambda k: (*order, k.means).index(k.means)):
+    order = [OWNER, HASH, SEAL, U64, BOOL, TEXT]
+    for kind in sorted({*map(_kind, columns)}, key=lambda k: (*order, k.abi).index(k.abi)):
         parts = [part for part, column in enumerate(columns) if _kind(column) == kind]
         places = [
             at
@@ -415,13 +415,13 @@ def _likely(kind: Column, names: Sequence[str], cells: Mapping[int, Sequence[str
 def _could_be(kind: Column, name: str, cells: Sequence[Any], reads: Reads) -> bool:
     """Whether a column may be meant for this type, even if some or all of its cells are faulty."""
     filled = [cell for cell in cells if not is_gap(cell) and str(cell)]
-    if kind.means == "Text":
+    if kind.abi is TEXT:
         return True
-    if kind.means == "Number":
+    if kind.abi is U64:
         amounts = (re.fullmatch(r"\D{0,4}\d[\d\s.,'_eE+-]*\D{0,12}", str(c)[:99]) for c in filled)
         is_amounts = any(found and not re.search(r"@|\d-\d+-\d", found[0]) for found in amounts)
         return is_amounts or _leaning(name) > 0
-    is_addresses = kind.means == "Owner" and bool(_words(name) & {"address", "wallet"})
+    is_addresses = kind.abi is OWNER and bool(_words(name) & {"address", "wallet"})
     return any(reads(kind, cell) for cell in filled) or (
         is_addresses and "mail" not in name.lower()
     )

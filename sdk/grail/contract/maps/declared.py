@@ -78,20 +78,21 @@ else:
         `csv.reader`, a DataFrame, a Series with the keys as its index, or the path of a CSV or JSON
         file. A set or a list field takes a list in place of the dict.
 
-        - CSV may have commas, semicolons or tabs, blank rows and columns, and titles above a
-          header. It is UTF-8 or UTF-16; in another encoding, only the header and unused columns may
-          have characters beyond ASCII. Save a workbook as CSV first.
+        - CSV may have commas, semicolons, tabs, spaces or `=`, blank rows and columns, and titles
+          above a header. It is UTF-8 or UTF-16; in another encoding, only the header and unused
+          columns may have characters beyond ASCII. Save a workbook as CSV first.
+        - JSON may have its table inside an API's answer, or one object in each line.
         - Numbers are digits, also as texts. `1,000`, `1.000` and `100.0` are refused. A bool is
           `yes` or `no`, `true` or `false`, 1 or 0.
         - Without a header, the keys come first, then the values, and there are no other columns.
         - With a header, a column is found by its name: `key` (or `key 0`, `key 1`), `value`, or a
           part of a `NamedTuple`. Else it is found by its type, and else by its order. Other columns
-          are left out, unless one has the type of a column that is needed, or says `no` to a set's
-          member. Names that suggest the wrong order, such as `price,seat`, are refused. So are
-          numbers that would be guessed from a column such as `id`, `rank` or `date`.
+          are left out, unless one could as well be the one that is needed, or says `no` to a set's
+          member. Amounts are never guessed from a column such as `id`, `rank` or `date`.
         - A header over texts could be an entry. It counts as a header only if it is `key` or the
           field's name (`code` or `codes` for the set `codes`).
-        - Row numbers are no keys. `frame["price"]` is refused; give `frame[["seat", "price"]]`.
+        - A table that may be a mistake gets a warning: row numbers as keys (`frame["price"]`), an
+          order such as `price,seat`, amounts from `token_id`, or from `Value` beside `Quantity`.
         - A file or a table without rows, and a used-up iterator, are refused. `{}` and `[]` give an
           empty map, unless the deploy pays into the app; for a set, that is a warning.
 

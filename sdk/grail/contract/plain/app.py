@@ -276,8 +276,8 @@ class PlainApp:
             changed = self._remembered is not None and self._remembered.restore()
         if changed:
             said = (
-                f"{self.layout.app.__name__}.{name} changes {changed[0]}, which is no field, so the "
-                "change is forgotten after the call. Keep state in fields and maps"
+                f"{self.layout.app.__name__}.{name} changes {changed[0]}, which is no field, so "
+                "the change is forgotten after the call. Keep state in fields and maps"
             )
             warnings.warn(said, stacklevel=1)
         return tx

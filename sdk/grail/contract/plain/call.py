@@ -71,7 +71,7 @@ class PlainCall(Call):
     """The order of `gets`, if the call has a token that the pool does not name."""
     printed: Sequence[int] = ()
     """The quotients that were printed before their first use decided how they are rounded."""
-    reads_sender = False
+    reads_sender = reads_height = False
     is_looking = False
     """Whether the method's values are only looked at now: see `refusal.is_looking`."""
 
@@ -172,6 +172,7 @@ class PlainCall(Call):
     _require = _state = staticmethod(numbers.state_that)
 
     def _height(self) -> Any:
+        self.reads_height = True
         return self._block
 
     def _sender(self) -> Any:

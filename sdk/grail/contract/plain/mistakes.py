@@ -18,7 +18,10 @@ _INTERNAL = re.compile(
 
 _TIME = "an app counts time in blocks: write tx.height"
 _HABITS = {"timestamp": _TIME, "time": _TIME, "now": _TIME, "block": _TIME, "number": _TIME}
-_HABITS |= {"origin": "write tx.sender", "value": "take an amount, and call tx.pay_in(SATS, amount)"}
+_HABITS |= {
+    "origin": "write tx.sender",
+    "value": "take an amount, and call tx.pay_in(SATS, amount)",
+}
 """What to write in place of the attributes that Solidity has."""
 
 

@@ -114,7 +114,7 @@ class PlainNumber(int):
         return other // self, other % self
 
     def __array_ufunc__(self, ufunc: Any, method: str, *inputs: Any, **options: Any) -> Any:
-        """Make NumPy compute with Python's integers, as it does in a circuit, and not in 64 bits."""
+        """Make NumPy compute with Python's integers, as in a circuit, and not in 64 bits."""
         numpy = sys.modules["numpy"]
         bare = [*map(_bare, inputs)]
         is_whole = all(numpy.asarray(each).dtype.kind in "iuO" for each in bare)
