@@ -84,14 +84,19 @@ CHANGES = {
 """The actions of a store, each with the reads that may show it."""
 CONSTANT = ("{0}.fee", "{0}.holds({0}.token)")
 ACTIONS = ("go0", "go1", "go2")
+CALLS = {"go0": [0], "go1": [1, 0]}
+"""Of a middle app's actions, one only reads, and one calls once and then reads."""
 
 
 class Differs(AssertionError):
     pass
 
 
-def _body(dice, fields, subject, with_coin):
-    """Return an action's lines. Most concern one `subject`, so that reads and calls meet."""
+def _body(dice, fields, subject, with_coin, calls):
+    """Return an action's lines. Most concern one `subject`, so that reads and calls meet.
+
+    `calls` has the chance of a call for each statement, and the last one for all further ones.
+    """
     lines, left, names = [], [*fields], []
     for field, of in fields.items():
         if of == "Store" and subject in {"put", "shift", "renew"} and dice.random() < 0.5:
@@ -101,14 +106,14 @@ def _body(dice, fields, subject, with_coin):
         left.remove("a")
         lines.append("tx.call(self.a.lend(loan, k))")
         lines.insert(dice.randrange(len(lines) + 1), "t = 7 * t + loan.debt")
-    for _ in range(dice.randint(2, 4)):
-        about = subject if dice.random() < 0.8 else dice.choice([*CHANGES])
-        if left and dice.random() < 0.45:
+    for at in range(dice.randint(2, 4)):
+        about = subject if dice.random() < 0.9 else dice.choice([*CHANGES])
+        if left and dice.random() < calls[min(at, len(calls) - 1)]:
             field = left.pop(dice.randrange(len(left)))
             name = about if fields[field] == "Store" else dice.choice(ACTIONS)
             lines.append(f"tx.call(self.{field}.{name}(k))")
             continue
-        field = dice.choice([*fields])
+        [field] = dice.choices([*fields], [4 if of == "Store" else 1 for of in fields.values()])
         reads = CHANGES[about] if dice.random() < 0.85 else CONSTANT
         read = dice.choice(reads if fields[field] == "Store" else ["{}.n"]).format(f"self.{field}")
         read = dice.choice(names) if names and dice.random() < 0.6 else read
@@ -127,7 +132,8 @@ def _user(dice, name, fields, subject):
     for action in (*ACTIONS, *["pass_on"] * has_one_store):
         coin = "loan: Store.Loan, " * (action == "pass_on")
         lines += ["    @action", f"    def {action}(self, tx, {coin}k: U64):"]
-        body = _body(dice, fields, subject, bool(coin))
+        calls = [0.9, 0.5, 0.2] if name == "Top" else CALLS.get(action, [0.45])
+        body = _body(dice, fields, subject, bool(coin), calls)
         lines += [f"        {line}" for line in body]
         uses[name, action] = re.findall(r"(tx\.call\()?self\.(\w+)\.(\w+)", " ".join(body))
     return "\n".join([*lines, f"USES |= {uses}", ""])
@@ -178,6 +184,7 @@ class Played:
                     given = (1, k) if name in {"lend", "pass_on"} else (k,)
                     t.use(getattr(self.apps[app], name)(*given))
         except Refused as exc:
+            self.wallet.give_up()  # a wallet keeps the coins of a request that operators have seen
             return exc.rule
         except (InvalidInput, Unsatisfied) as exc:
             return type(exc).__name__
@@ -215,7 +222,7 @@ def _uses(classes, wiring, app, name):
 
 def _steps(dice, classes, wiring):
     """Return random steps. Few give an app two actions, and some read each other's apps."""
-    names = ["T", "T", "L0", "L0", "L0", "L1", "L1", "L1", "R", "R", "S0", "S1"]
+    names = ["T", "T", "T", "L0", "L0", "L0", "L1", "L1", "L1", "R", "R", "S0", "S1"]
     every, count = (*ACTIONS, *CHANGES, "lend", "pass_on"), dice.choice([1, 2, 2, 2, 3])
     tries = 300 * (count > 1 and dice.random() < 0.25)
     while True:

@@ -55,4 +55,4 @@ def test_the_judge_finds_a_fault_of_0_5(fault, monkeypatch):
     FAULTS[fault](monkeypatch)
     with pytest.raises(serial_orders.Differs):  # noqa: PT012
         for seed in range(30):
-            serial_orders.play(seed, 60, simulated_too=False)
+            serial_orders.play(seed, 40, simulated_too=False)
