@@ -106,6 +106,8 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
     apps += ["tests/grail/apps/lending/test_losses.py", "tests/support/priced_apps.py"]
     apps += [
         "examples/apps/average_price_lender.py",
+        "examples/apps/council.py",
+        "tests/grail/contract/audit/test_collecting.py",
         "tests/grail/contract/audit/test_other_apps.py",
     ]
     there = " ".join(" ".join((ROOT / path).read_text() for path in apps).split())

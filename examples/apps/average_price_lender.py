@@ -2,7 +2,8 @@
 
 The average is that of Uniswap's ExampleOracleSimple. Operators accept two heights, so a thief can
 make a false price count for one block at no risk. That is why the lender's price also rises by at
-most a quarter in a day. Loans cost no interest: lending_market.py shows that part.
+most a quarter in a day. An average of over two days may hide a crash, so after such a gap the lender
+waits for a new day's average. Loans cost no interest: lending_market.py shows that part.
 """
 
 from uniswap_v2 import ONE, WRAP, Pair
@@ -20,9 +21,10 @@ class Lender(grail.PooledApp):
     usd: Token
     pair: Pair
     owner: Owner
-    price: U128  # of gold in dollars, times `ONE`; the deployer gives the first
+    price: U128  # of gold in dollars, times `ONE`; the deployer's only limits the first average
     price_sum: U128 = 0  # the pair's `price_sum0` at the last update
     updated: U64 = 0  # the height of the last update
+    fresh_until: U64 = 0  # the last height at which `price` is recent enough for a loan
 
     class Loan(Guarded):
         """Holds the pledged gold."""
@@ -44,16 +46,17 @@ class Lender(grail.PooledApp):
         is_right = (self.pair.token0, self.pair.token1) == (self.gold, self.usd)
         tx.require(is_right, "the pair does not price gold in dollars")
         blocks = tx.height - self.updated
-        if self.updated > 0:  # the first update only begins the first day
+        if (self.updated > 0) & (blocks <= 2 * DAY):  # else the update only begins a new day
             tx.require(blocks >= DAY, "the last update is less than a day old")
             average = self.pair.average_price(self.price_sum, blocks)
             self.price = min(average, self.price + self.price // 4 + 1)
+            self.fresh_until = tx.height + 2 * DAY
         self.price_sum, self.updated = self.pair.price_sum0, tx.height
 
     @action
     def borrow(self, tx: Call, amount: U64, pledge: U64) -> None:
         """Borrow dollars against gold."""
-        tx.require(tx.height <= self.updated + 2 * DAY, "the price is old: call update first")
+        tx.require(tx.height <= self.fresh_until, "the price is old: call update, a day apart")
         tx.require(2 * amount <= self.value(pledge), "too small a pledge")
         tx.open(self.Loan(borrower=tx.sender, debt=amount), {self.gold: pledge})
         tx.pay_out(self.usd, amount)
@@ -74,18 +77,19 @@ class Lender(grail.PooledApp):
 
     @invariant
     def the_price_is_an_average(self, step: Step) -> bool:
-        """An update takes the average of a day or more, but at most a quarter more than before."""
+        """An update takes the average of one to two days, but at most a quarter more than before."""
         was, pair = step.before, self.pair
         if step.action != "update":
             return True
-        blocks, price = step.height - was.updated, was.price
-        if was.updated:
+        blocks, price, until = step.height - was.updated, was.price, was.fresh_until
+        if was.updated and blocks <= 2 * DAY:
             average = (pair.price_sum0 - was.price_sum) % WRAP // max(blocks, 1)
-            price = min(average, price * 5 // 4 + 1)
+            price, until = min(average, price * 5 // 4 + 1), step.height + 2 * DAY
         return (
             (pair.token0, pair.token1) == (self.gold, self.usd)
             and (blocks >= DAY or not was.updated)
             and (self.price, self.price_sum, self.updated) == (price, pair.price_sum0, step.height)
+            and self.fresh_until == until
         )
 
     @invariant
@@ -94,7 +98,7 @@ class Lender(grail.PooledApp):
         return step.action != "borrow" or [
             loan.debt == step.gets(step.sender, self.usd)
             and 2 * loan.debt * ONE <= loan.holds(self.gold) * self.price
-            and step.height - 2 * DAY <= self.updated
+            and step.height <= self.fresh_until
             for loan in step.opened(self.Loan)
         ] == [True]
 
@@ -128,6 +132,8 @@ def main(net: grail.Connection) -> Lender:
     terms = Lender(gold=gold, usd=usd, pair=pair, owner=alice, price=4 * ONE)
     lender = alice.deploy(terms, amount=10**8, name="LENDER")
     net.mine()
+    bob.use(lender.update())  # this begins the first day
+    net.mine(DAY)
     bob.use(lender.update())
     [loan] = bob.use(lender.borrow(2 * 10**6, pledge=10**6)).opened
     for _ in range(3):

@@ -16,9 +16,20 @@ class GovernedPair(Pair):
 
     @action
     def hand_over(self, tx: Call, to: Owner) -> None:
-        """Name another keeper. He also gets the fee that is not paid yet."""
-        tx.require(tx.sender == self.keeper, "only the keeper may")
+        """Pay the fee, switch it off, and name another keeper, who may switch it on again.
+
+        While the fee is on, `add` and `remove` pay the keeper. So a keeper who cannot be paid, such
+        as NOBODY, would lock all liquidity. One who has signed `set_fee` can be paid.
+        """
+        self.set_fee(tx, on=False)
         self.keeper = to
+
+    @invariant
+    def only_the_keeper_sets_the_fee(self, step: Step) -> bool:
+        """Only the keeper switches the fee or names the next keeper, who begins without a fee."""
+        was = step.before
+        is_same = (self.keeper, self.fee_on) == (was.keeper, was.fee_on)
+        return is_same or (step.sender == was.keeper and not (self.fee_on and was.fee_on))
 
 
 class Council(grail.PooledApp):
@@ -98,11 +109,12 @@ class Council(grail.PooledApp):
             return True
         asked, pair, was = step.given.proposal, self.pair, step.before.pair
         paid = asked.number if asked.kind == "pay" else 0
+        is_on = asked.number > 0 if asked.kind == "fee" else was.fee_on and asked.kind == "pay"
         return bool(
             step.sender in self.members
             and 0 < asked.ready_at <= step.height
             and len(step.closed(self.Proposal)) == 1
-            and pair.fee_on == (asked.number > 0 if asked.kind == "fee" else was.fee_on)
+            and pair.fee_on == is_on
             and pair.keeper == (asked.to if asked.kind == "resign" else was.keeper)
             and step.gets(asked.to, pair.token) == paid
         )

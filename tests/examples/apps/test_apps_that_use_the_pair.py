@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 import shell
-from gallery import FOLDER
+from gallery import FOLDER, app_in
 from lockstep import story
 from page_world import Served
 from uniswap_v2 import ONE
@@ -16,6 +16,8 @@ from grail.errors import Unsatisfied
 from grail.storage.private_files import private_folder
 from grail.storage.store import MemoryStore
 from grail_devnet import Devnet
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*this trade is large")
 
 
 def simulated(name):
@@ -170,3 +172,45 @@ def test_the_shell_takes_an_apps_name_for_a_field_and_for_an_owner():
             done = shell.grail("app", *words, "--wallet", "alice")
             assert not done.returncode, done.stderr
         assert shell.told("app", "show", "SECOND")["state"]["keeper"] == "BOARD"
+
+
+@pytest.mark.parametrize("heir", ["nobody", "a wallet"])
+def test_whoever_the_council_names_as_keeper_a_provider_can_leave(heir):
+    sim, council, pair, alice, bob = simulated("council")
+    to = grail.NOBODY if heir == "nobody" else sim.wallet("erin")
+    [proposal] = alice.use(council.propose("resign", 0, to)).opened
+    bob.use(council.second(proposal))
+    alice.use(pair.sell("GOLD", 10**7))
+    sim.mine(6)
+    due = pair.fee_shares()
+    alice.use(council.execute(proposal))
+    assert council.waiting["PAIR"] >= due > 0
+    alice.use(pair.sell("GOLD", 10**7))
+    assert not alice.use(pair.remove(10**9)).paid
+
+
+def test_after_a_gap_the_lender_waits_for_a_new_days_average():
+    sim, lender, pair, alice, bob = simulated("average_price_lender")
+    sim.mine(7 * 144)
+    alice.use(pair.sell("GOLD", 10**8))
+    sim.mine(3 * 144)
+    bob.use(lender.update())
+    with pytest.raises(Unsatisfied):
+        bob.use(lender.borrow(1_000, pledge=10**6))
+    sim.mine(144)
+    bob.use(lender.update())
+    held = pair.state.holds
+    assert lender.state.price / ONE == pytest.approx(held["USD"] / held["GOLD"])
+    bob.use(lender.borrow(1_000, pledge=10**6))
+
+
+def test_the_deployers_price_backs_no_loan():
+    sim, lender, pair, alice, _ = simulated("average_price_lender")
+    terms = app_in("average_price_lender")(
+        gold="GOLD", usd="USD", pair=pair, owner=alice, price=99 * ONE
+    )
+    lender = alice.deploy(terms, amount=10**6)
+    sim.mine()
+    alice.use(lender.update())
+    with pytest.raises(Unsatisfied):
+        alice.use(lender.borrow(1_000, pledge=10**6))

@@ -38,6 +38,17 @@ _OWNER_OF_TOKEN = 10_000
 """Another app's number as an owner is this plus the number of its token."""
 
 
+class LeavingOut(Deed):
+    """A call whose sender shows `tx.collect` none of the payments that wait for the app."""
+
+    __slots__ = ()
+
+
+def leaving_out(deed: Deed) -> Deed:
+    """Return the same call by a sender who leaves the waiting payments out."""
+    return LeavingOut(deed.by, deed.action, deed.given, late=deed.late)
+
+
 def chain_of(app: type[Pooled], whole: Chain | None = None) -> Chain:
     """Return the chain for an app. See `Chain` for `whole`."""
     return ChainOfApps(app, whole) if apps_of(app) or uses(app, "collect") else Chain(app, whole)
@@ -112,6 +123,12 @@ class ChainOfApps(Chain):
     def act(self, deed: Deed, state: State | None) -> Done:
         """Carry out a deed on the app, or on another one. Raises `Refusal`."""
         field, _, action = deed.action.partition(".")
+        if not action and isinstance(deed, LeavingOut) and state is not None:
+            done = super().act(deed, replace(state, waiting={}))
+            for token, payments in state.waiting.items():
+                for units in payments:
+                    done.state.waiting = with_payment(done.state.waiting, token, units)
+            return done
         if not action:
             done = super().act(deed, state)
             for token, units in zip(self._all_tokens, deed.gifts, strict=False):
