@@ -2,8 +2,8 @@
 
 The average is that of Uniswap's ExampleOracleSimple. Operators accept two heights, so a thief can
 make a false price count for one block at no risk. That is why the lender's price also rises by at
-most a quarter in a day. An average of over two days may hide a crash, so after such a gap the lender
-waits for a new day's average. Loans cost no interest: lending_market.py shows that part.
+most a quarter in a day. An average of over two days may hide a crash, so after such a gap the
+lender waits for a new day's average. For interest, see lending_market.py.
 """
 
 from uniswap_v2 import ONE, WRAP, Pair
@@ -77,7 +77,7 @@ class Lender(grail.PooledApp):
 
     @invariant
     def the_price_is_an_average(self, step: Step) -> bool:
-        """An update takes the average of one to two days, but at most a quarter more than before."""
+        """An update takes the average of one to two days, and at most a quarter more."""
         was, pair = step.before, self.pair
         if step.action != "update":
             return True

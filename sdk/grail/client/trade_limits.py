@@ -16,6 +16,7 @@ from typing import Any, TypeGuard
 from grail.client.app_coins import CoinViews, serial_of
 from grail.client.maps.reads import updated_parts
 from grail.client.maps.views import entry_name, told
+from grail.contract.abi.scalars import OWNER
 from grail.contract.maps.hashes import Digest
 from grail.display import amount, text_of
 from grail.draft.app_call import Called, Planned
@@ -274,11 +275,11 @@ def missed_hint(first: str, check: Callable[[int], object], allow: str = "") -> 
 def _written(
     call: Planned | Called, views: CoinViews, user: bytes
 ) -> Iterator[tuple[str, Written]]:
-    sender = "Owner", script_fe(user)
+    sender = OWNER, script_fe(user)
     updated = updated_parts(call.outcome, call.app.description.maps)
     for write in call.outcome.writes:
         shape, name = write.shape, entry_name(write.shape, write.key, views.part)
-        is_own = sender in zip((c.means for c in shape.keys), write.key, strict=True)
+        is_own = sender in zip((c.abi for c in shape.keys), write.key, strict=True)
         parts = zip(shape.values, write.old or shape.zeros, write.new, strict=True)
         for i, (column, old, new) in enumerate(parts):
             change = new - old if column.type in {"u64", "u128"} else None

@@ -10,10 +10,10 @@ from weakref import WeakKeyDictionary
 import anyio
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import detached
+from grail.client.exchanges.on_chain import budget_of, detached, market_of
 from grail.client.exchanges.prices import price_history
 from grail.display import Html, tag, unit
-from grail.errors import GrailError
+from grail.errors import GrailError, InvalidInput
 from grail.page.chart import Point, figure
 from grail.page.names import short
 from grail.payments.session import Session
@@ -38,7 +38,7 @@ _SHOWN: WeakKeyDictionary[Session, Bounded[object, Exchange]] = WeakKeyDictionar
 
 
 async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
-    """The app as an exchange at the last refresh. None if it is none."""
+    """The app as an exchange at the last refresh. None if it is none, or too costly to run."""
     with suppress(GrailError):
         market, chain = detached(app) if app.description.trades else None, app.now()
         if market is None or chain.pool is None:
@@ -52,7 +52,8 @@ async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
 
         known = _SHOWN.setdefault(app.session, Bounded(KEPT))
         key = chain.pool.outpoint, chain.height, market.names  # a price may depend on the height
-        return known.get(key) or known.setdefault(key, await anyio.to_thread.run_sync(measure))
+        with budget_of([app]).measuring([market]):
+            return known.get(key) or known.setdefault(key, await anyio.to_thread.run_sync(measure))
     return None
 
 
@@ -61,9 +62,11 @@ async def price_series(
 ) -> dict[str, list[Point]]:
     """The prices after the newest actions, for the chart."""
     first, second = map(short, exchange.names)
-    prices = await price_history(app, most)
-    points: list[Point] = [(each.height, Fraction(each.price)) for each in prices if each.price]
-    return {f"price of {first} in {second}": points}
+    with suppress(InvalidInput), budget_of([app]).measuring([market_of(app)]):
+        prices = await price_history(app, most)
+        points: list[Point] = [(each.height, Fraction(each.price)) for each in prices if each.price]
+        return {f"price of {first} in {second}": points}
+    return {}
 
 
 def _price(names: tuple[str, str], price: float | None) -> str:

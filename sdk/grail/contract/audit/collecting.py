@@ -82,7 +82,7 @@ class _Skimmer(Thief):
         return max(((_gain(plan, at), plan) for plan in plans), key=_first, default=(0, []))
 
     def _exits(self, before: Sequence[Move], state: State, at: int) -> Iterator[Move]:
-        """Yield the calls that pay her the most of a token, also with the amounts of her deposit."""
+        """Yield the calls that pay her the most of a token, also with her deposit's amounts."""
         now = before[-1].done.state if before else state
         known = {abs(n) for move in before for n in move.gets if n}
         for like in self._samples(now, self.players.actions, tries=12):

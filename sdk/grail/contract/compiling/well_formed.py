@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from grail.contract.bytes32.halves import HIGH
+from grail.contract.abi.scalars import HIGH, JOURNAL, ROOT, SIZE, Internal
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.description import SATS, Description, ExecutionPath, Method, TokenOf
 from grail.errors import DecodeError
 from grail.protocol.charms.fact_list import LINKS, OWN, Fact, FieldRef
-
-_ROOT, _SIZE, _JOURNAL = _HIDDEN = "Root", "Size", "Journal"
-"""The types of the fields that views leave out."""
 
 
 def check(app: Description) -> None:
@@ -35,15 +32,14 @@ def check(app: Description) -> None:
 
 
 def _check_hidden(app: Description) -> None:
-    pool, hidden = app.coins[0], dict.fromkeys(app.journal.fields if app.journal else (), _JOURNAL)
+    pool, hidden = app.coins[0], dict.fromkeys(app.journal.fields if app.journal else (), JOURNAL)
     for shape in app.maps:
-        hidden |= {shape.root_field: _ROOT, shape.size_field: _SIZE}
+        hidden |= {shape.root_field: ROOT, shape.size_field: SIZE}
     for coin in (*app.coins, *filter(None, [app.escrow])):
-        for (name, _), written in zip(coin.fields, coin.means, strict=True):
-            type_, _, of = written.removesuffix("]").partition("[")
+        for (name, _), type_, of in zip(coin.fields, coin.types, coin.lists, strict=True):
             allowed = hidden.get(name) if coin is pool else None
-            if type_ in _HIDDEN or (of and type_ == HIGH):
-                _expect(written == allowed, f"a type that would hide the field {name}")
+            if isinstance(type_, Internal) and (of or type_ is not HIGH):
+                _expect(type_ is allowed and not of, f"a type that would hide the field {name}")
             if coin is pool:  # a view shows each map under its name
                 _expect(all(m.name != (of or name) for m in app.maps), f"a map that hides {name}")
 

@@ -6,14 +6,16 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
 
+from grail.contract.abi.scalars import BOOL, TOKEN, U64, U128
+from grail.contract.abi.types import Scalar
 from grail.contract.description import Description, Method
 from grail.contract.language.trades import EXAMPLE, Trades
 from grail.errors import InvalidInput
 
-AMOUNTS = frozenset({"Number", "int", "U128"})
-"""The types that an amount may have in a description."""
+AMOUNTS = frozenset({U64, U128})
+"""The types that an amount may have."""
 
-_DIRECTIONS = frozenset({"Token", "bool"})
+_DIRECTIONS = frozenset({TOKEN, BOOL})
 
 
 class Sale(NamedTuple):
@@ -32,7 +34,7 @@ class Sale(NamedTuple):
         """Return the call's arguments as numbers. `token` is the number of the token to pay."""
         given = {**self.method.defaults, self.amount: units}
         if self.direction is not None:
-            by_token = self.method.parameters[self.direction] == "Token"
+            by_token = self.method.types[self.direction] is TOKEN
             given[self.direction] = token if by_token else int(self.is_first)
         return given
 
@@ -53,8 +55,8 @@ ids, because the subclasses that users have deployed must keep theirs too.
 def sales(app: Description, trades: Trades) -> tuple[Sale, Sale]:
     """Return how to sell each token. Raises `InvalidInput` if the declaration does not fit."""
     pool = app.coins[0]
-    fields = enumerate(zip(pool.fields, pool.means, strict=True))
-    tokens = {name: at for at, ((name, _), means) in fields if means.partition("[")[0] == "Token"}
+    fields = enumerate(zip(pool.fields, pool.types, strict=True))
+    tokens = {name: at for at, ((name, _), type_) in fields if type_ is TOKEN}
     if len({trades.first, trades.second} & tokens.keys()) != 2:
         raise InvalidInput(
             f"{app.name} trades {trades.first!r:.40} and {trades.second!r:.40}, expected two of "
@@ -64,7 +66,7 @@ def sales(app: Description, trades: Trades) -> tuple[Sale, Sale]:
 
     def sale(field: str, action: str, *, is_first: bool) -> Sale:
         method = app.method(action)
-        needed = {n: t for n, t in method.parameters.items() if n not in method.defaults}
+        needed = {n: t for n, t in method.types.items() if n not in method.defaults}
         amounts = [n for n, t in needed.items() if t in AMOUNTS] or _of(method, AMOUNTS)
         directions = [n for n, t in needed.items() if t in _DIRECTIONS]
         if len(trades.actions) == 1:
@@ -85,8 +87,8 @@ def sales(app: Description, trades: Trades) -> tuple[Sale, Sale]:
     )
 
 
-def _of(method: Method, types: frozenset[str]) -> list[str]:
-    return [name for name, type_ in method.parameters.items() if type_ in types]
+def _of(method: Method, types: frozenset[Scalar]) -> list[str]:
+    return [name for name, type_ in method.types.items() if type_ in types]
 
 
 def implied(app: Description) -> Trades | None:
