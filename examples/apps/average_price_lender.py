@@ -24,6 +24,7 @@ class Lender(grail.PooledApp):
     price: U128  # of gold in dollars, times `ONE`; the deployer's only limits the first average
     price_sum: U128 = 0  # the pair's `price_sum0` at the last update
     updated: U64 = 0  # the height of the last update
+    update_by: U64 = 0  # the last height at which an update takes an average
     fresh_until: U64 = 0  # the last height at which `price` is recent enough for a loan
 
     class Loan(Guarded):
@@ -46,12 +47,13 @@ class Lender(grail.PooledApp):
         is_right = (self.pair.token0, self.pair.token1) == (self.gold, self.usd)
         tx.require(is_right, "the pair does not price gold in dollars")
         blocks = tx.height - self.updated
-        if (self.updated > 0) & (blocks <= 2 * DAY):  # else the update only begins a new day
+        if tx.height <= self.update_by:  # else the update only begins a new day
             tx.require(blocks >= DAY, "the last update is less than a day old")
             average = self.pair.average_price(self.price_sum, blocks)
             self.price = min(average, self.price + self.price // 4 + 1)
             self.fresh_until = tx.height + 2 * DAY
         self.price_sum, self.updated = self.pair.price_sum0, tx.height
+        self.update_by = tx.height + 2 * DAY
 
     @action
     def borrow(self, tx: Call, amount: U64, pledge: U64) -> None:
