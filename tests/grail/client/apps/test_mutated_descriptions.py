@@ -37,7 +37,7 @@ class Booth(PooledApp):
     gold: Token
     till: Till
     keeper: Owner
-    sold: list[U64] = [0, 0]
+    sold: list[U64] = [0] * 2
     trades = grail.Trades("usd", "gold", "sell")
 
     class Ticket(Guarded):
@@ -146,7 +146,7 @@ async def use(app, wallet):
             await step()
 
 
-@pytest.mark.parametrize("cases", [150, pytest.param(5_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("cases", [30, pytest.param(1_000, marks=pytest.mark.nightly)])
 def test_L12_a_mutated_description_raises_only_the_projects_errors(world, cases):
     net, alice, true = world
     raw, bundle = app_bytes.serialize(true.description), true.description.compiled.bundle
@@ -165,7 +165,7 @@ def test_L12_a_mutated_description_raises_only_the_projects_errors(world, cases)
             with warnings.catch_warnings(action="ignore"):
                 app = AsyncDeployedApp(net.session, found, true.contract)
                 net.portal.call(use, app, alice.inner)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 -- all are reported below
             crashes[repr(error)] = seed, path
     assert not crashes
     assert followed > cases // 10

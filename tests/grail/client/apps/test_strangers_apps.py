@@ -50,7 +50,7 @@ class Shop(PooledApp):
         rides: U64
 
     @action
-    def set_price(self, tx, price: U64):
+    def set_price(self, _tx, price: U64):
         self.price = price
 
     @action
@@ -167,7 +167,7 @@ class Office(PooledApp):
     last: Owner = grail.NOBODY
 
     @action
-    def note(self, tx, voucher: Signed[Voucher]):
+    def note(self, _tx, voucher: Signed[Voucher]):
         voucher.require_signed(self.key)
         self.last = voucher.to
 
