@@ -1,0 +1,157 @@
+"""A replay finds every difference, and takes no other height, name or id for one."""
+
+import pytest
+
+import grail
+from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
+from grail.errors import InvalidInput, SimulationDiffers
+
+
+class Notes(PooledApp):
+    number: U64 = 0
+    since: U64 = 0
+    mark: Hash = 0
+    weights: Map[Owner, U64] = Map(capacity=15)
+
+    def start(self, tx):
+        tx.pay_in(SATS, 50_000)
+
+    @action
+    def half(self, tx, n: U64):
+        self.number, self.since = n // 2, tx.height
+
+    @action
+    def seal(self, _tx, n: U64):
+        self.mark = grail.hash(n // 2)
+
+    @action
+    def sign(self, tx):
+        self.mark = grail.hash(tx.sender)
+
+    @action
+    def vote(self, _tx, gauge: Owner):
+        self.weights[gauge] += 1
+
+    @action
+    def give(self, tx, n: U64, one: Owner, other: Owner):
+        tx.pay_out(SATS, 5_000, to=one if n // 2 == 1 else other)
+
+
+class Gauge(PooledApp):
+    count: U64 = 0
+
+    @action
+    def poke(self, tx):
+        self.count += tx.collect(SATS)
+
+
+@pytest.fixture(scope="module")
+def chain():
+    with grail.local(1, 1, automine=True, proofs=False) as net:
+        yield net
+
+
+@pytest.fixture
+def net(chain):
+    with chain.undo():
+        yield chain
+
+
+@pytest.fixture
+def sim():
+    return grail.simulate()
+
+
+@pytest.fixture
+def alice(sim):
+    return sim.wallet("alice")
+
+
+def plant_rounding(monkeypatch):
+    """Make the simulation's divisions give one too little."""
+    low = lambda a, b: divmod(int(a) - int(b), int(b))  # noqa: E731
+    monkeypatch.setattr("grail.contract.plain.numbers._divmod", low)
+
+
+def test_heights_ids_and_unnamed_apps_may_differ(sim, alice, net):
+    notes, gauge = alice.deploy(Notes()), alice.deploy(Gauge())
+    for call in (notes.half(2_000), notes.sign(), notes.vote(gauge), notes.vote(alice)):
+        alice.use(call)
+    alice.use(notes.give(2, sim.wallet("bob"), alice))
+    net.mine()
+    assert len(sim.replay(net).receipts) == 5
+
+
+@pytest.mark.parametrize("lasting", [True, False])
+def test_a_difference_of_one_is_found_on_a_network_one_block_ahead(
+    sim, alice, net, monkeypatch, lasting
+):
+    notes = alice.deploy(Notes())
+    plant_rounding(monkeypatch)
+    alice.use(notes.half(2_000))
+    if not lasting:
+        monkeypatch.undo()
+    net.mine()
+    with pytest.raises(SimulationDiffers, match="1000 .* 999"):
+        sim.replay(net)
+
+
+def test_a_hash_of_other_numbers_is_found(sim, alice, net, monkeypatch):
+    plant_rounding(monkeypatch)
+    alice.use(alice.deploy(Notes()).seal(2_000))
+    with pytest.raises(SimulationDiffers, match="mark"):
+        sim.replay(net)
+
+
+def test_sats_for_another_owner_are_found(sim, alice, net, monkeypatch):
+    plant_rounding(monkeypatch)
+    alice.use(alice.deploy(Notes()).give(2, sim.wallet("bob"), sim.wallet("carol")))
+    with pytest.raises(SimulationDiffers, match="bob"):
+        sim.replay(net)
+
+
+def test_a_write_under_another_owner_is_found(sim, alice, net):
+    notes, bob = alice.deploy(Notes()), sim.wallet("bob")
+    alice.use(notes.vote(bob))
+    [writes] = sim.world.apps[notes.contract.identity].log[1][3][0]
+    writes[alice.number,] = writes.pop((bob.number,))
+    with pytest.raises(SimulationDiffers, match="weights"):
+        sim.replay(net)
+
+
+def replaced(alice):
+    """Deploy a class that does not compile, use it, and deploy it again, mended."""
+    gold = alice.issue(1_000, "GOLD").token
+
+    class Jar(PooledApp):
+        gold: Token
+
+        @action
+        def fill(self, tx, n: U64, unused: U64):  # noqa: ARG002
+            tx.pay_in(self.gold, n)
+
+    old = alice.deploy(Jar(gold=gold), name="JAR")
+    alice.use(old.fill(5, 0))
+
+    class Jar(PooledApp):
+        gold: Token
+
+        @action
+        def fill(self, tx, n: U64):
+            tx.pay_in(self.gold, n)
+
+    return old, alice.deploy(Jar(gold=gold), name="JAR")
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_replaced_class_is_left_out(sim, alice, net):
+    old, new = replaced(alice)
+    alice.use(new.fill(7))
+    with net.undo():
+        done = sim.replay(net)
+        assert (done.left_out, net.app("JAR").state.holds) == (["JAR.1"], {"GOLD": 7})
+    with alice.together() as t:
+        t.use(old.fill(1, 0))
+        t.use(new.fill(1))
+    with pytest.raises(InvalidInput):
+        sim.replay(net)
