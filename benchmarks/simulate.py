@@ -207,11 +207,10 @@ def race(options: argparse.Namespace, has_map: bool) -> None:
         "titanoboa": (options.boa, "boa"),
         "simulate()": (sys.executable, "simulate"),
         "simulate(), wallet.swap": (sys.executable, "swap"),
-        "proofs=False": (options.earlier and sys.executable, "local"),
-        "proofs=False, earlier": (options.earlier, "local"),
+        "proofs=False": (sys.executable, "local"),
     }
     with ExitStack() as stack:
-        sides = {name: Side(stack, *how, has_map) for name, how in pythons.items() if how[0]}
+        sides = {name: Side(stack, *how, has_map) for name, how in pythons.items()}
         ours, peer = sides["simulate()"], sides["titanoboa"]
         assert all(each.paid == peer.paid for each in sides.values()), "the sides pay differently"
         print(f"Uniswap{' with a map' * has_map}: CPU time of a swap")
