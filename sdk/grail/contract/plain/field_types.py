@@ -32,6 +32,15 @@ FieldTypes = Mapping[type, FieldType]
 """The types by the classes that the compiler has for them, such as `values.Number`."""
 
 
+class _Table(dict[type, FieldType]):
+    """A class without a row computes as its base class does."""
+
+    def __missing__(self, type_: type) -> FieldType:
+        if type_.__base__ is None:
+            raise KeyError(type_)
+        return self[type_.__base__]
+
+
 def field_types(name_of: ids.NameOf) -> FieldTypes:
     """Return all types. Their owners and tokens print as `name_of` says."""
     number = attrgetter("number")
@@ -42,7 +51,7 @@ def field_types(name_of: ids.NameOf) -> FieldTypes:
             ids.Known(type_, name_of).__getitem__ if few else type_, type_.assigned, number
         )
 
-    return {
+    rows: FieldTypes = {
         values.Number: u64,
         values.Wide: FieldType(numbers.Unsigned, numbers.u128, int),
         values.Signed: FieldType(
@@ -60,6 +69,7 @@ def field_types(name_of: ids.NameOf) -> FieldTypes:
         Root: FieldType(int, int, int),  # a run without trees leaves these two as they are
         Size: FieldType(int, int, int),
     }
+    return _Table(rows)
 
 
 _OF_IDS: Mapping[type, type] = {

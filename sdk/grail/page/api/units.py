@@ -14,6 +14,7 @@ from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, Contract
 from grail.types import OutPoint
+from grail.zk.refusal_kinds import names_token
 
 SKEW = (2, 7, 17, 29, 43, 59, 73, 89)
 """Factors for the app's holdings in a trial. They keep equal reserves from looking alike."""
@@ -80,6 +81,5 @@ def own_tokens(app: AsyncDeployedApp) -> list[str]:
 
 def takes_only_own_tokens(method: Method, name: str) -> bool:
     """Whether the method has the compiler's rule that this parameter is one of the app's tokens."""
-    rule = f"{name} is none of the app's tokens"
     ways = (way for way in method.ways if isinstance(way, ExecutionPath))
-    return any(claim.message == rule for way in ways for claim in way.claims)
+    return any(names_token(claim.message, name) for way in ways for claim in way.claims)
