@@ -125,11 +125,14 @@ class Folder:
         """Return the card key."""
         path = self / "card.key"
         try:
-            return KeyPair(bytes.fromhex((read_private(path, secret=True) or b"").decode()))
-        except ValueError as exc:
-            if isinstance(exc, InvalidInput) and "mode" in str(exc):
+            raw = read_private(path, secret=True)
+        except InvalidInput as exc:
+            if exc.__cause__ is None:  # the file is readable, but also for others
                 exc.hint = f"chmod 600 {path}"
-                raise
+            raise
+        try:
+            return KeyPair(bytes.fromhex((raw or b"").decode()))
+        except ValueError:
             raise InvalidInput(f"{path} is missing or damaged", hint="restore it") from None
 
     def card(self) -> Card:

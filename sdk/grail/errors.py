@@ -6,6 +6,7 @@ import re
 import sys
 import unicodedata
 from collections.abc import Mapping, Sequence
+from enum import StrEnum
 from typing import Any
 
 
@@ -225,12 +226,34 @@ class SpellIncorrect(RuleBroken):
     """A spell, the part of a transaction that says where its charms go, breaks a protocol rule."""
 
 
+class RefusalKind(StrEnum):
+    """Why an app refuses a call. Each member equals its name in lower case."""
+
+    RULE = "rule"
+    """A rule of the app, such as a `require`, and any cause without a kind of its own."""
+    UNDERFLOW = "underflow"
+    """An unsigned number would be negative."""
+    OVERFLOW = "overflow"
+    """A number is too large for its field, or for the circuit."""
+    DIVISION = "division"
+    """A divisor is 0, or so small that the quotient is too large."""
+    AMOUNT = "amount"
+    """A coin would hold more than 64 bits of a token or of sats."""
+    MAP_FULL = "map_full"
+    """A map or a set has no room for another key."""
+    UNKNOWN_TOKEN = "unknown_token"  # noqa: S105 -- no password
+    """A token is none of the app's tokens."""
+
+
 class Unsatisfied(GrailError):
     """The values of a circuit do not satisfy a constraint.
 
     `file` and `line` are the place in the app's code that created the constraint. `values` are the
     numbers in the constraint.
     """
+
+    kind = RefusalKind.RULE
+    """Why the call is refused. Programs use this, since the wording of a message may change."""
 
     ending: tuple[Any, ...] = ()
     """Identifies the rule of an app that refused a call, for the coverage of tests."""
@@ -278,6 +301,8 @@ class Unsatisfied(GrailError):
 
 class AmountTooLarge(Unsatisfied, InvalidInput):
     """An action would leave more than 64 bits of a token or of sats in one coin."""
+
+    kind = RefusalKind.AMOUNT
 
 
 def escaped(text: str) -> str:
@@ -374,6 +399,11 @@ class Misbehaved(GrailError):
 class Unavailable(GrailError):
     """A node or an operator did not answer in time, or a file could not be written."""
 
+    is_node = False
+    """Whether the cause is a Bitcoin node."""
+    faults = ""
+    """If no host delivers a file, what each host did."""
+
 
 class ChainFull(Unavailable):
     """A chain of unconfirmed transactions has reached its limit. The next block makes room."""
@@ -386,6 +416,8 @@ class CoinsTaken(Unavailable):
 class NodeError(Unavailable):
     """The Bitcoin node answered with an error. `code` is the error code of its RPC interface."""
 
+    is_node = True
+
     def __init__(self, message: str, *, code: int = 0, hint: str = "") -> None:
         super().__init__(message, hint=hint)
         self.code = code
@@ -393,6 +425,8 @@ class NodeError(Unavailable):
 
 class NodeUnfit(Unavailable):
     """A Bitcoin node cannot be used, for example because it relays no large OP_RETURN outputs."""
+
+    is_node = True
 
 
 class SourceUnfit(Unavailable):

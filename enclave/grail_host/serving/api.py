@@ -16,7 +16,7 @@ import msgspec
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 
-from grail.errors import DecodeError, GrailError, NodeError, Refused, TooLarge, Unavailable
+from grail.errors import DecodeError, GrailError, Refused, TooLarge, Unavailable
 from grail.node import clusters
 from grail.protocol.requests import apps, frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame
@@ -345,7 +345,7 @@ def _public_cause(error: Unavailable) -> str:
     """Return which part of the operator has failed, without an address or a path."""
     if isinstance(error, NodeBehind):
         return "the host's Bitcoin node is behind the chain"
-    return NODE_DOWN if isinstance(error, NodeError) or str(error).startswith("node ") else DOWN
+    return NODE_DOWN if error.is_node else DOWN
 
 
 def _callers_of(kind: str) -> Callers:

@@ -273,7 +273,7 @@ def _sqlite_errors() -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as exc:
-        full = isinstance(exc, sqlite3.OperationalError) and "full" in str(exc)
+        full = getattr(exc, "sqlite_errorcode", 0) == sqlite3.SQLITE_FULL
         raise Unavailable(
             f"store: SQLite says {exc}", hint="make room on the disk" if full else ""
         ) from exc

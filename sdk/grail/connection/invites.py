@@ -152,7 +152,7 @@ async def _download(invite: Invite) -> bytes:
                 found.append(await files.fetch(invite.charter, one, most=MAX_BYTES))
                 tasks.cancel_scope.cancel()
             except Unavailable as exc:
-                faults.append(str(exc).partition("): ")[2])
+                faults.append(exc.faults)
                 with contextlib.suppress(GrailError, TimeoutError):
                     if not await files.has(invite.charter, one, 0):
                         lacking.append(host.url)

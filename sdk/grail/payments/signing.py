@@ -136,7 +136,7 @@ async def _fetch_rival(session: SendContext, scope: Scope, report: Report, rival
     with contextlib.suppress(GrailError):
         await session.node.getmempoolentry(Txid.from_hex(rival))
         return
-    naming = [at for at, a in report.latest.items() if a.verdict == REFUSED and rival in a.text]
+    naming = [at for at, a in report.latest.items() if a.verdict == REFUSED and a.got == rival]
     for operator in naming[: scope.spare + 1]:
         with contextlib.suppress(GrailError), anyio.move_on_after(session.limits.opener):
             body = clusters.ask(Txid.from_hex(rival))

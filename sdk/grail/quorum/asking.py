@@ -133,7 +133,8 @@ class Operators:
             unheard.discard(operator)
             asked_it = frame_for(frame, operator)
             verdict, text, enough = self._judge(stage, asked_it, heard, operator, said)
-            self.report.add(stage, operator, verdict, text, seconds)
+            got = getattr(getattr(said, "refusal", said), "got", "")
+            self.report.add(stage, operator, verdict, text, seconds, got=got)
             return enough or (hopeless is not None and hopeless(len(unheard)))
 
         await ask_all(

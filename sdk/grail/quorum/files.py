@@ -89,10 +89,12 @@ async def fetch(
                     with contextlib.suppress(GrailError):
                         await anyio.to_thread.run_sync(cache.put, raw)
                     return raw
-    raise Unavailable(
+    error = Unavailable(
         f"no operator's host delivers {what} (SHA-256 {digest.hex()}): {told(hosts, faults)}",
         hint="try again later",
     )
+    error.faults = told(hosts, faults)
+    raise error
 
 
 async def _next_piece(

@@ -15,8 +15,9 @@ from pathlib import PurePath
 from types import FrameType
 from typing import NoReturn
 
-from grail.errors import Unsatisfied, escaped
+from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
+from grail.zk.refusal_kinds import kind_of
 
 _LANGUAGE = ("grail.zk.", "grail.contract.", "collections.abc")  # the last has methods of lists
 
@@ -78,16 +79,28 @@ def centered(value: int) -> int:
 
 
 def unsatisfied(
-    message: str, file: str, line: int, values: Mapping[str, int], hidden: tuple[str, ...] = ()
+    message: str,
+    file: str,
+    line: int,
+    values: Mapping[str, int],
+    hidden: tuple[str, ...] = (),
+    *,
+    kind: RefusalKind | None = None,
 ) -> Unsatisfied:
-    """Return the error for a failed constraint, with its line, its message and these values."""
+    """Return the error for a failed constraint, with its line, its message and these values.
+
+    Give the `kind` if the message is no longer the rule's own.
+    """
+    kind = kind or kind_of(message)
     shown = [f"{name} = {centered(value)}" for name, value in values.items()]
     shown += [f"{name} is private" for name in hidden]
     text = f"{place(file, line)}: {message}" if file else message
     if shown:
         text += f" ({', '.join(shown)})"
-    hint = _BELOW_ZERO if message.endswith("below zero") else ""
-    return Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
+    hint = _BELOW_ZERO if kind is RefusalKind.UNDERFLOW else ""
+    error = Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
+    error.kind = kind
+    return error
 
 
 def refuse(message: str, values: Mapping[str, int]) -> NoReturn:

@@ -72,7 +72,7 @@ def test_a_host_that_shows_only_the_rival_hides_no_later_swap(waiting):
     call, node, report = net.network.portal.call, net.network.node, Report()
     raws = [call(node.getrawtransaction, txid) for txid in swaps]
     for operator in (0, 1):
-        report.add("voted", operator, REFUSED, f"OutpointTaken: {swaps[0]} spends it", 0)
+        report.add("voted", operator, REFUSED, "OutpointTaken", 0, got=str(swaps[0]))
 
     async def post(operator, *_):
         return codec.encode(raws if operator else raws[:1])

@@ -17,6 +17,7 @@ FULL = """2026-12-22T05:32:40Z init message: Done loading
 
 def test_a_full_disk_is_named_where_the_node_only_hangs_up() -> None:
     error = Unavailable("node http://127.0.0.1:1: it is shutting down (503)", hint="see its log")
+    error.is_node = True
     explain(error, FULL)
     assert error.hint.endswith("Disk space is too low!")
 
@@ -26,6 +27,7 @@ def test_other_errors_keep_their_own_hint() -> None:
         explain(error, FULL)
         assert error.hint == "less"
     error = Unavailable("node http://127.0.0.1:1: no answer in time", hint="less")
+    error.is_node = True
     explain(error, "all is well")
     assert error.hint == "less"
 

@@ -8,7 +8,6 @@ the app.
 from __future__ import annotations
 
 import hashlib
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -52,8 +51,9 @@ from grail.contract.values import (
     text_number,
     text_of,
 )
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, RefusalKind
 from grail.zk import location
+from grail.zk.refusal_kinds import kind_of
 
 PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""
@@ -63,9 +63,6 @@ OTHER_TOKENS = ("GOLD", "SALT", "IRON")
 
 STRANGER = 99
 """The key of an oracle or a signer that the simulated app does not trust."""
-
-OVERFLOW = re.compile(r"the (number|result) does not fit")
-"""Matches the messages of the compiler's range checks."""
 
 
 class Named(int):
@@ -361,7 +358,7 @@ class Refusal(Exception):
     @property
     def is_overflow(self) -> bool:
         """Whether a number was too large for its field, or for the circuit."""
-        return OVERFLOW.search(self.message) is not None
+        return kind_of(self.message) is RefusalKind.OVERFLOW
 
 
 @dataclass(slots=True)

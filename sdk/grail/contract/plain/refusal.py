@@ -10,8 +10,9 @@ from types import TracebackType
 from grail.calls.tracebacks import chained
 from grail.contract.debug.recorded import inputs_of
 from grail.contract.values import in_python
-from grail.errors import AmountTooLarge, Unsatisfied
+from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
 from grail.zk import location
+from grail.zk.refusal_kinds import kind_of, with_field
 
 Compared = tuple[int, str, int]
 """A comparison that failed: its left side, words such as "at least", and its right side."""
@@ -45,9 +46,12 @@ class Refusal(Exception):
     @property
     def words(self) -> str:
         """The message, without the numbers that failed."""
-        if self.field:
-            return self.message.replace("the number", f"the field {self.field}", 1)
-        return self.message
+        return with_field(self.message, self.field) if self.field else self.message
+
+    @property
+    def kind(self) -> RefusalKind:
+        """Why the app refuses."""
+        return kind_of(self.message)
 
     def __str__(self) -> str:
         text = self.words
@@ -91,11 +95,11 @@ class Refusal(Exception):
             assert call is not None
             hidden = call.replay.hidden_message(self)
             text, values = (text, values) if hidden is None else (hidden, {})
-        error = location.unsatisfied(text, *self._blamed(steps), values)
+        error = location.unsatisfied(text, *self._blamed(steps), values, kind=self.kind)
         if self.callers:
             lines = (f"called at {location.place(*each)}" for each in self.callers)
             error.args = ("; ".join([error.args[0], *lines]),)
-        if self.message == TOO_MUCH:
+        if error.kind is RefusalKind.AMOUNT:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
         if call is not None:
             error.call, call.raised = call, steps

@@ -8,9 +8,10 @@ from contextlib import contextmanager
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.tracing.rule_lines import line_of
 from grail.display import amount
-from grail.errors import GrailError, Unsatisfied
+from grail.errors import GrailError, RefusalKind, Unsatisfied
 from grail.page.names import short
 from grail.web.api import SOURCE
+from grail.zk.location import unsatisfied
 
 
 @contextmanager
@@ -22,19 +23,19 @@ def explained(app: AsyncDeployedApp) -> Iterator[None]:
         refusal = exc if isinstance(exc, Unsatisfied) else exc.__cause__  # a quote wraps it
         if isinstance(refusal, Unsatisfied):
             vars(exc)[SOURCE] = line_of(app.session.store, app.description, refusal)
-            if refusal.hint and "below zero" in str(refusal):
-                _reword(app, exc, *refusal.values.values())
+            if refusal.kind is RefusalKind.UNDERFLOW:
+                _reword(app, exc, refusal)
         raise
 
 
-def _reword(app: AsyncDeployedApp, error: GrailError, *sides: int) -> None:
-    """Explain a subtraction below zero. `sides` are its operands, unless they are secret."""
+def _reword(app: AsyncDeployedApp, error: GrailError, refusal: Unsatisfied) -> None:
+    """Explain a subtraction below zero. A refusal has its operands, unless they are secret."""
     error.hint = "try another amount"
-    if len(sides) != 2:
+    if len(refusal.values) != 2:
         return
-    chain, (there, taken) = app.now(), sides
-    said = f"below zero, since the app takes {taken:,} from {there:,}"
-    error.args = (str(error).partition("below zero")[0] + said,)
+    chain, (there, taken) = app.now(), refusal.values.values()
+    said = f"the difference is below zero, since the app takes {taken:,} from {there:,}"
+    error.args = unsatisfied(said, refusal.file, refusal.line, {}).args
     assert chain.pool is not None
     holds = app.views(chain).of(chain.pool).holds
     if reserves := [amount(n, short(token)) for token, n in holds.items() if n == there]:

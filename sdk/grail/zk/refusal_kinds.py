@@ -1,0 +1,48 @@
+"""The kind of each rule that the compiler adds to an app. No other module reads a rule's message.
+
+A description stores only the message, and the app's id is its hash. So the compiler's messages are
+a format that never changes, and this module decodes it, also for the apps of released versions.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+from grail.errors import RefusalKind
+
+_MESSAGES = {
+    RefusalKind.UNDERFLOW: "the difference is below zero|the number must not be negative here",
+    RefusalKind.OVERFLOW: r"(fixed_pow: )?the (number|result|value|field \S+) does not fit "
+    r"(\d+ bits|an I64)",
+    RefusalKind.DIVISION: "a division by zero(, or by too small a number)?"
+    "|the quotient does not fit 64 bits",
+    RefusalKind.AMOUNT: "the amount in a coin does not fit 64 bits",
+    RefusalKind.MAP_FULL: r"\w+ is full: it has room for [\d,]+ keys",
+    RefusalKind.UNKNOWN_TOKEN: ".+ is none of the app's tokens",
+}
+
+_WHOLE = r"(.{{1,200}}(:|, line )\d+: )?({})( \(.*\))?"
+"""Where constants break a rule, a description has the whole error: place, rule and values."""
+
+_PATTERNS = {kind: re.compile(_WHOLE.format(message)) for kind, message in _MESSAGES.items()}
+
+_LONGEST = 1_000
+"""The compiler writes no longer message. A stranger's description may have one."""
+
+
+@lru_cache(maxsize=1024)
+def kind_of(message: str) -> RefusalKind:
+    """Return a rule's kind. An author's message that only mentions such words is a `RULE`."""
+    patterns = _PATTERNS.items() if len(message) <= _LONGEST else ()
+    return next((kind for kind, each in patterns if each.fullmatch(message)), RefusalKind.RULE)
+
+
+def with_field(message: str, field: str) -> str:
+    """Return the message of an overflow with the name of the field whose value does not fit."""
+    return re.sub("^the number(?= does not fit)", lambda _: f"the field {field}", message)
+
+
+def names_token(message: str, parameter: str) -> bool:
+    """Whether this is the rule that a parameter is one of the app's tokens."""
+    return message == f"{parameter} is none of the app's tokens"
