@@ -13,4 +13,8 @@ else:
         """Import `Devnet` on first use: the command's `--help` must not wait for it."""
         if name != "Devnet":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return import_module("grail_devnet.devnet").Devnet
+        try:
+            return import_module("grail_devnet.devnet").Devnet
+        except ModuleNotFoundError:  # such as `fcntl` on Windows
+            import_module("grail_devnet.backend.systems").require_linux()
+            raise

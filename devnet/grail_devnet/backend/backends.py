@@ -10,6 +10,7 @@ from pathlib import Path
 
 from grail.storage.private_files import write_private
 from grail_devnet.backend.processes import CONTAINERS_FILE, ProcessBackend
+from grail_devnet.backend.systems import require_linux
 
 IMAGE = "grail"
 """Name of the image that `docker build -t grail .` makes."""
@@ -23,6 +24,7 @@ def choose(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBacke
     several replicas all containers share this machine's IP addresses. Raises `Unavailable` if
     containers cannot run on this machine.
     """
+    require_linux()
     if containers:
         from grail_devnet.backend.containers import check
 
@@ -39,6 +41,7 @@ def attach(folder: Path) -> ProcessBackend:
 
     Raises `Unavailable` if the network has containers, and the Docker SDK or the engine is missing.
     """
+    require_linux()
     return _kind(folder).attach(folder)
 
 

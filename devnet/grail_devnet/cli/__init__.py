@@ -9,6 +9,7 @@ from __future__ import annotations
 import typer
 
 from grail.commands.verb_groups import grouped
+from grail_devnet.backend.systems import require_linux
 from grail_devnet.cli.chain import verbs as chain
 from grail_devnet.cli.faults import verbs as faults
 from grail_devnet.cli.lifecycle import verbs as lifecycle
@@ -29,6 +30,7 @@ devnet = typer.Typer(
     cls=grouped(TASKS),
     help="A network on this machine: a Bitcoin node and the operators.",
     no_args_is_help=True,
+    callback=require_linux,
 )
 for _verbs in (lifecycle, chain, faults, roster):
     devnet.registered_commands += _verbs.registered_commands

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import os
 import re
 import secrets
@@ -17,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from grail.errors import InvalidInput, Unavailable
+from grail.storage import file_locks
 
 NAME = "grail-pro"
 
@@ -52,6 +52,7 @@ def private_folder(path: Path) -> Path:
     Raises `InvalidInput` if other users can enter the folder, and `Unavailable` if it cannot be
     created.
     """
+    file_locks.require_posix()
     try:
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         with contextlib.suppress(FileExistsError):
@@ -65,6 +66,7 @@ def private_folder(path: Path) -> Path:
 
 def check_private(path: Path) -> None:
     """Raise `InvalidInput` unless this is a folder of the user that nobody else can enter."""
+    file_locks.require_posix()
     try:
         found = path.lstat()
     except OSError as exc:
@@ -152,11 +154,12 @@ def _written_beside(path: Path, data: bytes, *, lasting: bool = False) -> Iterat
 
 
 def _half(path: Path) -> tuple[Path, int]:
+    file_locks.require_posix()
     while True:
         beside = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
         handle = os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
         with contextlib.suppress(OSError):  # some file systems have no locks
-            fcntl.flock(handle, fcntl.LOCK_EX)
+            file_locks.lock(handle)
         if os.fstat(handle).st_nlink:
             return beside, handle
         os.close(handle)  # `sweep` in another container deleted the file before it was locked
@@ -185,7 +188,7 @@ def sweep(folder: Path) -> None:
         with contextlib.suppress(OSError):
             handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
             try:
-                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                file_locks.lock(handle, wait=False)
                 path.unlink(missing_ok=True)
             finally:
                 os.close(handle)

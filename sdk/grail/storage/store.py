@@ -8,7 +8,6 @@ so its callers have to check the names that users type.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import threading
 from collections.abc import Iterator
@@ -16,6 +15,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Protocol, Self
 
+from grail.storage import file_locks
 from grail.storage.private_files import (
     HALF,
     create_private,
@@ -154,7 +154,7 @@ class DiskStore:
         except OSError as exc:
             raise unwritable(folder, exc) from exc
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX)
+            file_locks.lock(handle)
             yield
         finally:
             os.close(handle)

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import os
 import secrets
@@ -24,6 +23,7 @@ from grail.contract.ceremony.layout import MANIFEST, PTAU, Circuit, Manifest, na
 from grail.contract.compiler import CompiledApp
 from grail.display.progress import Step, showing
 from grail.errors import CeremonyInvalid, InvalidInput, Unavailable
+from grail.storage import file_locks
 from grail.storage.private_files import unwritable
 from grail.zk import phase2
 
@@ -231,11 +231,12 @@ def _drafted(folder: Path) -> Iterator[Path]:
 @contextmanager
 def _locked(folder: Path) -> Iterator[None]:
     """Keep a second contributor out, who would overwrite the first one's keys."""
+    file_locks.require_posix()
     with _writing(folder):
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            file_locks.lock(handle, wait=False)
         except BlockingIOError:
             raise Unavailable(
                 f"{folder}: somebody else is contributing now", hint="wait for your turn"
