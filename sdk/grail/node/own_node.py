@@ -54,6 +54,9 @@ WALLET_CALLS = (
 OPERATOR_CALLS = (*WALLET_CALLS, "gettxspendingprevout")
 """The RPC calls that `-rpcwhitelist` must allow."""
 
+ESTIMATE = "estimatesmartfee"
+"""The call that `-rpcwhitelist` should allow too. Without it, wallets pay a fixed fee rate."""
+
 
 @dataclass(frozen=True, slots=True)
 class NodeChain:
@@ -146,13 +149,13 @@ def _chain_of(blocks: Fields, expected: NodeChain | None) -> NodeChain:
 async def _forbidden(node: Node, calls: tuple[str, ...]) -> list[_Lack]:
     """Try each call with more arguments than it takes, so that the node executes none of them."""
     refused = []
-    for method in calls:
+    for method in (*calls, ESTIMATE):
         try:
             with contextlib.suppress(NodeError):
                 await node.call(method, *[None] * 9)
         except NodeUnfit:
             refused.append(method)
-    if not refused:
+    if refused in ([], [ESTIMATE]):
         return []
     return [_Lack("this user may not make all calls", f"add {','.join(refused)} to -rpcwhitelist")]
 

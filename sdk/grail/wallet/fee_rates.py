@@ -31,7 +31,9 @@ def usual(minimum: int, estimate: int | None) -> int:
     If the minimum decides, the result has a margin, because a full mempool raises its minimum.
     """
     wanted = FEE_RATE if estimate is None else lowest(estimate - TOLERANCE)
-    return wanted if minimum <= wanted * 1_000 else minimum // 1_000 + 2
+    # Core's estimate is never below the minimum, so a raised minimum shows as an equal estimate.
+    is_raised = estimate is not None and estimate <= minimum and minimum > FEE_RATE * 1_000
+    return wanted if minimum <= wanted * 1_000 and not is_raised else minimum // 1_000 + 2
 
 
 async def estimate(node: Node) -> int | None:

@@ -105,6 +105,12 @@ def test_all_forbidden_calls_are_named_and_a_wallet_needs_fewer() -> None:
     assert anyio.run(lambda: examine(client, operator=False)) == OURS
 
 
+def test_the_call_for_fee_estimates_is_asked_for_with_the_others_but_not_required() -> None:
+    said = refusal(NodeUnfit, node(answering(FIT, {"getblock", "estimatesmartfee"})))
+    assert "getblock,estimatesmartfee" in said
+    assert anyio.run(examine, node(answering(FIT, {"estimatesmartfee"}))) == OURS
+
+
 def test_a_wrong_port_a_wrong_login_and_a_starting_node_name_their_cause() -> None:
     def closed(request: httpx.Request) -> httpx.Response:
         raise httpx.ConnectError("refused", request=request)

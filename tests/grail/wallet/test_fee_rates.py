@@ -22,7 +22,10 @@ from grail.wallet import fee_rates
         (1_000, 2_003, 2),  # the wallets' own payments
         (1_000, 12_400, 13),
         (5_000, None, 7),
-        (30_000, 12_400, 32),
+        (1_000, 1_000, 1),
+        (5_000, 5_000, 7),  # a full mempool: Core raises its estimate to its minimum
+        (29_990, 29_990, 31),
+        (30_000, 12_400, 32),  # the estimate is older than the minimum
     ],
 )
 def test_the_usual_rate(minimum, estimate, rate):
