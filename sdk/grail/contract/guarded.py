@@ -16,8 +16,11 @@ that holds a token, a key or a seal (the hash of a secret). They can assign an o
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
+from grail.contract import source
+from grail.contract.compiling import source_text
 from grail.contract.held import CARRIER, SATS, Guarded, Pooled, action, invariant
 
 if TYPE_CHECKING:
@@ -35,6 +38,12 @@ class PooledApp(Pooled):
     - `shares`: units of the app's own token.
     - `opened`: number of guarded coins that the app has opened so far.
     """
+
+    def __init_subclass__(cls, *, any_token: bool = False) -> None:
+        """With `any_token`, guarded coins may hold tokens beside those that the pool names."""
+        super().__init_subclass__(any_token=any_token)
+        carried = source_text.Carried.of(cls, partial(source.all_functions, cls))
+        type.__setattr__(cls, source_text.ATTRIBUTE, carried)
 
     if not TYPE_CHECKING:  # every app's fields and `start` have other parameters
 

@@ -5,13 +5,15 @@ from __future__ import annotations
 import ast
 import dis
 import inspect
-import linecache
 import sys
 import sysconfig
 from collections.abc import Iterator
-from types import CellType, CodeType, FunctionType, MethodType, ModuleType
+from types import CellType, FunctionType, MethodType, ModuleType
+from typing import Any
 
-from grail.contract.held import INHERITED, Pooled, coins_in, is_invariant
+from grail.contract.compiling.source_text import codes as codes  # noqa: PLC0414 -- exports it
+from grail.contract.compiling.source_text import restore, text_of
+from grail.contract.held import INHERITED, Pooled, coins_in, is_invariant, maps_of
 
 Function = ast.FunctionDef | ast.Lambda
 
@@ -38,13 +40,71 @@ def functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
         function = _function(found)
         if function is None or function in seen or is_invariant(function) or not _is_own(function):
             continue
-        if of is None and "site-packages" in function.__code__.co_filename:
+        if function.__name__ == "__annotate__":  # Python 3.14 keeps a class's annotations so
+            continue
+        if of is None and is_installed(function.__code__.co_filename):
             continue  # a test runner may add its own functions to the app's module
         seen.add(function)
+        restore(function, app)
         yield of, function
         if wrapped := getattr(function, "__wrapped__", None):
             waiting.append((of, wrapped))
         waiting += [(None, called) for called in used_by(function)]
+
+
+def reached(app: type[Pooled]) -> Iterator[object]:
+    """Yield the author's functions and the sets that an app can reach, also through objects."""
+    named = {function for _, function in functions(app)}
+    classes = app, *coins_in(app)
+    waiting: list[Any] = [*named, *classes, *(each.record for each in maps_of(app).values())]
+    seen: dict[int, object] = {}
+    while waiting:
+        each = waiting.pop()
+        if id(each) in seen or type(each) in {int, str}:
+            continue
+        seen[id(each)] = each
+        if isinstance(each, FunctionType):
+            is_helper = _is_authors(each.__module__) and not is_invariant(each)
+            if each in named or (is_helper and not is_generated(each)):
+                restore(each, app)
+                yield each
+                waiting += [*used_by(each), each.__defaults__, each.__kwdefaults__]
+        elif isinstance(each, staticmethod | classmethod | MethodType):
+            waiting += [each.__func__, getattr(each, "__self__", None)]
+        elif isinstance(each, property):
+            waiting.append(each.fget)
+        elif isinstance(each, set | frozenset):
+            yield each
+        elif isinstance(each, list | tuple | dict):
+            waiting += [type(each), *(each.values() if isinstance(each, dict) else each)]
+        elif isinstance(each, type):
+            if each in classes or _is_authors(each.__module__):
+                waiting += [*each.__bases__, *vars(each).values()]
+        elif _is_authors(type(each).__module__) or type(each).__name__ == "SimpleNamespace":
+            waiting += [type(each), *getattr(each, "__dict__", {}).values()]
+
+
+def all_functions(app: type[Pooled]) -> list[FunctionType]:
+    """Return the functions among what an app has `reached`."""
+    return [each for each in reached(app) if isinstance(each, FunctionType)]
+
+
+def _is_authors(module: str | None) -> bool:
+    name = module or ""
+    file = getattr(sys.modules.get(name), "__file__", None) or ""
+    return not (is_installed(file) or name in sys.builtin_module_names or is_foreign(name, file))
+
+
+def is_installed(file: str) -> bool:
+    """Return whether a file belongs to an installed library. Debian and Colab use `dist-`."""
+    return "site-packages" in file or "dist-packages" in file
+
+
+def is_generated(function: FunctionType) -> bool:
+    """Return whether Python has made a function: for a dataclass, a `NamedTuple` or annotations."""
+    name = function.__name__
+    is_special = name.startswith("__") and function.__code__.co_filename == "<string>"
+    return is_special or name == "__annotate__"
 
 
 def used_by(function: FunctionType) -> Iterator[object]:
@@ -98,7 +158,7 @@ def is_foreign(module: str, file: str) -> bool:
     """Return whether code of this module and file belongs to the SDK or the standard library."""
     if module == "grail" or module.startswith("grail."):
         return not module.startswith("grail.apps.")
-    return file.startswith(("<frozen", _LIBRARY)) and "site-packages" not in file
+    return file.startswith(("<frozen", _LIBRARY)) and not is_installed(file)
 
 
 def imports(function: FunctionType) -> bool:
@@ -111,7 +171,7 @@ def library_of(called: object) -> str:
     found = getattr(called, "__func__", called)
     if isinstance(found, FunctionType):  # the app's own file may have the name of a standard module
         file = found.__code__.co_filename
-        if not file.startswith(("<frozen", _LIBRARY)) or "site-packages" in file:
+        if not file.startswith(("<frozen", _LIBRARY)) or is_installed(file):
             return ""
     owner = getattr(called, "__self__", None)
     name = getattr(found, "__module__", None) or type(owner).__module__
@@ -121,13 +181,11 @@ def library_of(called: object) -> str:
 
 def tree_of(function: FunctionType) -> Function | None:
     """Return a function's syntax tree, or None if there is no source, as at Python's prompt."""
-    linecache.checkcache(function.__code__.co_filename)
-    try:
-        # `getsourcelines` would return the source of a wrapped function
-        all_lines, first = inspect.findsource(function)
-    except (OSError, TypeError):
+    text = text_of(function.__code__, function.__globals__)
+    first = function.__code__.co_firstlineno - 1
+    lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[first:]]) if text else []
+    if not lines:
         return None
-    lines = inspect.getblock(all_lines[first:])
     indented = lines[0][:1].isspace()
     try:
         tree = ast.parse(("if 1:\n" if indented else "") + "".join(lines))
@@ -136,11 +194,3 @@ def tree_of(function: FunctionType) -> Function | None:
     ast.increment_lineno(tree, first - indented)
     kinds = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
     return next((node for node in ast.walk(tree) if isinstance(node, kinds)), None)  # type: ignore[return-value]
-
-
-def codes(code: CodeType) -> Iterator[CodeType]:
-    """Yield a function's code, and the code of all functions inside it."""
-    yield code
-    for each in code.co_consts:
-        if isinstance(each, CodeType):
-            yield from codes(each)

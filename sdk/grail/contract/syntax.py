@@ -20,13 +20,14 @@ from typing import NoReturn
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.held import Pooled, Sats, is_action
+from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.errors import InvalidInput
 from grail.zk import location
 
 FORMS: Mapping[str, tuple[type[ast.AST], ...]] = {
     "numbers, texts, `True`, `False`, `None`, names": (ast.Constant, ast.Name, ast.expr_context),
-    "`+ - * // % ** << >>`, `& | ^ ~`, `+=` and the like": (
+    "`+ - * // % ** << >>`, `+=` and the like; `& | ^ ~` on conditions only": (
         *(ast.BinOp, ast.UnaryOp, ast.operator, ast.unaryop, ast.AugAssign),
     ),
     "`== != < <= > >=`, `in`, `not in`, `and`, `or`, `not`": (
@@ -128,11 +129,13 @@ _OPCODES = {"IS_OP": "`is`", "MATCH_CLASS": "`case` with a class", "SETUP_WITH":
 """Opcodes of forbidden forms, for functions without available source."""
 
 
-def check(app: type[Pooled]) -> None:
+def check(app: type[Pooled]) -> list[Doubt]:
     """Raise `InvalidInput` for the first form that an app may not use. The error names its line.
 
-    This also guards the app's prints and breakpoints, which may use any form.
+    This also guards the app's prints and breakpoints, which may use any form. Returns a doubt for
+    each function that has no source, and for which that matters.
     """
+    doubts: list[Doubt] = []
     functions = [*source.functions(app)]
     printing.guard(functions)
     printed = printing.only_printed(functions) if Correction.GUARDED_PRINTS.applies else set()
@@ -141,8 +144,21 @@ def check(app: type[Pooled]) -> None:
         tree = source.tree_of(function)
         if tree is None:
             _check_code(function)
+            doubts += _unread(function)
         else:
             _Checked(function, tree, app).all()
+    return doubts
+
+
+def _unread(function: FunctionType) -> Iterator[Doubt]:
+    """Yield what a function without source may do that its bytecode does not tell."""
+    code, used = function.__code__, [*source.used_by(function)]
+    at, lacks = (code.co_filename, code.co_firstlineno), f"{code.co_name} has no source"
+    if printing.names_a_look(code) and printing.guard_of(code) is None:
+        what = f"{lacks}, so what its `print` computes is part of the app, which gets another id"
+        yield Doubt(at, what, "define it in a file or a cell")
+    if any(callable(each) and source.library_of(each) in CHANGING for each in used):
+        yield Doubt(at, f"{lacks}, and may read a clock or chance: {FROZEN}", "take a parameter")
 
 
 def _refuse(function: FunctionType, line: int, what: str, instead: str) -> NoReturn:

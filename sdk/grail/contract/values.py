@@ -663,6 +663,7 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
         UInt.checked(q, bits)
         UInt.checked(r, b.bits).assert_less(b)
         circuit.enforce(q, b.field, a.field - r)
+    signs.divided(q, a.field, b.field)
     quotient = Number(UInt(q, min(bound, (1 << bits) - 1)), left_over=r)
     return quotient, Number(UInt(r, b.bound))
 

@@ -1,17 +1,124 @@
-"""`sim.check()`: compiles a simulation's apps, to find a class that could not be deployed."""
+"""Finds the classes of a simulation that could not be deployed: quickly at a deploy, or fully."""
 
 from __future__ import annotations
 
+import dis
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from contextvars import Context
+from types import FrameType
 from typing import Any
 
+from grail.calls import user_warnings
+from grail.contract import source
+from grail.contract.compiling import debuggers
+from grail.contract.compiling.stand_ins import chance_kept
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
+from grail.contract.pooled_compiler import check_without_keys, describe
 from grail.display import Listed
 from grail.display.progress import showing
+from grail.errors import GrailError, InvalidInput
 from grail.simulation.world import Deployed, World
+from grail.zk.circuit import Circuit, size_check
 
 Checked = Listed[tuple[str, str, str]]
 """The result for each app: its name, its class, and what compiling it gave."""
+
+BUDGET = 130_000
+"""The work of the check at a deploy, which takes about 0.2 s. The work is counted and not
+timed, so that a class gets the same warning on every machine, whatever its load."""
+
+_STATEMENTS, _SINGLE = 2_500, 18
+"""The work for the statements between two calls of `size_check`, and for a constraint outside a
+block. Each constraint also counts once, and so does each instruction of an app that has loops."""
+
+_checked: set[object] = set()
+"""The versions of classes that this process has checked at a deploy."""
+
+
+class DeployWarning(UserWarning):
+    """A class runs in the simulation, but could not be deployed on a real network."""
+
+
+class _OutOfBudget(BaseException):
+    """Ends a check. It is no `Exception`, which the compiler would take for the app's error."""
+
+
+def warn_if_undeployable(app: Deployed) -> None:
+    """Give a `DeployWarning` for a fault that the compiler finds within `BUDGET`.
+
+    Each version of a class is checked once. Classes that differ only in the constants that they
+    read are one version, so that a sweep pays for one check.
+    """
+    rules = app.plain.rules
+    parameters = [(name, *each.parameters.items()) for name, each in app.outline.methods.items()]
+    version = rules.app.__qualname__, rules.code, *parameters
+    if version in _checked or rules.app.__module__.startswith("grail.apps."):
+        return
+    _checked.add(version)
+    if (fault := Context().run(_quick_fault, rules.app)) is not None:
+        hint = f". Hint: {fault.hint}" if fault.hint else ""
+        said = f"{rules.app.__name__} runs here, but could not be deployed: {fault}{hint}"
+        user_warnings.warn(DeployWarning(said))
+
+
+def _quick_fault(app: Any) -> GrailError | None:
+    try:
+        with warnings.catch_warnings(action="ignore"), chance_kept(), debuggers.paused():  # noqa: SIM117
+            with _within_budget(app):
+                check_without_keys(app)
+    except GrailError as fault:
+        return fault
+    except (_OutOfBudget, Exception):  # noqa: BLE001 -- it still runs; `check` raises that error
+        return None
+    return None
+
+
+@contextmanager
+def _within_budget(app: Any) -> Iterator[None]:
+    """Raise `_OutOfBudget` once a block has traced too much, or the app's loops run too long."""
+    left, counted = BUDGET, dict[Circuit, int]()
+
+    def spend(work: int) -> None:
+        nonlocal left
+        if (left := left - work) < 0:
+            raise _OutOfBudget
+
+    def count_statements(circuit: Circuit) -> None:
+        spend(_STATEMENTS)
+        for each, before in [*counted.items()][-1:] if circuit not in counted else ():
+            spend(_work(each) - before)  # the rest of the circuit before
+        spend(_work(circuit) - counted.get(circuit, 0))
+        counted[circuit] = _work(circuit)
+
+    def count_step(*_: object) -> Any:
+        spend(1)
+        return count_step
+
+    def enter(frame: FrameType, *_: object) -> Any:
+        if frame.f_code.co_filename not in with_loops:
+            return None
+        frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
+        return count_step
+
+    codes = (code for each in source.all_functions(app) for code in source.codes(each.__code__))
+    with_loops = {
+        code.co_filename
+        for code in codes
+        if any("BACKWARD" in step.opname for step in dis.get_instructions(code))
+    }
+    token = size_check.set(count_statements)
+    try:
+        with debuggers.tracing(enter) if with_loops else nullcontext():
+            yield
+    finally:
+        size_check.reset(token)
+
+
+def _work(circuit: Circuit) -> int:
+    return len(circuit.constraints) + _SINGLE * len(circuit.constraints.single)
 
 
 def is_edited(app: Deployed, now: Any = None) -> bool:
@@ -21,18 +128,63 @@ def is_edited(app: Deployed, now: Any = None) -> bool:
     return rules.code != then.code or content(rules.constants) != content(then.constants)
 
 
-def check(world: World) -> Checked:
-    """Compile the class of each app. Raises `InvalidInput` with the line that cannot work."""
-    from grail.contract.pooled_compiler import describe  # loads the compiler
+def is_replaced(world: World, app: Deployed) -> bool:
+    """Return whether a later app, of another class, has this app's name or its class's name."""
+    apps, old = [state.app for state in world.apps.values()], app.plain.rules.app
+    at = [each.key for each in apps].index(app.key)
+    name, _, number = world.app_name(app).rpartition(".")
+    for later in apps[at + 1 :]:
+        new = later.plain.rules.app
+        is_heir = number.isdigit() and world.app_name(later) == name
+        is_namesake = (new.__module__, new.__qualname__) == (old.__module__, old.__qualname__)
+        is_new = is_namesake and later.plain.rules.code != app.plain.rules.code
+        if new is not old and (is_heir or is_new):
+            return True
+    return False
 
-    rows = []
+
+def refusal(world: World, app: Deployed) -> InvalidInput | None:
+    """Compile an app's class. Returns why it could not be deployed, with the name of the app."""
+    found = _compiled(app)
+    if not isinstance(found, InvalidInput):
+        return None
+    replaced = ", which a newer app has replaced," if is_replaced(world, app) else ""
+    return _named(found, f"{world.app_name(app)}{replaced} could not be deployed: {found}")
+
+
+def _compiled(app: Deployed) -> int | InvalidInput:
+    try:
+        return len(describe(app.plain.rules.app).compiled.circuits)
+    except InvalidInput as fault:
+        return fault
+
+
+def _named(fault: InvalidInput, message: str) -> InvalidInput:
+    """Return the error with another message. It keeps its type, its facts and its traceback."""
+    fault.args = (message, *fault.args[1:])
+    return fault
+
+
+def check(world: World) -> Checked:
+    """Compile the class of each app. Raises `InvalidInput` with each app and line that cannot work.
+
+    The fault of an app that a newer one has replaced only stands in its row.
+    """
+    rows, faults = [], list[tuple[str, InvalidInput]]()
     with showing("check", len(world.apps), shown=True) as step:
-        for state in world.apps.values():
-            app: Any = state.app.plain.rules.app
-            step(name := world.app_name(state.app))
-            circuits = describe(app).compiled.circuits
-            said = f"compiles to {len(circuits)} circuits"
-            if is_edited(state.app):
-                said = f"the class was edited after this deploy; as it is now, it {said}"
-            rows.append((name, app.__name__, said))
+        for app in (state.app for state in world.apps.values()):
+            step(name := world.app_name(app))
+            found = _compiled(app)
+            if not isinstance(found, InvalidInput):
+                said = f"compiles to {found} circuits"
+                if is_edited(app):
+                    said = f"the class was edited after this deploy; as it is now, it {said}"
+            elif is_replaced(world, app):
+                said = f"replaced by a newer app; could not be deployed: {found}"
+            else:
+                faults.append((f"{found} (in the app {name})", found))
+                continue
+            rows.append((name, app.plain.rules.app.__name__, said))
+    if faults:
+        raise _named(faults[0][1], "\n".join(said for said, _ in faults))
     return Listed("checked apps", ("app", "class", "result"), tuple, rows)

@@ -264,7 +264,10 @@ class Simulation(MarketViews, Renderable):
         return self.copy()
 
     def check(self) -> Checked:
-        """Compile the apps. Raises `InvalidInput`, with the line, if one could not be deployed."""
+        """Compile the apps. Raises `InvalidInput` with each app and line that cannot be deployed.
+
+        The fault of an app that a newer one has replaced only stands in its row.
+        """
         return check(self.world)
 
     def replay(self, net: Connection, first: int | None = None) -> Replay:

@@ -46,6 +46,7 @@ from grail.simulation.apps import (
 from grail.simulation.arguments import Parameters, SimulatedReader
 from grail.simulation.call_warnings import warn_of_leaks, warn_of_order, warn_of_size
 from grail.simulation.changes import Effect, Flow, balances_after, commit
+from grail.simulation.compiling import warn_if_undeployable
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
 from grail.simulation.once import call_identity, paid_once
@@ -312,7 +313,10 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     # ---- apps
 
     def deploy(self, app: Any, /, **parameters: Any) -> SimulatedApp:  # type: ignore[override]
-        """Deploy an app, as `Wallet.deploy` does. Nothing is compiled: see `sim.check()`.
+        """Deploy an app, as `Wallet.deploy` does.
+
+        Gives a `DeployWarning` if a short trace shows that a real network would refuse the class.
+        `sim.check()` finds the rest.
 
         The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
         """
@@ -333,6 +337,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             lacks("deploy(keys=..)")
         name, outline, plain = options.get("name"), deployed.outline, deployed.plain
         warn_of_hidden_names(outline)
+        warn_if_undeployable(deployed)
         read = SimulatedReader(world, deployed).part
         lists = read_lists(outline, given, read)
         given |= {each.shape.name: [item.cells[0] for item in each.entries] for each in lists}

@@ -126,6 +126,7 @@ def test_without_a_source_the_code_itself_is_looked_at() -> None:
         "    if self.on is True: tx.require(a < 5)\n"
     )
     beside = dict(EXPORTED)
+    source = compile(source, "<stdin>", "exec")
     exec(source, beside)
     with pytest.raises(InvalidInput, match="f uses `is`"):
         syntax.check(beside["A"])

@@ -23,6 +23,7 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.simulation import changes, log
+from grail.simulation.compiling import DeployWarning
 
 SETTINGS = SimpleNamespace(extra=0)
 BONUS = 0
@@ -279,7 +280,8 @@ def test_check_finds_a_class_that_cannot_be_deployed():
 
     sim = grail.simulate()
     alice = sim.wallet("alice")
-    alice.use(alice.deploy(Looping).count(3))
+    with pytest.warns(DeployWarning):
+        alice.use(alice.deploy(Looping).count(3))
     with pytest.raises(InvalidInput, match=f":{Looping.count.__code__.co_firstlineno + 2}:"):
         sim.check()
 

@@ -63,8 +63,11 @@ class Sizes:
     def watching(self, method: str) -> Iterator[None]:
         """Raise `TooLarge` as soon as a circuit of this block passes a limit."""
         growing: list[Circuit] = []
+        outer = size_check.get()
 
         def check(circuit: Circuit) -> None:
+            if outer is not None:
+                outer(circuit)
             if excess := self._excess(len(circuit.constraints), circuit.sizes):
                 growing.append(circuit)
                 raise TooLarge(excess)

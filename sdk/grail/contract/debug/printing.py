@@ -12,7 +12,7 @@ import ast
 import builtins
 import dis
 import sys
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
@@ -20,7 +20,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from grail.contract import source
-from grail.contract.debug.recompile import hook, placed, recompiled, text_of_file
+from grail.contract.debug.recompile import hook, is_rewritten, placed, recompiled, text_of_file
 from grail.contract.language.edition import Correction
 from grail.contract.values import answering, in_python
 from grail.display import notebook
@@ -152,6 +152,23 @@ def guard(functions: Functions) -> None:
         code, before = original_of(function.__code__), guard_of(function.__code__)
         if before is None or before.effects != effects:
             function.__code__ = _guarded(code, code.co_filename, text_of_file(code), effects)
+
+
+def without_pytest(functions: Iterable[FunctionType]) -> dict[FunctionType, CodeType]:
+    """Return Python's own code for each function in which pytest has rewritten an `assert`."""
+    rewritten = {each: each.__code__ for each in functions if is_rewritten(each.__code__)}
+    return {f: _plain(code, code.co_filename, text_of_file(code)) for f, code in rewritten.items()}
+
+
+@lru_cache(256)
+def _plain(code: CodeType, _file: str, text: str) -> CodeType:
+    found = guard_of(code)
+
+    def change(tree: ast.FunctionDef) -> None:
+        if found is not None:
+            Looks(tree, found.effects).guard()
+
+    return recompiled(original_of(code), text, change, found, as_imported=False) or code
 
 
 def names_a_look(code: CodeType) -> bool:

@@ -5,10 +5,8 @@ compiles to the function's own bytecode.
 """
 
 from __future__ import annotations
-import __future__
 
 import ast
-import linecache
 import sys
 import warnings
 from collections.abc import Callable, Iterator
@@ -16,16 +14,14 @@ from types import CodeType
 from typing import Any, TypeVar
 
 from grail.contract import source
+from grail.contract.compiling.source_text import bytecode, compiled, module_of, text_of
 
 Node = TypeVar("Node", bound=ast.AST)
 
 _PLACEHOLDER = "\0the hook"
 
 
-def text_of_file(code: CodeType) -> str:
-    """Return the present text of a function's file or notebook cell; empty if there is none."""
-    linecache.checkcache(code.co_filename)
-    return "".join(linecache.getlines(code.co_filename))
+text_of_file = text_of
 
 
 def hook(method: str, *arguments: ast.expr | int, at: ast.AST) -> ast.Call:
@@ -63,7 +59,7 @@ def recompiled(
     """
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
-            module = ast.parse(text)
+            module = module_of(text, code)
             named = (n for n in ast.walk(module) if isinstance(n, ast.FunctionDef))
             candidates = [node for node in named if node.name == code.co_name]
             candidates.sort(key=lambda node: abs(_first_line(node) - code.co_firstlineno))
@@ -84,16 +80,16 @@ def _first_line(node: ast.FunctionDef) -> int:
 
 
 def _is_source(code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef) -> bool:
-    wanted = _bytecode(code)
-    compiled = (_code_at(*form, code) for form in _forms(code, text, module, node))
-    return any(each is not None and _bytecode(each) == wanted for each in compiled)
+    wanted = bytecode(code)
+    made = (_code_at(*form, code) for form in _forms(code, text, module, node))
+    return any(each is not None and bytecode(each) == wanted for each in made)
 
 
 def _forms(
     code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef
 ) -> Iterator[tuple[ast.FunctionDef, ast.Module]]:
     """Yield the forms in which a function gets compiled: by import, IPython and `%autoreload`."""
-    yield node, _rewritten(ast.parse(text), code, text) if _is_rewritten(code) else module
+    yield node, _rewritten(ast.parse(text), code, text) if is_rewritten(code) else module
     yield node, ast.Module([each for each in module.body if node in ast.walk(each)], [])
     wrapper = ast.parse("class Reloaded: pass")
     wrapper.body[0].body = [node]  # type: ignore[attr-defined]  # a `ClassDef`
@@ -101,35 +97,21 @@ def _forms(
     yield alone.body[0].body[0], alone
 
 
-def _is_rewritten(code: CodeType) -> bool:
+def is_rewritten(code: CodeType) -> bool:
+    """Return whether pytest has rewritten an `assert` of a function."""
     return any("@pytest_ar" in each.co_names for each in source.codes(code))
 
 
 def _rewritten(module: ast.Module, code: CodeType, text: str) -> ast.Module:
-    if _is_rewritten(code) and (pytest := sys.modules.get("_pytest.assertion.rewrite")):
+    if is_rewritten(code) and (pytest := sys.modules.get("_pytest.assertion.rewrite")):
         pytest.rewrite_asserts(module, text.encode(), code.co_filename)
     return module
 
 
 def _code_at(node: ast.FunctionDef, module: ast.Module, like: CodeType) -> CodeType | None:
-    flags = like.co_flags & __future__.annotations.compiler_flag | ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
-    whole = compile(module, like.co_filename, "exec", flags, dont_inherit=True)
+    whole = compiled(module, like)
     place = node.name, _first_line(node)
     return next((c for c in source.codes(whole) if (c.co_name, c.co_firstlineno) == place), None)
-
-
-def _bytecode(code: CodeType) -> list[object]:
-    """Return what a function does, without its lines, and without white space in its texts."""
-
-    def constant(value: object) -> object:
-        if isinstance(value, CodeType | str):  # `%autoreload` indents a docstring anew
-            return value.split() if isinstance(value, str) else None
-        return type(value), value
-
-    return [
-        (c.co_code, c.co_names, c.co_varnames, c.co_freevars, [*map(constant, c.co_consts)])
-        for c in source.codes(code)
-    ]
 
 
 def _with_target(code: CodeType, target: object) -> CodeType:

@@ -15,6 +15,7 @@ from threading import RLock
 from types import TracebackType
 from typing import Any, NamedTuple
 
+from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.explanation import explained
 from grail.contract.debug.recorded import Recorded
@@ -137,7 +138,7 @@ class Replay:
                 for function, new in made.items():
                     function.__code__ = new or own[function]
                 # Generated functions, such as those of a `NamedTuple`, only pass values on.
-                yield all(new or _is_generated(f) for f, new in made.items())
+                yield all(new or source.is_generated(f) for f, new in made.items())
             finally:
                 for function, old in own.items():
                     function.__code__ = old
@@ -164,11 +165,6 @@ class Replay:
         if not run.failed or any(isinstance(node, ast.JoinedStr) for node in nodes):
             text = re.sub(r"\d[\d,_]*", "..", text)
         return text
-
-
-def _is_generated(function: Any) -> bool:
-    name: str = function.__name__
-    return name.startswith("__") and function.__code__.co_filename == "<string>"
 
 
 def _as_coins(argument: Any) -> Any:

@@ -8,7 +8,6 @@ alias, a parameter or a field.
 from __future__ import annotations
 
 import operator
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
@@ -16,6 +15,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail.contract import source
+from grail.contract.compiling import debuggers
 from grail.contract.held import Layout, attributes_of
 from grail.contract.language.edition import Correction
 from grail.errors import InvalidInput
@@ -96,13 +96,8 @@ class Outside:
             return trace
 
         files = {function.__code__.co_filename for _, function in source.functions(self._app)}
-        before = sys.gettrace()
-        sys.settrace(trace)
-        try:
-            with suppress(ChangedOutside):
-                run()
-        finally:
-            sys.settrace(before)
+        with debuggers.tracing(trace), suppress(ChangedOutside):
+            run()
         return location.place(*last)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from grail.contract import branch_advice, source
 from grail.contract.held import Pooled
+from grail.contract.language.doubts import Doubt
 from grail.contract.language.payments import cancelled
 from grail.contract.traced.call import TracedCall
 from grail.zk import location
@@ -14,9 +15,14 @@ from grail.zk import location
 Finding = tuple[tuple[str, int], str]
 
 
-def warn(app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]) -> None:
+def warn(
+    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]], doubts: Sequence[Doubt] = ()
+) -> None:
     """Issue one `UserWarning` for each pitfall, at its line. `runs` has all actions' paths."""
-    for (file, line), text in dict.fromkeys([*_where(app), *_payments(runs)]):
+    open_ = [
+        (d.line, f"{d.what}. No check found a wrong rule. To be sure: {d.instead}") for d in doubts
+    ]
+    for (file, line), text in dict.fromkeys([*_where(app), *_payments(runs), *open_]):
         warnings.warn_explicit(f"{location.place(file, line)}: {text}", UserWarning, file, line)
 
 

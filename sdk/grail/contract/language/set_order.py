@@ -2,7 +2,8 @@
 
 Python gives a set of texts another order in each process, and so the class would get another id.
 Most uses of a set ignore its order. To tell them apart, the app is traced twice more, with its sets
-sorted upwards and downwards. So the verdict is the same in every process.
+sorted upwards and downwards. So the verdict is the same in every process. Where the order changes
+only how a rule is written down, as in a sum, the app is compiled with its sets sorted upwards.
 """
 
 from __future__ import annotations
@@ -10,18 +11,20 @@ from __future__ import annotations
 import ast
 import dataclasses
 import dis
-import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 from enum import Enum
 from functools import lru_cache
-from types import CodeType, FunctionType, MethodType
+from types import CodeType, FunctionType
 from typing import Any
 
 from grail.contract import source
+from grail.contract.compiling import traced_code
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import hook, recompiled, text_of_file
-from grail.contract.held import Layout, is_invariant, maps_of
+from grail.contract.held import Layout
+from grail.contract.language.doubts import Doubt
+from grail.contract.language.edition import Correction
 from grail.contract.values import Id
 from grail.errors import GrailError, InvalidInput
 from grail.zk import location
@@ -36,34 +39,48 @@ _MAKE_SETS = frozenset({"set", "frozenset", "keys"})
 _MAY_BE_SETS = (ast.Name, ast.Attribute, ast.Subscript, ast.Call, ast.BinOp, ast.Set, ast.SetComp)
 
 
-def check(layout: Layout, outline: Callable[[], object]) -> None:
+Outline = tuple[object, object]
+"""What an app's methods do, and how their rules are written down."""
+
+_SORT = "write sorted(..) around the set, or use a tuple"
+
+
+def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
     """Raise `InvalidInput` with the line at which the order of a set changes the app.
 
-    `outline` traces all methods, and returns what they do. It is skipped if the app has no set.
+    `outline` traces all methods. It is skipped if the app has no set. Returns a doubt for each
+    function that may go through a set, and has no source.
     """
-    reached = [*_reached(layout)]
+    reached = [*source.reached(layout.app)]
     if not any(map(_has_set, reached)):
-        return
+        return []
     codes = {each: each.__code__ for each in reached if isinstance(each, FunctionType)}
-    try:
-        for function, code in codes.items():
-            function.__code__ = _sorting(code, code.co_filename, text_of_file(code))
-        line = _line_that_matters(outline)
-    finally:
-        for function, code in codes.items():
-            function.__code__ = code
-    if line is not None:
-        raise InvalidInput(
-            f"{location.place(*line)}: this depends on the order of a set, which differs from one "
-            "process to the next, so the app would have no fixed id",
-            hint="write sorted(..) around the set, or use a tuple",
+    sorting = {f: _sorting(code, code.co_filename, text_of_file(code)) for f, code in codes.items()}
+    before = traced_code.of_layout.get(layout, {})
+    traced_code.of_layout[layout] = sorting
+    if not (_has_two_forms(outline) and Correction.SAME_EVERYWHERE.applies):
+        traced_code.of_layout[layout] = before
+    return [
+        Doubt(
+            (code.co_filename, code.co_firstlineno),
+            f"{code.co_name} has no source, so nothing has checked that it does not depend on the "
+            "order of a set, which differs from one process to the next",
+            "define it in a file or a cell",
         )
+        for function, code in codes.items()
+        if not text_of_file(code) and any(map(_has_set, (function, *_sets_of(function))))
+    ]
 
 
-def _line_that_matters(outline: Callable[[], object]) -> Line | None:
+def _sets_of(function: FunctionType) -> Iterator[object]:
+    return (each for each in source.used_by(function) if isinstance(each, set | frozenset))
+
+
+def _has_two_forms(outline: Callable[[], Outline]) -> bool:
+    """Return whether the order changes how rules are written. Raises if it changes the rules."""
     lines: list[Line] = []
 
-    def traced(downwards: Iterable[Line] | None) -> object:
+    def traced(downwards: Iterable[Line] | None) -> Outline:
         def is_downwards(line: Line) -> bool:
             if line not in lines:
                 lines.append(line)
@@ -73,57 +90,25 @@ def _line_that_matters(outline: Callable[[], object]) -> Line | None:
         try:
             return outline()
         except GrailError as error:
-            return type(error)
+            return type(error), None
         finally:
             _is_downwards.reset(token)
 
-    upwards = traced(())
-    if not lines or traced(None) == upwards:
-        return None
-    return next((line for line in lines if traced([line]) != upwards), lines[0])
+    rules, form = traced(())
+    if not lines:
+        return False
+    other_rules, other_form = traced(None)
+    if other_rules == rules:
+        return other_form != form
+    line = next((line for line in lines if traced([line])[0] != rules), lines[0])
+    raise InvalidInput(
+        f"{location.place(*line)}: this depends on the order of a set, which differs from one "
+        "process to the next, so the app would have no fixed id",
+        hint=_SORT,
+    )
 
 
 # ---------------------------------------------------------------------- which apps have sets
-
-
-def _reached(layout: Layout) -> Iterator[object]:
-    """Yield the app's own functions and the sets that it can reach, also through other objects."""
-    named = {function for _, function in source.functions(layout.app)}
-    waiting: list[Any] = [
-        *named,
-        *layout.classes,
-        *(m.record for m in maps_of(layout.app).values()),
-    ]
-    seen: dict[int, object] = {}
-    while waiting:
-        each = waiting.pop()
-        if id(each) in seen or type(each) in {int, str}:
-            continue
-        seen[id(each)] = each
-        if isinstance(each, FunctionType):
-            if each in named or (_is_own(each.__module__) and not is_invariant(each)):
-                yield each
-                waiting += [*source.used_by(each), each.__defaults__, each.__kwdefaults__]
-        elif isinstance(each, staticmethod | classmethod | MethodType):
-            waiting += [each.__func__, getattr(each, "__self__", None)]
-        elif isinstance(each, property):
-            waiting.append(each.fget)
-        elif isinstance(each, set | frozenset):
-            yield each
-        elif isinstance(each, list | tuple | dict):
-            waiting += [type(each), *(each.values() if isinstance(each, dict) else each)]
-        elif isinstance(each, type):
-            if each in layout.classes or _is_own(each.__module__):
-                waiting += [*each.__bases__, *vars(each).values()]
-        elif _is_own(type(each).__module__) or type(each).__name__ == "SimpleNamespace":
-            waiting += [type(each), *getattr(each, "__dict__", {}).values()]
-
-
-def _is_own(module: str | None) -> bool:
-    name = module or ""
-    file = getattr(sys.modules.get(name), "__file__", None) or ""
-    is_installed = "site-packages" in file or name in sys.builtin_module_names
-    return not is_installed and not source.is_foreign(name, file)
 
 
 def _has_set(value: object) -> bool:
@@ -160,12 +145,12 @@ def _items(items: Any) -> Iterator[Any]:
 
 
 class _InOrder:
-    """Gives a set the order that the running check has chosen."""
+    """Gives a set the order that the running check has chosen, or else sorts it upwards."""
 
     def __iter__(self) -> Iterator[Any]:
         items, is_downwards = [*_items(self)], _is_downwards.get(None)
-        if is_downwards and len(items) > 1 and any(map(_varies, items)):
-            items.sort(key=repr, reverse=is_downwards(location.app_line()))
+        if len(items) > 1 and any(map(_varies, items)):
+            items.sort(key=repr, reverse=bool(is_downwards and is_downwards(location.app_line())))
         return iter(items)
 
     def __repr__(self) -> str:
@@ -191,7 +176,7 @@ class _Hooks:
 
     @staticmethod
     def in_order(value: Any) -> Any:
-        if type(value) not in (set, frozenset) or not _is_downwards.get(None):
+        if type(value) not in (set, frozenset):
             return value
         return _Set(value) if isinstance(value, set) else _Frozen(value)
 

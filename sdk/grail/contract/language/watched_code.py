@@ -4,24 +4,28 @@
 `NamedTuple`, a lambda in a dict, a library. There `flag is True` or `isinstance(n, int)` asks about
 the compiler's placeholder, and not about the value. Such code may ask the same about constants, so
 it is judged by the operands that it has when it runs.
+
+A wrong answer, a clock or chance may also leave the rules as they are. So the app is traced again
+with other answers. It is refused if that shows a wrong rule, and gets a warning if that is open.
 """
 
 from __future__ import annotations
 
 import ast
-import linecache
+import dis
 import operator
-import sys
+import random
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from datetime import date
 from functools import lru_cache
-from random import Random, SystemRandom, random
 from types import CodeType, FrameType, FunctionType, MappingProxyType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from grail.contract import source, syntax
+from grail.contract.compiling import debuggers, stand_ins
+from grail.contract.compiling.source_text import text_of
+from grail.contract.compiling.stand_ins import PLAIN, changes
 from grail.contract.held import (
     Held,
     Layout,
@@ -32,21 +36,19 @@ from grail.contract.held import (
     parameters,
     questions_of,
 )
+from grail.contract.language.doubts import Doubt
+from grail.contract.language.running import answering
 from grail.contract.language.text_length import length
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Id, Number, Text
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
-from grail.zk import location
 
 _ASKING = frozenset({"type", "hasattr", "__class__", "is_", "is_not"})
 """Names in an app's own functions that the syntax check cannot judge."""
 
 _SHOWING = frozenset({"logging", "warnings", "_pytest", "IPython", "ipykernel", "rich", "tqdm"})
 """Packages that only show things. What they ask, also through other code, changes no rule."""
-
-_PLAIN: dict[type, object] = {Number: 1, Condition: True, Text: ""}
-"""For each kind of placeholder, a value of the kind that it stands for."""
 
 _SIMPLE = (
     *(ast.Name, ast.Attribute, ast.Subscript, ast.Constant, ast.expr_context),
@@ -56,6 +58,7 @@ _UNKNOWN, _ANY_PLACEHOLDER = object(), object()
 
 _BY_VALUE = "compare with `==`, or test a condition as it is: `not flag`"
 _NO_TYPES = "leave the test out: the app's annotations have fixed the type"
+_AS_PARAMETER = "take the value as a parameter"
 
 Fault = tuple[str, str]
 
@@ -68,23 +71,140 @@ class Scope(NamedTuple):
     result: object = None
 
 
-def check(layout: Layout, run: Callable[[], object]) -> None:
-    """Raise `InvalidInput` if code in `run` asks what a placeholder is, or reads a clock or chance.
+class Finding(NamedTuple):
+    """A node that has asked something, and the globals of its function."""
 
-    `run` traces all methods, and has succeeded before. It is skipped if no unread code can run.
+    node: ast.AST
+    doubt: Doubt
+    module: dict[str, Any]
+    is_about_numbers: bool
+    """Whether it is a `match` with classes on a number, which plain Python answers rightly."""
+
+    @property
+    def is_changing(self) -> bool:
+        """Whether it reads a clock or chance."""
+        return self.doubt.instead == _AS_PARAMETER
+
+    @property
+    def asks(self) -> str:
+        """The built-in function that has asked, if `AsPython` can stand in for it."""
+        if self.doubt.instead != _NO_TYPES or isinstance(self.node, ast.Match):
+            return ""
+        calls = (each.func for each in ast.walk(self.node) if isinstance(each, ast.Call))
+        names = (getattr(each, "id", "") for each in calls)
+        name = next((each for each in names if each in {"isinstance", "hasattr", "type"}), "")
+        is_told = name not in self.module and "__class__" not in ast.unparse(self.node)
+        return name if is_told else ""
+
+
+def check(layout: Layout, outline: Callable[[], object]) -> list[Doubt]:
+    """Raise `InvalidInput` if a rule depends on what a placeholder is, on a clock or on chance.
+
+    Returns the questions for which that stays open. `outline` traces all methods and returns what
+    they do. It has succeeded before, and is skipped if no unread code can run.
     """
     if _is_all_read(layout):
-        return
-    found: list[InvalidInput] = []
-    files: dict[str, dict[int, list[ast.AST]]] = {}
+        return []
+    named = {function for _, function in source.functions(layout.app)}
+    helpers = [each for each in source.all_functions(layout.app) if each not in named]
+
+    def traced() -> object:
+        try:
+            return outline()
+        except GrailError as error:
+            return type(error)
+
+    with stand_ins.chance_kept():
+        found = _watched(outline)
+        _refuse_certain(found)
+        return [
+            *(doubt for each in helpers for doubt in _unwatched(each)),
+            *(each.doubt for each in found if each.is_about_numbers),
+            *_asked_again([each for each in found if each.asks], traced),
+            *_at_other_times([each for each in found if each.is_changing], traced),
+        ]
+
+
+def _unwatched(helper: FunctionType) -> Iterator[Doubt]:
+    """Yield a doubt if a helper has no source, and its bytecode may ask something."""
+    code = helper.__code__
+    if not text_of(code, helper.__globals__):
+        steps = [step for each in source.codes(code) for step in dis.get_instructions(each)]
+        names = {step.argval for step in steps if step.opcode in dis.hasname}
+        if (
+            names & {*_ASKING, "isinstance"}
+            or any(step.opname in {"IS_OP", "MATCH_CLASS"} for step in steps)
+            or any(map(changes, source.used_by(helper)))
+        ):
+            what = f"{code.co_name} has no source, and may ask for a type, the time or chance"
+            yield Doubt((code.co_filename, code.co_firstlineno), what, "define it in a file")
+
+
+def _refuse_certain(found: Sequence[Finding]) -> None:
+    for each in found:
+        if not (each.is_changing or each.asks or each.is_about_numbers):
+            raise each.doubt.refusal()
+
+
+def _asked_again(found: Sequence[Finding], traced: Callable[[], object]) -> list[Doubt]:
+    """Trace with Python's answers. Other rules may still mean the same: sample calls tell."""
+    if not found:
+        return []
+    rules, python = traced(), stand_ins.AsPython()
+    with stand_ins.replaced((each.module, each.asks, python.stand_in(each.asks)) for each in found):
+        if traced() == rules:  # the other answers may have led to further questions
+            further = _watched(traced)
+            return [each.doubt for each in further if not each.asks]
+    for each in found:
+        if each.asks == "type" or not python.only_numbers:  # a sample call shares this mistake
+            raise each.doubt.refusal()
+    return [each.doubt for each in found]
+
+
+def _at_other_times(found: Sequence[Finding], traced: Callable[[], object]) -> list[Doubt]:
+    """Trace with other clocks and seeds, and raise `InvalidInput` if the rules change."""
+    if not found:
+        return []
+    names = [(f.module, n.id) for f in found for n in ast.walk(f.node) if isinstance(n, ast.Name)]
+    clocks = [(module, name) for module, name in names if _may_tell_time(module.get(name))]
+    random.seed(0)
+    rules = traced()
+    for seed, shift in enumerate(stand_ins.SHIFTS * 2, 1):
+        random.seed(seed)
+        with stand_ins.replaced((m, n, stand_ins.Shifted(m[n], shift)) for m, n in clocks):
+            other = traced()
+        if other != rules and other is not InvalidInput:  # a stand-in is no class, for example
+            raise found[0].doubt.refusal()
+    return [each.doubt for each in found]
+
+
+def _may_tell_time(value: object) -> bool:
+    name = value.__name__ if isinstance(value, ModuleType) else source.library_of(value)
+    return name in {"time", "datetime"} or (callable(value) and changes(value))
+
+
+def _watched(run: Callable[[], object]) -> list[Finding]:
+    """Run a trace, and return each node that asks something, unless it only shows the answer."""
+    found: dict[ast.AST, Finding | None] = {}
+    files: dict[str, dict[int, list[tuple[ast.AST, ast.AST]]]] = {}
     showing: list[FrameType] = []
+    seeded: list[object] = []  # the runs of methods that have given `random` a seed
 
     def judge(scope: Scope) -> None:
-        file, line = scope.frame.f_code.co_filename, scope.frame.f_lineno
-        for node in files.get(file, {}).get(line, ()):
-            if fault := _fault(node, scope):
-                at = location.place(file, line)
-                found.append(InvalidInput(f"{at}: {fault[0]}", hint=fault[1]))
+        frame = scope.frame
+        at = frame.f_code.co_filename, frame.f_lineno
+        for node, function in files.get(at[0], {}).get(at[1], ()):
+            called = _value(node.func, scope) if isinstance(node, ast.Call) else None
+            if isinstance(node, ast.Call) and stand_ins.is_shared_chance(called):
+                if called == random.seed and node.args and _value(node.args[0], scope) is not None:
+                    seeded[:] = [answering.get(None)]
+                if answering.get(None) in seeded:
+                    continue
+            if node not in found and (fault := _fault(node, scope)):
+                is_match = isinstance(node, ast.Match) and fault[1] == _NO_TYPES
+                of_number = is_match and isinstance(_value(vars(node)["subject"], scope), Number)
+                finding = Finding(node, Doubt(at, *fault), frame.f_globals, of_number)
+                found[node] = None if _is_only_shown(node, function, scope) else finding
 
     def step(frame: FrameType, event: str, result: object) -> Any:
         if showing:
@@ -100,25 +220,44 @@ def check(layout: Layout, run: Callable[[], object]) -> None:
     def enter(frame: FrameType, _event: str, _argument: object) -> Any:
         module = frame.f_globals.get("__name__") or ""
         file = frame.f_code.co_filename
-        if found or showing:
+        if showing:
             return None
         if module.partition(".")[0] in _SHOWING:
             showing.append(frame)
         elif source.is_foreign(module, file):
             return None
         elif file not in files:
-            files[file] = _questions("".join(linecache.getlines(file, frame.f_globals)))
+            files[file] = _questions(text_of(frame.f_code, frame.f_globals))
         return step
 
-    before = sys.gettrace()
-    sys.settrace(enter)
-    try:
-        with suppress(InvalidInput):  # to evaluate an operand again may have disturbed this run
-            run()
-    finally:
-        sys.settrace(before)
-    if found:
-        raise found[0]
+    # To evaluate an operand again may have disturbed this run.
+    with debuggers.tracing(enter), suppress(InvalidInput):
+        run()
+    return [each for each in found.values() if each is not None]
+
+
+def _is_only_shown(asked: ast.AST, function: ast.AST, scope: Scope) -> bool:
+    """Return whether an answer reaches only prints and logs, also through local variables."""
+    nodes, answers, harmless = [*ast.walk(function)], {asked}, set[ast.AST]()
+    for node in nodes * 2:  # twice, for a loop; an answer that takes longer counts as used
+        match node:
+            case ast.Expr(ast.Call(called)) if _shows(_value(called, scope)):
+                harmless.update(ast.walk(node))
+            case ast.Assign([ast.Name(name)], value) if answers.intersection(ast.walk(value)):
+                calls = (
+                    n.func for n in ast.walk(value) if isinstance(n, ast.Call) and n is not asked
+                )
+                used = (_value(each, scope) for each in calls)
+                is_pure = all(each is round or each is int or changes(each) for each in used)
+                if is_pure and name in scope.frame.f_code.co_varnames:
+                    harmless.update(ast.walk(node))
+                    answers.update(n for n in nodes if isinstance(n, ast.Name) and n.id == name)
+    return answers <= harmless
+
+
+def _shows(called: object) -> bool:
+    module = getattr(called, "__module__", None) or ""
+    return called is print or module.partition(".")[0] in {*_SHOWING, "_warnings"}
 
 
 def _is_all_read(layout: Layout) -> bool:
@@ -195,21 +334,23 @@ def _is_known(value: object) -> bool:
 
 
 @lru_cache(maxsize=32)
-def _questions(text: str) -> dict[int, list[ast.AST]]:
-    """Return by line the nodes of a file that may ask what a value is, other than in a message."""
+def _questions(text: str) -> dict[int, list[tuple[ast.AST, ast.AST]]]:
+    """Return by line the nodes that may ask something outside a message, with their functions."""
     try:
         tree = ast.parse(text)
     except SyntaxError:
         return {}
     skipped = {part for node in ast.walk(tree) for part in syntax.message_in(node)}
-    found: dict[int, list[ast.AST]] = {}
+    functions = (each for each in ast.walk(tree) if isinstance(each, source.Function))
+    around = {node: function for function in functions for node in ast.walk(function)}
+    found: dict[int, list[tuple[ast.AST, ast.AST]]] = {}
     for node in ast.walk(tree):
         if node in skipped:
             continue
         if isinstance(node, ast.Compare):  # `type(x) is tuple` is right for every number
             skipped.update(side for side in (node.left, *node.comparators) if _type_of(side))
         if isinstance(node, ast.Compare | ast.Call | ast.Match) or _type_of(node):
-            found.setdefault(getattr(node, "lineno", 0), []).append(node)
+            found.setdefault(getattr(node, "lineno", 0), []).append((node, around.get(node, node)))
     return found
 
 
@@ -285,9 +426,9 @@ def _wrong_cases(pattern: ast.pattern, value: object, scope: Scope) -> Iterator[
 
 def _wrong_call(node: ast.Call, scope: Scope) -> Fault | None:
     called = _value(node.func, scope)
-    if _changes(called) or called is SystemRandom:
+    if changes(called) or called is random.SystemRandom:
         text = f"{ast.unparse(node.func)}() would return the same for ever: {syntax.FROZEN}"
-        return text, "take the value as a parameter"
+        return text, _AS_PARAMETER
     match node.args:
         case [ast.Call(func=ast.Name("str" | "repr" | "format"), args=[of, *_])]:
             if (called is len or called is length) and isinstance(
@@ -309,19 +450,6 @@ def _wrong_call(node: ast.Call, scope: Scope) -> Fault | None:
         has = any(hasattr(each, name) for each in _plain(first, scope))
         return _wrong_type(node) if has and not hasattr(_value(first, scope), name) else None
     return None
-
-
-def _changes(called: object) -> bool:
-    """Return whether a function reads a clock or chance. A generator with its own seed does not."""
-    owner, name = getattr(called, "__self__", None), getattr(called, "__name__", "")
-    if isinstance(owner, Random):
-        return owner is random.__self__ or isinstance(owner, SystemRandom)  # type: ignore[attr-defined]
-    if isinstance(owner, type) and issubclass(owner, date):
-        return name in {"now", "utcnow", "today"}
-    library = source.library_of(called) if callable(called) else ""
-    return library == "secrets" or (library, name.removesuffix("_ns")) in {
-        *(("time", "time"), ("uuid", "uuid1"), ("uuid", "uuid4"), ("posix", "urandom"))
-    }
 
 
 def _wrong_type(node: ast.AST) -> Fault:
@@ -372,12 +500,12 @@ def _plain(node: ast.expr, scope: Scope) -> list[object]:
         if called is length and not any(isinstance(part, Text) for part in _parts(node, scope)):
             return []
     has_one = any(_has_placeholder(part) for part in _parts(node, scope))
-    return [*_PLAIN.values()] if has_one else []
+    return [*PLAIN.values()] if has_one else []
 
 
 def _stands_for(value: object) -> list[object]:
     is_any = value is _ANY_PLACEHOLDER
-    return [plain for kind, plain in _PLAIN.items() if is_any or isinstance(value, kind)]
+    return [plain for kind, plain in PLAIN.items() if is_any or isinstance(value, kind)]
 
 
 def _watched_code(called: object) -> CodeType | None:

@@ -268,4 +268,4 @@ def _is_authors(module: str | None) -> bool:
     file = getattr(sys.modules.get(name), "__file__", None)
     if file is None:
         return name not in sys.builtin_module_names
-    return not file.startswith(_LIBRARY) and "site-packages" not in file
+    return not file.startswith(_LIBRARY) and not source.is_installed(file)

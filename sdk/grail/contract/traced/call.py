@@ -17,6 +17,7 @@ from grail.contract.any_token.traced import AnyTokens
 from grail.contract.bytes32.halves import high_field
 from grail.contract.bytes32.traced import Bytes32, read_argument
 from grail.contract.call import DEPLOY, STATE, Call, check_answer
+from grail.contract.compiling import traced_code
 from grail.contract.compiling.links import Links
 from grail.contract.escrow import Escrow, escrows_of
 from grail.contract.held import (
@@ -242,7 +243,8 @@ class TracedCall(Call):
     def run(self, name: str) -> None:
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
         with self.entered():
-            with Outside(self._layout).unchanged(place(self._method(name))), as_len(self._layout):
+            unchanged = Outside(self._layout).unchanged(place(self._method(name)))
+            with unchanged, as_len(self._layout), traced_code.installed(self._layout):
                 self._run(name)
             if self.others is not None:
                 self.others.finish()

@@ -24,6 +24,7 @@ from typing import Any, NamedTuple, NoReturn, cast
 from grail.contract.bytes32.halves import high_field, input_names
 from grail.contract.bytes32.traced import Bytes32, read_argument
 from grail.contract.call import STATE, check_answer
+from grail.contract.compiling import traced_code
 from grail.contract.compiling.links import Links, Use, prefix
 from grail.contract.description import Description, ExecutionPath
 from grail.contract.held import (
@@ -414,7 +415,8 @@ class _Field:
         for each, third in apps_of(app).items():
             vars(pool)[each] = _ThirdApp(each, third, was[each])
         method = getattr(app, name)
-        with self.span(name), run.entered(), as_len(run._layout):
+        own_code = traced_code.installed(run._layout)
+        with self.span(name), run.entered(), as_len(run._layout), own_code:
             answer = method(*[pool][is_static(app, name) :], **arguments)
         check_answer(answer, ANSWERS, method)
         return _foreign(answer)

@@ -15,7 +15,7 @@ from grail.contract.traced.call import TracedCall
 
 @pytest.fixture(autouse=True)
 def _no_other_check(monkeypatch):
-    monkeypatch.setattr(watched_code, "check", lambda *_: None)
+    monkeypatch.setattr(watched_code, "check", lambda *_: [])
 
 
 class Fee:

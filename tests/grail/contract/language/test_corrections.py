@@ -131,6 +131,8 @@ def with_a_sign(*lines):
         "self.net = (profit if fee > 1 else fee) * 2 - 5",
         "self.total += max(profit, 0) - fee",
         "self.total = 1 if max(profit, 0) - fee > 0 else 2",
+        "gain = min(profit, fee); self.net = gain - gain * 11 // 10",
+        "tx.require(self.total > 50); tx.require(fee > 5); self.net = max(profit, 0) - fee",
     ],
 )
 def test_a_difference_that_loses_its_sign_on_one_path_is_refused(line):
@@ -147,10 +149,18 @@ def test_a_difference_that_loses_its_sign_on_one_path_is_refused(line):
         "self.net = max(profit, fee) - fee",
         "tx.require(max(profit, 0) >= fee); self.net = max(profit, 0) - fee",
         "self.net = max(profit, 0) - fee; assert self.net >= 0",
+        "gain = min(profit, fee); self.net = gain - gain // 10",
+        "gain = min(profit, fee); self.net = gain - gain * 997 // 1_000",
     ],
 )
 def test_a_difference_that_means_the_same_on_all_paths_keeps_the_id(line):
     assert keeps_its_id(with_a_sign(line))
+
+
+def test_a_difference_for_which_no_negative_result_is_found_gets_a_warning():
+    app = with_a_sign("gain = min(profit, fee); self.net = gain - gain % 7")
+    with pytest.warns(UserWarning, match=r"\.py:5: "):
+        assert keeps_its_id(app)
 
 
 @pytest.mark.parametrize(

@@ -67,12 +67,41 @@ class Stamping(logging.Handler):
 LOG = logging.Logger("app")  # noqa: LOG001 -- no other test sees it
 LOG.addHandler(Stamping())
 
+
+def timed(number):
+    began = time.time()
+    LOG.debug("%s took %f s", type(number), round(time.time() - began, 3))
+    return number > 3
+
+
+def seeded(number):
+    random.seed(7)
+    return number > random.randrange(100)
+
+
+def checked(number):
+    if not isinstance(number, int):
+        LOG.debug("no number")
+    return number > 3
+
+
+def deadline(number):
+    now = time.time()
+    LOG.debug("at %f", now)
+    return number > int(now) // 10**6
+
+
+OPEN = {
+    "another way for an int": lambda n, flag: (isinstance(n, int) and n < 0) or n > 3,
+    "a clock without effect": lambda n, flag: time.time_ns() > 0,
+    "chance without effect": lambda n, flag: random.randrange(2) < 2,
+}
 WRONG = {
     "a function's result": lambda n, flag: same(flag) is True,
     "digits": lambda n, flag: len(str(n)) > 3,
     "part of a tuple": lambda n, flag: matching_a_part((n, flag)),
     "part of a record": lambda n, flag: matching_a_part(Account(n, flag)),
-    "the system's chance": lambda n, flag: random.SystemRandom().randrange(2) < 2,
+    "the system's chance": lambda n, flag: random.SystemRandom().randrange(1, 10**9) < n,
     "is": lambda n, flag: flag is True,
     "is not": lambda n, flag: flag is not False,
     "is, computed": lambda n, flag: (n > 3) is True,
@@ -88,11 +117,14 @@ WRONG = {
     "hasattr": lambda n, flag: hasattr(n, "bit_length"),
     "case True": lambda n, flag: matching(flag),
     "case int": lambda n, flag: matching_a_class(n),
-    "clock": lambda n, flag: time.time_ns() > 0,
+    "clock": lambda n, flag: time.time_ns() > 10**18,
     "date": lambda n, flag: datetime.now(UTC).year > 2000,
-    "chance": lambda n, flag: random.randrange(2) < 2,
+    "chance": lambda n, flag: random.randrange(2) < 1,
 }
 RIGHT = {
+    "a time for the log": lambda n, flag: timed(n),
+    "a seed for the module": lambda n, flag: seeded(n),
+    "an answer without effect": lambda n, flag: checked(n),
     "a function's constant": lambda n, flag: size_of(n) is Size.LARGE,
     "a decided condition": lambda n, flag: bool(flag) is True,
     "a constant part": lambda n, flag: matching_a_part((n, True)),
@@ -139,6 +171,23 @@ def test_a_helper_that_was_compiled_correctly_keeps_its_id(name):
     app, before = app_asking(RIGHT[name]), sys.gettrace()
     assert describe(app).compiled.vk == describe_as_released(app, Edition.THIRD).compiled.vk
     assert sys.gettrace() is before
+
+
+@pytest.mark.parametrize("name", OPEN)
+def test_a_question_that_no_check_can_judge_keeps_its_id_with_a_warning(name):
+    app, chance = app_asking(OPEN[name]), random.getstate()
+    with pytest.warns(UserWarning, match=r"test_watched_code\.py") as said:
+        now = describe(app)
+    assert [each.lineno for each in said] == [OPEN[name].__code__.co_firstlineno]
+    assert now.compiled.vk == describe_as_released(app, Edition.THIRD).compiled.vk
+    assert "chance" in name or random.getstate() == chance
+    assert "isinstance" not in globals()
+    assert isinstance(time, ModuleType)
+
+
+def test_a_time_that_reaches_a_log_and_a_rule_is_refused():
+    with pytest.raises(InvalidInput, match=rf"\.py:{deadline.__code__.co_firstlineno + 1}: "):
+        describe(app_asking(lambda n, flag: deadline(n)))
 
 
 class Account(NamedTuple):

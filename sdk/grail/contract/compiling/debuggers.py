@@ -1,0 +1,42 @@
+"""Keeps a user's debugger out of the compiler, whose runs of a method are no real calls."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+
+@contextmanager
+def tracing(function: Any) -> Iterator[None]:
+    """Run a block with this trace function, as `sys.settrace` takes it."""
+    # debugpy replaces `sys.settrace` by a function that warns, and keeps the original here.
+    holder = getattr(sys.modules.get("pydevd_tracing"), "TracingFunctionHolder", None)
+    settrace, before = getattr(holder, "_original_tracing", None) or sys.settrace, sys.gettrace()
+    settrace(function)
+    try:
+        yield
+    finally:
+        settrace(before)
+
+
+@contextmanager
+def paused() -> Iterator[None]:
+    """Run a block in which no breakpoint of pdb or debugpy stops. Other tracers go on."""
+    tracer = sys.gettrace()
+    classes = type(getattr(tracer, "__self__", tracer)).__mro__
+    is_debugger = any(each.__module__ == "bdb" or "pydev" in each.__module__ for each in classes)
+    monitoring = getattr(sys, "monitoring", None)  # debuggers use it from Python 3.12 on
+    events = monitoring and monitoring.get_events(monitoring.DEBUGGER_ID)
+    if monitoring and events:
+        monitoring.set_events(monitoring.DEBUGGER_ID, 0)
+    try:
+        if is_debugger:
+            with tracing(None):
+                yield
+        else:
+            yield
+    finally:
+        if monitoring and events:
+            monitoring.set_events(monitoring.DEBUGGER_ID, events)

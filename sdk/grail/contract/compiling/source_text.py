@@ -1,0 +1,222 @@
+"""Finds the source of a function, wherever Python has compiled it.
+
+Most source is in `linecache`: files, archives and notebook cells. Code from `%%time`, `exec`,
+`python -c` or a pickle has a file name such as `<dynamic-code>`, which many texts share. Where its
+text is found, `restore` gives the function a file name of its own and puts the text into
+`linecache`. From then on the compiler, tracebacks and debuggers treat it as any other function.
+"""
+
+from __future__ import annotations
+import __future__
+
+import ast
+import hashlib
+import linecache
+import re
+import sys
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import is_dataclass, replace
+from functools import lru_cache
+from pathlib import PurePath
+from types import CodeType, FrameType, FunctionType
+from typing import Any
+
+ATTRIBUTE = "__grail_source__"
+"""The attribute of an app's class that holds its `Carried`."""
+
+Key = tuple[str, int, bytes]
+Text = tuple[str, str]
+"""The name of a file, and its text."""
+
+_NEAREST_FRAMES = 8
+_PRIVATE_IN_MARIMO = re.compile(r"_cell_[A-Za-z0-9]+(_.*)")
+
+
+def codes(code: CodeType) -> Iterator[CodeType]:
+    """Yield a function's code, and the code of all functions inside it."""
+    yield code
+    for each in code.co_consts:
+        if isinstance(each, CodeType):
+            yield from codes(each)
+
+
+def text_of(code: CodeType, module_globals: dict[str, Any] | None = None) -> str:
+    """Return the present text of a function's file or cell; empty if there is none.
+
+    With the function's globals, the text may come from its module's loader, as for a zip file.
+    """
+    linecache.checkcache(code.co_filename)
+    return "".join(linecache.getlines(code.co_filename, module_globals))
+
+
+class Carried:
+    """The source that a class takes along: from where it was defined, and into a pickle.
+
+    cloudpickle, with which joblib and Dask send a notebook's class, pickles this with the class.
+    """
+
+    def __init__(
+        self,
+        functions: Callable[[], Iterable[FunctionType]] = tuple,
+        known: Mapping[Key, Text] | None = None,
+    ) -> None:
+        self._functions, self.known = functions, known or {}
+        self.nearby: list[str] = []
+        """Texts that may be the source of the class."""
+
+    @classmethod
+    def of(cls, app: type, functions: Callable[[], Iterable[FunctionType]]) -> Carried:
+        """Call this while `app` is being defined: its text may be a variable of a caller only."""
+        made = cls(functions)
+        own = (each for each in vars(app).values() if isinstance(each, FunctionType))
+        if any(each.__code__.co_filename.startswith("<") for each in own):
+            definition = re.compile(rf"\bclass\s+{app.__name__}\b")
+            made.nearby = [*filter(definition.search, _texts_of_callers())]
+        return made
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        by_text: dict[Text, list[CodeType]] = {}
+        for function in self._functions():
+            code = function.__code__
+            if text := text_of(code, function.__globals__):
+                by_text.setdefault((code.co_filename, text), []).append(code)
+        known = dict(self.known)
+        for (file, text), found in by_text.items():
+            excerpt = _excerpt(text, frozenset(each.co_firstlineno for each in found))
+            known |= dict.fromkeys(map(_key, found), (file, excerpt))
+        return Carried, (tuple, known)
+
+
+def restore(function: FunctionType, app: type) -> None:
+    """Put the source of one of an app's functions into `linecache`, if it can be found."""
+    code = function.__code__
+    if not code.co_filename.startswith("<"):
+        if code.co_filename not in linecache.cache:
+            text_of(code, function.__globals__)
+        return
+    # Python 3.13 gives all texts of the prompt and of `-c` the names that generated code has.
+    if code.co_filename in linecache.cache and code.co_filename not in {"<string>", "<stdin>"}:
+        return
+    carried: list[Carried] = [vars(c)[ATTRIBUTE] for c in app.__mro__ if ATTRIBUTE in vars(c)]
+    found = next((each.known[_key(code)] for each in carried if _key(code) in each.known), None)
+    if found is None:
+        texts = (*(text for each in carried for text in each.nearby), *_typed_texts(code))
+        found = next(((code.co_filename, text) for text in texts if _defines(text, code)), None)
+    if found is not None:
+        name, text = found
+        file = f"<source {hashlib.sha256(text.encode()).hexdigest()[:12]}>/{PurePath(name).name}"
+        linecache.cache[file] = len(text), None, [f"{line}\n" for line in text.split("\n")], file
+        function.__code__ = _in_file(code, file)
+
+
+def _key(code: CodeType) -> Key:
+    return code.co_qualname, code.co_firstlineno, code.co_code
+
+
+def _in_file(value: Any, file: str) -> Any:
+    if isinstance(value, CodeType):
+        constants = tuple(_in_file(each, file) for each in value.co_consts)
+        return value.replace(co_filename=file, co_consts=constants)
+    if is_dataclass(value) and not isinstance(value, type):  # the guard of a function's prints
+        return replace(value, original=_in_file(vars(value)["original"], file))
+    return value
+
+
+@lru_cache(64)
+def _excerpt(text: str, lines: frozenset[int]) -> str:
+    """Keep the imports, and the statements at these lines. The others may hold secrets."""
+    try:
+        body = _parsed(text).body
+    except (SyntaxError, ValueError):
+        return ""
+    kept: set[int] = set()
+    for node in body:
+        first = min(each.lineno for each in (node, *getattr(node, "decorator_list", ())))
+        span = range(first, (node.end_lineno or first) + 1)
+        if isinstance(node, ast.Import | ast.ImportFrom) or not lines.isdisjoint(span):
+            kept.update(span)
+    return "\n".join(line if at in kept else "" for at, line in enumerate(text.split("\n"), 1))
+
+
+def _texts_of_callers() -> Iterator[str]:
+    frame: FrameType | None = sys._getframe(2)  # noqa: SLF001 -- inspect.stack() is slow
+    for _ in range(_NEAREST_FRAMES):
+        if frame is not None:
+            yield from (each for each in [*frame.f_locals.values()] if type(each) is str)
+            frame = frame.f_back
+
+
+def _typed_texts(code: CodeType) -> Iterator[str]:
+    """Yield what the user has typed: at the prompt, after `python -c`, or below a cell's magic."""
+    if at_prompt := getattr(linecache, "_getlines_from_code", None):
+        yield "".join(at_prompt(code))
+    if code.co_filename == "<string>" and sys.argv[:1] == ["-c"]:
+        yield sys.orig_argv[-len(sys.argv)]
+    ipython = sys.modules.get("IPython")
+    if code.co_filename != "<string>" and (shell := ipython and ipython.get_ipython()):
+        for cell in reversed(shell.history_manager.input_hist_raw):
+            if cell.lstrip().startswith("%%") and code.co_name in cell:
+                yield shell.transform_cell(cell.lstrip().partition("\n")[2])
+
+
+@lru_cache(256)
+def _defines(text: str, code: CodeType) -> bool:
+    """Return whether a text compiles to this function, at its line."""
+    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
+        whole = compiled(ast.parse(text), code)
+        same = (c for c in codes(whole) if c.co_firstlineno == code.co_firstlineno)
+        return any(bytecode(each) == bytecode(code) for each in same)
+    return False
+
+
+def _parsed(text: str) -> ast.Module:
+    with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
+        return ast.parse(text)
+
+
+def module_of(text: str, code: CodeType) -> ast.Module:
+    """Parse a function's file. In a notebook of marimo, the result is the cell as marimo runs it.
+
+    Raises `SyntaxError` or `ValueError`.
+    """
+    module = _parsed(text)
+    if "marimo" not in sys.modules:
+        return module
+    for cell in module.body:
+        if (
+            isinstance(cell, ast.FunctionDef)
+            and cell.lineno < code.co_firstlineno <= (cell.end_lineno or 0)
+            and any(ast.unparse(each).startswith("app.cell") for each in cell.decorator_list)
+        ):
+            module = ast.Module([n for n in cell.body if not isinstance(n, ast.Return)], [])
+    names = (n for c in codes(code) for n in (c.co_name, *c.co_names, *c.co_varnames))
+    renamed = {found[1]: found[0] for found in map(_PRIVATE_IN_MARIMO.fullmatch, names) if found}
+    for node in ast.walk(module):
+        if isinstance(node, ast.Name):
+            node.id = renamed.get(node.id, node.id)
+        elif isinstance(node, ast.FunctionDef):
+            node.name = renamed.get(node.name, node.name)
+    return module
+
+
+def compiled(module: ast.Module, like: CodeType) -> CodeType:
+    """Compile a module with the file name and the flags of one of its functions."""
+    flags = like.co_flags & __future__.annotations.compiler_flag | ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
+    whole: CodeType = compile(module, like.co_filename, "exec", flags, dont_inherit=True)
+    return whole
+
+
+def bytecode(code: CodeType) -> list[object]:
+    """Return what a function does, without its lines, and without white space in its texts."""
+
+    def constant(value: object) -> object:
+        if isinstance(value, CodeType | str):  # `%autoreload` indents a docstring anew
+            return value.split() if isinstance(value, str) else None
+        return type(value), value
+
+    return [
+        (c.co_code, c.co_names, c.co_varnames, c.co_freevars, [*map(constant, c.co_consts)])
+        for c in codes(code)
+    ]

@@ -1,0 +1,119 @@
+"""An author learns that a class could not be deployed: at the deploy, or from `sim.check()`."""
+
+# ruff: noqa: ARG002 -- actions take `tx`
+
+import random
+
+import pytest
+from two_meanings import app_of
+
+import grail
+from grail.errors import InvalidInput
+from grail.simulation import compiling
+from grail.simulation.compiling import DeployWarning
+
+RIGHT, IDLE = "self.fee = n", "self.fee == n"
+
+
+@pytest.fixture(autouse=True)
+def _nothing_is_checked_yet(monkeypatch):
+    monkeypatch.setattr(compiling, "_checked", set())
+
+
+@pytest.fixture
+def alice():
+    return grail.simulate().wallet("alice")
+
+
+def app_with(*lines):
+    body = "".join(f"        {line}\n" for line in lines)
+    return app_of(f"    fee: U64 = 0\n    @action\n    def go(self, tx, n: U64):\n{body}")
+
+
+@pytest.mark.parametrize(
+    ("lines", "at"),
+    [
+        ((RIGHT, IDLE), 6),
+        (("try: self.fee = n", "finally: pass"), 5),
+        (("self.fee = 5",), 3),
+        (("self.fee = round(0.997 * n)",), 5),
+        (("for i in range(4):", "    if n > 9 * self.fee + i: self.fee = n"), 3),
+        (("self.fee = (0, 1, 2, 3, 4, 5)[n]",), 5),
+    ],
+)
+def test_a_deploy_warns_once_with_the_line_and_the_app_runs(alice, lines, at):
+    with pytest.warns(DeployWarning, match=rf"\.py:{at}: ") as said:
+        app = alice.deploy(app_with(*lines))
+    assert [each.filename for each in said] == [__file__]
+    alice.use(app.go(5))
+    assert app.state.fee == 5
+    alice.deploy(app_with(*lines))
+    with pytest.warns(DeployWarning):
+        alice.deploy(app_with(*lines, "self.fee += 1"))
+
+
+def test_a_sweep_over_a_constant_is_checked_once(alice, monkeypatch):
+    checked = []
+    monkeypatch.setattr(compiling, "check_without_keys", checked.append)
+
+    def app_for(fee):
+        class Swept(grail.PooledApp):
+            total: grail.U64 = 0
+
+            @grail.action
+            def add(self, tx):
+                self.total += fee
+
+        return Swept
+
+    for fee in range(5):
+        alice.deploy(app_for(fee))
+    assert len(checked) == 1
+
+
+@pytest.mark.parametrize("loop", ["while True: pass", "while True: self.fee = self.fee * n % 7"])
+def test_an_endless_method_does_not_stop_the_deploy(alice, loop):
+    assert alice.deploy(app_with(loop)).state.fee == 0
+
+
+def test_a_fault_beyond_the_budget_is_left_to_check(alice):
+    alice.deploy(app_with("for _ in range(300_000): pass", "self.fee = 5"))
+    with pytest.raises(InvalidInput, match=r"\.py:3: "):
+        alice.simulation.check()
+
+
+class Dice:
+    def throw(self):
+        return random.randrange(10**6)
+
+
+def test_the_check_does_not_draw_from_the_users_generator(alice):
+    dice = Dice()
+
+    class Throws(grail.PooledApp):
+        last: grail.U64 = 0
+
+        @grail.action
+        def go(self, tx):
+            self.last = dice.throw()
+
+    before = random.getstate()
+    with pytest.warns(DeployWarning):
+        alice.deploy(Throws)
+    assert random.getstate() == before
+
+
+@pytest.mark.filterwarnings("ignore::grail.simulation.compiling.DeployWarning")
+def test_check_names_each_faulty_app_and_passes_over_replaced_ones(alice):
+    sim = alice.simulation
+    alice.deploy(app_with(IDLE), name="FEE")
+    alice.deploy(app_with(RIGHT), name="FEE")
+    old, new = sim.check()
+    assert (old[0], new[0]) == ("FEE.1", "FEE")
+    assert ".py:5: " in old[2]
+    faulty = app_with(RIGHT, IDLE)
+    alice.deploy(faulty, name="ONE")
+    alice.deploy(faulty, name="TWO")
+    with pytest.raises(InvalidInput, match=r"(?s)\.py:6: .*ONE.*\.py:6: .*TWO") as refusal:
+        sim.check()
+    assert "FEE" not in str(refusal.value)
