@@ -23,7 +23,7 @@ import serial_judge
 import grail
 from grail.contract.branches import TooManyWays
 from grail.draft import other_apps
-from grail.errors import InvalidInput, Refused, Unsatisfied
+from grail.errors import InvalidInput, Refused, TooLarge, Unsatisfied
 
 IMPORTS = "from grail import SATS, U64, Guarded, Map, PooledApp, Token, action\n"
 
@@ -255,8 +255,8 @@ def play(seed, transactions, *, simulated_too=True):
         classes = _imported(source, folder)
         try:
             networks = [Played(net, classes, wiring)]
-        except TooManyWays:
-            return Counter(["a system with too many paths"])
+        except (TooManyWays, TooLarge):
+            return Counter(["a system that is too large"])
         networks += [Played(grail.simulate(), classes, wiring)] if simulated_too else []
         for _ in range(transactions):
             steps = _steps(dice, plain, wiring)

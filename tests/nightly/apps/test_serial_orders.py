@@ -14,7 +14,7 @@ pytestmark = pytest.mark.nightly
 
 @pytest.mark.parametrize("part", range(2))
 def test_G20_G21_what_operators_sign_equals_some_order(part):
-    ends = sum((serial_orders.play(seed, 100) for seed in range(part, 50, 2)), Counter())
+    ends = sum((serial_orders.play(seed, 100) for seed in range(part, 60, 2)), Counter())
     assert ends["signed"] > 1_000
     assert ends["NoSerialOrder"]
     assert ends["Unsatisfied"]
