@@ -39,13 +39,12 @@ def test_terminal_sees_the_steps_and_an_empty_line_at_the_end(
     assert "\n" not in written
 
 
-@pytest.mark.parametrize("shown", [True, False])
-def test_nobody_looks_nothing_is_written(
-    capsys: pytest.CaptureFixture[str], *, shown: bool
-) -> None:
+@pytest.mark.parametrize(("stream", "shown"), [(io.StringIO, True), (Terminal, False)])
+def test_nothing_is_written_without_a_terminal_or_when_turned_off(monkeypatch, stream, shown):
+    monkeypatch.setattr(sys, "stderr", stderr := stream())
     with showing("swap", 2, shown=shown) as step:
         step("prove")
-    assert capsys.readouterr() == ("", "")
+    assert stderr.getvalue() == ""
 
 
 def test_notebook_shows_one_line_and_ends_with_none(monkeypatch: pytest.MonkeyPatch) -> None:
