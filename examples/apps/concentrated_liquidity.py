@@ -69,7 +69,7 @@ class RangePool(grail.PooledApp):
     fees0: U128 = 0  # what one unit of liquidity has earned since the deployment, times `ONE`
     fees1: U128 = 0
     ticks: Map[I64, Tick] = Map(capacity=2 * END // SPACING)
-    trades = grail.Trades("token0", "token1", "sell0", "sell1")
+    trades = grail.Trades("token0", "token1", "sell0", "sell1", fee=0.003)
 
     class Position(grail.Guarded):
         """Liquidity between two ticks."""

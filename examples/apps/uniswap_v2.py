@@ -27,7 +27,7 @@ class Pair(grail.PooledApp):
     price_sum0: U128 = 0  # the price of token0 in token1, summed over all blocks
     price_sum1: U128 = 0
     locked_shares = 1_000  # nobody owns these, so the reserves never reach 0
-    trades = grail.Trades("token0", "token1", "sell")
+    trades = grail.Trades("token0", "token1", "sell", fee=0.003)
 
     def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
         """The deployer provides the first liquidity, and so sets the price."""

@@ -23,7 +23,7 @@ class WeightedPool(grail.PooledApp):
     token1: Token
     weight: U64
     locked_shares = 1_000  # nobody owns these, so the reserves never reach 0
-    trades = grail.Trades("token0", "token1", "sell")
+    trades = grail.Trades("token0", "token1", "sell", fee=FEE / 1_000)
 
     def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
         """The deployer provides both reserves, and so sets the first price."""

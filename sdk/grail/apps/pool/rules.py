@@ -40,7 +40,8 @@ class Pool(PooledApp):
     fee: U64
 
     locked_shares = LOCKED  # tells `audit` how many shares nobody holds
-    _trades = Trades("asset_a", "asset_b", "swap")  # a subclass may have a field `trades`
+    # A subclass may have a field `trades`.
+    _trades = Trades("asset_a", "asset_b", "swap", fee=("fee", SCALE))
 
     # The app's id covers the docstrings and messages of `start` and of all actions. If they
     # changed, released pools would no longer be recognised.

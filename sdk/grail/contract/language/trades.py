@@ -5,11 +5,15 @@ The declaration says only how to call the app. Wallets get every number by runni
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from numbers import Real
+from typing import Literal
 
 from grail.errors import InvalidInput
 
 EXAMPLE = 'trades = grail.Trades("token0", "token1", "sell")'
+
+Fee = float | tuple[str, int] | str
 
 
 @dataclass(frozen=True, init=False)
@@ -20,17 +24,52 @@ class Trades:
     amount to pay, and either the `Token` to pay or a `bool` that is True for the first token. With
     two actions, the first sells the first token, and each takes only the amount. Other parameters
     need defaults. Subclasses inherit the declaration.
+
+    `fee` tells `grail.compare` what each trade pays. It is no part of the app's id. It is one of:
+
+    - a fixed share, such as `0.003`;
+    - a field that has the share, and the field's scale: `("fee", 10_000)`;
+    - the name of a method that returns the fee in units. It runs on the state before the trade,
+      and may take `tx`, the amount that is paid, and the `Token` or `bool` as the action does.
+
+    With `fee_on="output"`, the fee is taken from the token that is bought.
     """
 
     first: str
     second: str
     actions: tuple[str, ...]
+    fee: Fee | None = field(default=None, compare=False, repr=False)
+    fee_on: str = field(default="input", compare=False, repr=False)
 
-    def __init__(self, first: str, second: str, *actions: str) -> None:
+    def __init__(
+        self,
+        first: str,
+        second: str,
+        *actions: str,
+        fee: Fee | None = None,
+        fee_on: Literal["input", "output"] = "input",
+    ) -> None:
         names = first, second, *actions
         if len(actions) not in {1, 2} or not all(isinstance(name, str) for name in names):
             raise InvalidInput(
                 "Trades takes the names of two token fields, and of one or two actions",
                 hint=f"write {EXAMPLE}",
             )
-        vars(self).update(first=first, second=second, actions=actions)
+        if not _is_fee(fee):
+            raise InvalidInput(
+                f"fee: got {fee!r:.40}, expected a share below 1, a field with its scale, or the "
+                "name of a method",
+                hint='write fee=0.003, fee=("fee", 10_000) or fee="fee_of"',
+            )
+        if fee_on not in ("input", "output"):
+            raise InvalidInput(f'fee_on: got {fee_on!r:.40}, expected "input" or "output"')
+        vars(self).update(first=first, second=second, actions=actions, fee=fee, fee_on=fee_on)
+
+
+def _is_fee(fee: object) -> bool:
+    match fee:
+        case None | str():
+            return True
+        case (str(), int(scale)):
+            return scale > 0
+    return isinstance(fee, Real) and 0 <= float(fee) < 1
