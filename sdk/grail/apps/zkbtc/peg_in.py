@@ -39,10 +39,12 @@ def draft_peg_in(
                 hint=f"deposit {deposit.max_fee + CARRIER + least:,} sats or more",
             )
         if fee > deposit.max_fee:
+            most = deposit.max_fee * rate // fee
+            lower = f"give fee_rate={most} or less; if blocks are too full for that, wait, or "
             raise InvalidInput(
                 f"deposit of {amount(coin.sats)} with at most {deposit.max_fee:,} for the fee does "
                 f"not pay the {amount(fee)} that its peg-in costs",
-                hint="wait until blocks have room, or take the deposit back after its delay; for "
+                hint=f"{lower if most else ''}take the deposit back after its delay; for "
                 f"a new deposit, allow more: max_fee={2 * fee}",
             )
         draft = Draft(context)

@@ -102,6 +102,17 @@ def test_S22_fee_beyond_the_owners_bound_is_refused(story: Story) -> None:
     enough = deposit_of(story, max_fee=int(caught.value.hint.rpartition("=")[2]))
     coin = story.give(enough.script, 500_000)
     assert draft_peg_in(story.context, compiled(ZkBtc), enough, coin, RATE).fee > 100
+    assert "fee_rate" not in caught.value.hint
+
+
+def test_a_rate_beyond_the_owners_bound_is_refused_with_the_highest_that_fits(story: Story) -> None:
+    deposit = deposit_of(story, max_fee=3_000)
+    coin = story.give(deposit.script, 500_000)
+    with pytest.raises(InvalidInput) as caught:
+        draft_peg_in(story.context, compiled(ZkBtc), deposit, coin, 50)
+    most = int(caught.value.hint.partition("fee_rate=")[2].split()[0])
+    fee = draft_peg_in(story.context, compiled(ZkBtc), deposit, coin, most).fee
+    assert fee <= 3_000 < fee // most * (most + 1)
 
 
 def test_S30_foreign_deposit_address_is_refused(story: Story) -> None:
