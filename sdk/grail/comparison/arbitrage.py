@@ -1,10 +1,15 @@
-"""Finds the most profitable amount of a trade from quotes alone, for any curve."""
+"""Finds the most profitable trade from quotes alone, for any curve."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
+
+from grail.apps.pool.quotes import MAX_AMOUNT
+from grail.client.exchanges.market import Fill, Market
+from grail.errors import InvalidInput
 
 Profit = Callable[[int], float | None]
 """What a trade of this amount gains; None if the exchange refuses it."""
@@ -18,8 +23,86 @@ CLOSE = 1.1
 REFUSED = -1e100
 """A refused trade counts as this profit for each unit, so the search turns to smaller ones."""
 
+UNSPENT = 1e-12
+"""An unspent unit of an offer counts as this loss, so the search leaves the part that is flat."""
 
-def best_amount(profit: Profit, guess: int) -> int:
+COARSE = 10**5
+"""With fewer units of output, its rounding is a visible part of a fee."""
+
+
+def tight(market: Market, side: int, fill: Fill) -> Fill:
+    """The cheapest trade that gives as much, if one unit of the output costs several."""
+    is_coarse = fill.taken < COARSE and fill.paid > 2 * fill.taken
+    return market.unrounded(side, fill) if is_coarse else fill
+
+
+def best_trade(
+    market: Market, side: int, worth: float, guess: float, probe: Fill | None
+) -> Fill | None:
+    """The trade with the highest profit, or None. A unit bought is `worth` so many units paid.
+
+    With the small trade `probe`, a constant product takes two runs of the action.
+    """
+
+    def gain(fill: Fill | None) -> float | None:
+        if fill is None:
+            return None
+        return fill.taken * worth - fill.paid - UNSPENT * (fill.offered - fill.paid)
+
+    amount, factor = _amount(guess), 3.0
+    if probe is not None and (found := _by_hyperbola(market, side, worth, guess, probe)):
+        fill, error = found
+        profit = fill.taken * worth - fill.paid
+        if profit > 20 * max(worth, 1):
+            if error <= PRECISION * profit:
+                return tight(market, side, fill)
+            amount, factor = fill.offered, 1.05 if error < profit / 10 else 3.0
+    best = market.tried(side, best_amount(lambda n: gain(market.tried(side, n)), amount, factor))
+    if worth > 2 and (gain(best) or 0) < 100 * worth:  # the profit is a saw: search its teeth
+
+        def buying(wanted: int) -> Fill | None:
+            with suppress(InvalidInput):
+                return market.buy(side, wanted)
+            return None
+
+        wanted = best_amount(lambda n: gain(buying(n)), best.taken if best else int(amount / worth))
+        if wanted and (gain(bought := buying(wanted)) or 0) > (gain(best) or 0):
+            best = bought
+    return best and tight(market, side, best)
+
+
+def _amount(units: float) -> int:
+    return max(1, min(int(units), MAX_AMOUNT))
+
+
+def _by_hyperbola(
+    market: Market, side: int, worth: float, guess: float, probe: Fill
+) -> tuple[Fill, float] | None:
+    """The best trade if the cost of a unit grows in a line, and by how many units that misses it.
+
+    The line goes through the probe and a trade that is clearly larger than the best one.
+    """
+    near = probe.paid / (probe.taken + 0.5)
+    for _ in range(3):
+        large = market.tried(side, _amount(2 * guess))
+        if large is None or large.paid != large.offered or large.paid < 4 * probe.paid:
+            return None
+        slope = (large.paid / (large.taken + 0.5) - near) / (large.paid - probe.paid)
+        first = near - slope * probe.paid
+        if slope <= 0 or not 0 < first < worth:
+            return None
+        guess = (math.sqrt(first * worth) - first) / slope
+        if 1.25 * guess <= large.paid <= 8 * guess:
+            fill = market.tried(side, _amount(guess))
+            if fill is None or fill.paid != fill.offered:
+                return None
+            missed = abs(fill.paid / (first + slope * fill.paid) - fill.taken - 0.5)
+            rounding = (1 + fill.taken / probe.taken) * max(1, 1 / worth)
+            return fill, max(missed - rounding, 0) * worth
+    return None
+
+
+def best_amount(profit: Profit, guess: int, factor: float = 3.0) -> int:
     """The amount with the highest profit, or 0 if none has a profit.
 
     The profit must rise to one peak and then fall. The search moves by a factor while that helps,
@@ -31,7 +114,7 @@ def best_amount(profit: Profit, guess: int) -> int:
         found = profit(amount)
         return REFUSED * amount if found is None else found
 
-    amount, factor = max(1, guess), 3.0
+    amount = max(1, guess)
     while factor > 1 + PRECISION:
         low, high = max(1, int(amount / factor)), math.ceil(amount * factor)
         if gain(low) > gain(amount):

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterable, Mapping
-from typing import Any
+import random
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, overload
 
 from grail.calls.user_warnings import warn
-from grail.comparison.market import Traders, random_walk
-from grail.comparison.play import MAX_ARBITRAGES, Play
+from grail.comparison.market import Traders, Walk, fixed_seed, random_walk
+from grail.comparison.play import Entry, Played, played, refusal_kind, samples
 from grail.comparison.prices import read_prices
 from grail.comparison.results import Comparison
+from grail.comparison.runs import Comparisons, in_parallel
+from grail.comparison.venue import without_history
 from grail.display.progress import showing
-from grail.display.user_input import as_given
+from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
 from grail.simulation.apps import SimulatedApp
+from grail.simulation.exchanges import market_of, state_of
 
 SAME_PRICE = 0.01
 """The exchanges' first prices may differ by this share."""
@@ -22,56 +28,176 @@ SAME_PRICE = 0.01
 SAMPLES = 50
 """Depth is measured, and progress is shown, about this often for each exchange."""
 
+SAMPLES_OF_RUNS = 20
+"""Each of many runs keeps its measures of about so many steps."""
 
+MAX_RUNS = 10_000
+
+Exchanges = Iterable[object] | Mapping[str, object]
+
+
+@overload
 def compare(
-    exchanges: Iterable[object] | Mapping[str, object],
+    exchanges: Exchanges,
     prices: object = None,
     *,
-    traders: Traders | None = Traders(),  # noqa: B008 -- it is frozen
-    column: str | None = None,
+    runs: None = None,
+    traders: Traders | None = ...,
+    seed: Any = 0,
+    column: Any = None,
+    order: str | int | None = None,
     token: object = None,
     progress: bool = True,
-) -> Comparison:
+) -> Comparison: ...
+@overload
+def compare(
+    exchanges: Exchanges,
+    prices: object = None,
+    *,
+    runs: int,
+    traders: Traders | None = ...,
+    seed: Any = 0,
+    column: Any = None,
+    order: str | int | None = None,
+    token: object = None,
+    progress: bool = True,
+) -> Comparisons: ...
+def compare(
+    exchanges: Exchanges,
+    prices: object = None,
+    *,
+    runs: int | None = None,
+    traders: Traders | None = Traders(),  # noqa: B008 -- it is frozen
+    seed: Any = 0,
+    column: Any = None,
+    order: str | int | None = None,
+    token: object = None,
+    progress: bool = True,
+) -> Comparison | Comparisons:
     """Play the same prices and traders, and an arbitrageur, on exchanges of a simulation.
 
     `exchanges` are deployed apps, or a dict that gives them names. They trade the same two tokens
     at the same price. Each plays alone in a copy of its simulation, which stays as it is.
 
-    `prices` is a list, a Series, a DataFrame or the path of a CSV file; by default, it is
-    `random_walk()`. `column` chooses among several columns. The prices are those of `token`, by
-    default the exchange's first, and are scaled to begin at the first exchange's price. With
-    `traders=None`, only the arbitrageur trades. Raises `InvalidInput`.
+    `prices` is a list, a Series, a DataFrame, the path of a file, or a function that makes prices
+    from a seed; by default, it is `random_walk()`. `column` chooses the prices among several
+    columns, and `order` the times. The prices are those of `token`, by default the exchange's
+    first, and are scaled to begin at the first exchange's price. With `traders=None`, only the
+    arbitrageur trades.
+
+    With `runs`, joblib plays so many markets: each has other traders, and another walk of the same
+    kind. Another `seed` gives other markets, and None fresh ones. Raises `InvalidInput`.
     """
     if not isinstance(traders, Traders | None):
         raise InvalidInput(
             f"traders: got {as_given(traders)}, expected grail.Traders or None",
             hint="write traders=grail.Traders(per_step=5)",
         )
-    found = read_prices(random_walk() if prices is None else prices, column)
-    plays, names = _plays(_named(exchanges), token)
-    first = next(iter(plays.values()))
-    scale, unit = first.market / found.path[0], first.value(first.first)
+    if runs is not None and not 2 <= (runs := whole(runs, "runs")) <= MAX_RUNS:
+        raise InvalidInput(
+            f"runs: got {runs:,}, expected 2 to {MAX_RUNS:,}", hint="for one run, leave it out"
+        )
+    prices, seed = random_walk() if prices is None else prices, fixed_seed(seed)
+    maker = _maker(prices, seed)
+    found = read_prices(prices if maker is None else maker(0), column, order)
+    entries, names = _entries(_named(exchanges), token)
     steps = len(found.path) - 1
-    every, measured = math.ceil(steps / SAMPLES), {}
-    with showing("compare", len(plays) * math.ceil(steps / every), shown=progress) as advance:
-        for name, play in plays.items():
-            orders = (traders or Traders(per_step=0)).orders()
-            columns = {key: [n] for key, n in (play.measures() | {"depth": play.depth()}).items()}
-            for step, price in enumerate(found.path[1:], 1):
-                if (step - 1) % every == 0:
-                    advance(name)
-                play.step(price * scale, next(orders), unit)
-                depth = play.depth() if step % every == 0 or step == steps else None
-                for key, number in (play.measures() | {"depth": depth}).items():
-                    columns[key].append(number)
-            measured[name] = columns
-            if play.cut_short:
-                said = (
-                    f"{name} limits its trades, and {MAX_ARBITRAGES} in a row did not bring it to "
-                    "the market's price: its losses are too low. Use smaller steps of the price"
-                )
-                warn(UserWarning(said))
-    return Comparison(measured, names, found.times)
+    sampled = samples(steps, SAMPLES if runs is None else SAMPLES_OF_RUNS)
+    game = _Game(entries, traders or Traders(per_step=0), seed, sampled)
+    if runs is None:
+        with showing("compare", len(entries) * len(sampled), shown=progress) as advance:
+            one = game.play(found.path, 0, advance)
+        measured = {name: each.columns for name, each in one.items()}
+        return Comparison(measured, names, found.times, found.about, _reported([one]))
+    if maker is None and not game.traders.per_step:
+        raise InvalidInput(
+            "all runs would be the same: the prices are fixed, and there are no traders",
+            hint="give prices=grail.random_walk(..), or a function that makes prices from a seed",
+        )
+    paths = found.path if maker is None else partial(_path, maker, column, order)
+    many = []
+    with showing("compare", runs, shown=progress) as advance:
+        advance("runs")
+        for each in in_parallel(partial(game.run, paths), runs):
+            many.append(each)
+            if len(many) < runs:
+                advance("runs")
+    about = "" if maker else f"{found.about or 'as given'}; the same in all runs"
+    columns = {name: [each[name].columns for each in many] for name in entries}
+    return Comparisons(columns, sampled, names, about, _reported(many))
+
+
+def _seed_of(own: Any, seed: Any, run: int) -> Any:
+    """The seed of a run's walk or traders. The first run of the seed 0 is the one that was given."""
+    return own if (f"{seed}", run) == ("0", 0) else f"{own}, seed {seed}, run {run}"
+
+
+def _maker(prices: Any, seed: Any) -> Callable[[int], Any] | None:
+    """The function that makes the prices of each run. None for fixed prices, or an edited walk."""
+    if isinstance(prices, Walk) and prices == random_walk(**prices.given):
+        return partial(_walk, prices.given, seed)
+    return partial(_made, prices, seed) if callable(prices) else None
+
+
+def _walk(given: Mapping[str, Any], seed: Any, run: int) -> list[float]:
+    return [*random_walk(**{**given, "seed": _seed_of(given["seed"], seed, run)})]
+
+
+def _made(function: Callable[[int], Any], seed: Any, run: int) -> Any:
+    first = random.Random(f"runs {seed}").getrandbits(31)  # noqa: S311 -- no secret
+    return function(first + run)
+
+
+def _path(maker: Callable[[int], Any], column: Any, order: Any, run: int) -> Sequence[float]:
+    return read_prices(maker(run), column, order).path
+
+
+@dataclass(frozen=True)
+class _Game:
+    """All that a worker needs to play a run."""
+
+    entries: Mapping[str, Entry]
+    traders: Traders
+    seed: Any
+    sampled: Sequence[int]
+
+    def run(self, paths: Sequence[float] | Callable[[int], Any], run: int) -> dict[str, Played]:
+        """Play one of many runs, and keep only its sampled steps."""
+        path = paths(run) if callable(paths) else paths
+        if len(path) != self.sampled[-1] + 1:
+            raise InvalidInput(
+                f"run {run} has {len(path):,} prices, expected {self.sampled[-1] + 1:,} as run 0"
+            )
+        return self.play(path, run, None)
+
+    def play(
+        self, path: Sequence[float], run: int, advance: Callable[[str], None] | None
+    ) -> dict[str, Played]:
+        """Play a run on each exchange. With `advance`, all steps are kept."""
+        first, found = next(iter(self.entries.values())), {}
+        scale = first.market / path[0]
+        scaled = [first.market, *(price * scale for price in path[1:])]
+        traders = replace(self.traders, seed=_seed_of(self.traders.seed, self.seed, run))
+        for name, entry in self.entries.items():
+            shown = None if advance is None else partial(advance, name)
+            found[name] = played(entry, scaled, traders.orders(), first.value, self.sampled, shown)
+        return found
+
+
+def _reported(runs: Sequence[Mapping[str, Played]]) -> dict[str, dict[str, int]]:
+    """Give each warning of the runs once, and return the sums of their refusals."""
+    refused = {}
+    for name in runs[0]:
+        texts, first, counts = dict[str, str](), dict[str, str](), Counter[str]()
+        for each in (run[name] for run in runs):
+            texts = each.warnings | texts
+            for reason, count in each.refused.items():
+                counts[first.setdefault(refusal_kind(reason), reason)] += count
+        for text in texts.values():
+            warn(UserWarning(f"{name} {text}"))
+        if counts:
+            refused[name] = dict(counts)
+    return refused
 
 
 def _named(exchanges: Any) -> dict[str, SimulatedApp]:
@@ -94,14 +220,13 @@ def _named(exchanges: Any) -> dict[str, SimulatedApp]:
     return dict(zip(names, apps, strict=True))
 
 
-def _plays(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Play], tuple[str, str]]:
-    """A play for each exchange, and the names of the priced token and of the other one."""
-    plays: dict[str, Play] = {}
+def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tuple[str, str]]:
+    """An entry for each exchange, and the names of the priced token and of the other one."""
+    entries: dict[str, Entry] = {}
     names, market = None, None
     for name, app in apps.items():
-        sim = app._simulation.copy()  # noqa: SLF001 -- an app's public names are its methods
-        sim.world.automine = False  # a step is one block, however many trades it has
-        pool = sim.pool(app.contract)
+        sim = app._simulation  # noqa: SLF001 -- an app's public names are its methods
+        pool = market_of(sim.world, state_of(sim.world, app.contract))
         if names is None:
             if token is not None and sim.token(token) not in pool.pair:
                 raise InvalidInput(
@@ -113,9 +238,11 @@ def _plays(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Play], tuple[
                 f"{name} trades {' and '.join(pool.names)}, expected {' and '.join(names)}",
                 hint="deploy all exchanges with the same two tokens",
             )
+        if pool.refusal:
+            raise InvalidInput(pool.refusal, hint="it refuses every trade that was tried")
         if not pool.price:
             raise InvalidInput(f"{name} trades nothing", hint="add liquidity to it first")
-        if not any(pool.reserves.values()):
+        if not any(pool.reserves):
             raise InvalidInput(
                 f"{name} holds neither {' nor '.join(names)}, so it has no value to measure",
                 hint="compare the exchange that holds the reserves",
@@ -127,7 +254,8 @@ def _plays(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Play], tuple[
                 f"{name} starts at the price {price:.6g}, and {next(iter(apps))} at {market:.6g}",
                 hint="choose reserves that give all exchanges the same price: sim.pool(app).price",
             )
-        tokens = [pool.pair[pool.names.index(each)] for each in names]
-        plays[name] = Play(sim, sim.app(app.contract), tokens, market)
+        base = pool.names.index(names[0])
+        value = pool.reserves[base] * market + pool.reserves[1 - base]
+        entries[name] = Entry(without_history(sim.world), app.contract, base, market, value)
     assert names is not None
-    return plays, names
+    return entries, names

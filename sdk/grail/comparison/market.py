@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import math
 import random
+import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass
+from importlib import import_module
 from itertools import accumulate
 from typing import Any, NamedTuple
 
 from grail.comparison import cells
 from grail.comparison.prices import MAX_MOVE
+from grail.display.plain_data import write_to_yaml_as
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
 
@@ -28,17 +31,48 @@ def _real(name: str, given: Any, least: float, most: float) -> float:
     return found
 
 
+def fixed_seed(seed: Any) -> Any:
+    """A seed that can be used again. As in NumPy, None is fresh, and a generator is drawn from.
+
+    Raises `InvalidInput` for an object whose text is only its address.
+    """
+    if seed is None:
+        return secrets.randbits(128)
+    if isinstance(seed, random.Random):
+        return seed.getrandbits(128)
+    if type(seed).__module__.startswith("numpy.random"):
+        source = import_module("numpy.random")
+        generator = seed if isinstance(seed, source.RandomState) else source.default_rng(seed)
+        return int.from_bytes(generator.bytes(16))
+    if not isinstance(seed, str) and " at 0x" in f"{seed}":
+        raise InvalidInput(
+            f"seed: got {type(seed).__name__}, expected a number, a text, a generator or None"
+        )
+    return seed
+
+
+class Walk(list[float]):
+    """The prices of `random_walk`. `given` has its arguments, for other walks of the same kind."""
+
+    given: dict[str, Any]
+
+
+write_to_yaml_as(Walk, list)
+
+
 def random_walk(
-    steps: int = 365, *, volatility: float = 0.01, drift: float = 0.0, seed: int = 0
+    steps: int = 365, *, volatility: float = 0.01, drift: float = 0.0, seed: Any = 0
 ) -> list[float]:
     """A geometric Brownian motion: the price 1, and the price after each step.
 
     `volatility` is the standard deviation of one step's log return, and `drift` is one step's
-    expected return. The same seed gives the same prices.
+    expected return. The same number or text as `seed` gives the same prices. None gives fresh
+    ones, and a generator of NumPy or `random` is drawn from.
     """
     steps = int(_real("steps", whole(steps, "steps"), 1, MAX_STEPS))
     sigma = _real("volatility", volatility, 0, 1)
     mean = math.log1p(_real("drift", drift, -0.5, 1)) - sigma**2 / 2
+    seed = fixed_seed(seed)
     chance = random.Random(f"prices {seed}")  # noqa: S311 -- no secret
     logs = [*accumulate((chance.gauss(mean, sigma) for _ in range(steps)), initial=0.0)]
     if max(logs) - min(logs) > math.log(MAX_MOVE):
@@ -46,7 +80,9 @@ def random_walk(
             f"the walk moves the price more than {MAX_MOVE:,}-fold",
             hint="volatility and drift are those of one step: lower them, or take fewer steps",
         )
-    return [*map(math.exp, logs)]
+    walk = Walk(map(math.exp, logs))
+    walk.given = {"steps": steps, "volatility": volatility, "drift": drift, "seed": seed}
+    return walk
 
 
 class Order(NamedTuple):
@@ -65,14 +101,16 @@ class Traders:
     - `size`: the median order, as a share of the first exchange's starting value. It is log-normal.
     - `tolerance`: how much worse than the market's price a trader accepts, on average. It is
       exponential, so at this cost 37 % of them still trade.
+    - `seed`: as that of `random_walk`. None and a generator are replaced by a number at once.
     """
 
     per_step: float = 1.0
     size: float = 0.001
     tolerance: float = 0.01
-    seed: int = 0
+    seed: Any = 0
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "seed", fixed_seed(self.seed))
         for name, most in (("per_step", 10_000), ("size", 1), ("tolerance", 1)):
             object.__setattr__(self, name, _real(name, getattr(self, name), 0, most))
 

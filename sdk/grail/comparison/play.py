@@ -1,170 +1,236 @@
-"""Plays a market on one exchange, and keeps its accounts. Copy this file to change the market.
-
-It uses only public calls: `sim.pool`, its quotes, and `wallet.swap`. Prices and values are in
-units of the second token of `tokens`.
-"""
+"""Plays a market on one exchange, and keeps its accounts."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from functools import partial
-from typing import Any
+import math
+import re
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
 
-from grail.comparison.arbitrage import best_amount
+from grail.client.exchanges.market import Fill
+from grail.comparison import fees
+from grail.comparison.arbitrage import tight
+from grail.comparison.arbitrageur import MAX_TRADES, Arbitrageur
 from grail.comparison.market import Order
-from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unsatisfied
+from grail.comparison.venue import Venue, without_history
+from grail.protocol.charms.app import Contract
+from grail.simulation.world import World
 
 DEPTH = 0.02
 """Depth is what an exchange trades within this share of the market's price."""
 
-LEAST_MARGIN = 0.0001
-"""The arbitrageur ignores a gap between the prices that is smaller than this share."""
+MEASURES = (
+    *("market", "price", "value", "volume", "arbitrage"),
+    *("fees", "impermanent loss", "result", "LVR", "depth"),
+)
 
-MAX_ARBITRAGES = 20
-"""Maximum number of the arbitrageur's trades in a row, where an exchange limits their size."""
+PARTS = ("fees", "impermanent loss", "LVR")
+"""The measures that need each trade's fee."""
+
+Columns = dict[str, list[float | None]]
+
+
+@dataclass(frozen=True)
+class Entry:
+    """An exchange to compare. `base` is the side of the priced token.
+
+    `market` is the first price in the market, and `value` that of the reserves then.
+    """
+
+    world: World
+    contract: Contract
+    base: int
+    market: float
+    value: float
+
+
+class Played(NamedTuple):
+    """An exchange's measures, how often it gave each refusal, and what its user must know."""
+
+    columns: Columns
+    refused: dict[str, int]
+    warnings: dict[str, str]
 
 
 class Play:
-    """An exchange in a market. It changes the simulation, so give it a copy without `automine`."""
+    """An exchange in a market. Prices and values are in units of the token that is not `base`."""
 
-    def __init__(self, sim: Any, app: Any, tokens: Sequence[Any], market: float) -> None:
-        self.sim, self.app, self.market = sim, app, market
-        self.base, self.quote = tokens
-        self.pool = sim.pool(app)
-        self.first = self.pool.reserves
-        self.trader = sim.wallet("the-market")
-        for wallet in sim.wallets():
-            for token in tokens:
-                if wallet != self.trader and (units := wallet.balance().units(token)):
-                    wallet.transfer(token, units, self.trader)
+    def __init__(self, entry: Entry) -> None:
+        self.venue = venue = Venue(without_history(entry.world), entry.contract)
+        self.base, self.market, self.first = entry.base, entry.market, venue.market.reserves
+        self.arbitrageur = Arbitrageur(venue, self._turned(self.market))
         self.growth = 1.0  # the factor by which fees have grown the reserves
-        self.rebalancing_loss = 0.0
-        self.volume = self.arbitrage = 0.0
-        self.cut_short = False  # whether the arbitrageur has ever stopped with a profit left
+        self.rebalancing_loss = self.volume = self.arbitrage = 0.0
+        self.rounding = self.turnover = 0.0  # both as shares of the value
+        self.refused: Counter[str] = Counter()
+        self.warnings: dict[str, str] = {}
+        self._reasons: dict[str, str] = {}
+        sizes = self.arbitrageur.size(0), self.arbitrageur.size(1)
+        self.fee: fees.StatedFee | fees.MeasuredFee
+        if trades := fees.statement(venue.state.app.plain.kinds[0].plain):
+            self.fee = fees.StatedFee(venue, trades)
+            if doubt := fees.doubt_about(self.fee, venue, 0, int(sizes[0] / 1_000)):
+                self.warnings["stated"] = f"{doubt}: check fee= in its Trades(..)"
+        else:
+            self.fee = fees.MeasuredFee(venue, sizes)
 
-    def worth(self, token: Any, units: float, price: float | None = None) -> float:
+    def _turned(self, price: float) -> float:
+        """Convert between the price of `base`, and that of the exchange's first token."""
+        return 1 / price if self.base else price
+
+    def worth(self, side: int, units: float, price: float | None = None) -> float:
         """The value of an amount, by default at the market's price."""
-        return units * (price or self.market) if token == self.base else units
+        return units * (price or self.market) if side == self.base else units
 
-    def value(self, reserves: Any, price: float | None = None) -> float:
-        """The value of both reserves."""
-        return self.worth(self.base, reserves[self.base], price) + float(reserves[self.quote])
-
-    def other(self, token: Any) -> Any:
-        """The token that this one buys."""
-        return self.quote if token == self.base else self.base
+    def value(self, reserves: Sequence[float], price: float | None = None) -> float:
+        """The value of an amount of each token."""
+        return reserves[self.base] * (price or self.market) + reserves[1 - self.base]
 
     def price(self) -> float | None:
         """The exchange's own price, without its fee. None if it cannot be measured."""
-        if (self.pool.fee or 0) < -0.01:  # a reserve's last few units give rates that contradict
-            return None
-        price: float | None = self.pool.price
-        return 1 / price if price and self.pool.pair[0] != self.base else price
-
-    def offer(self, token: Any, units: int) -> Any:
-        """The exchange's quote, or None if it refuses."""
-        try:
-            return self.pool.quote(token, units)
-        except (InvalidInput, Unsatisfied):
-            return None
+        price = self.arbitrageur.own_price()
+        return price and self._turned(price)
 
     def step(self, market: float, orders: Sequence[Order], unit: float) -> None:
         """Move the market. The arbitrageur trades first, and again after each trader."""
-        had = self.value(self.pool.reserves)
-        self.sim.mine()
-        self.market, self.pool = market, self.sim.pool(self.app)
-        untraded, growth = self.value(self.pool.reserves), self.growth
+        venue = self.venue
+        had = self.value(venue.market.reserves)
+        venue.mine()
+        self.market, self.arbitrageur.price = market, self._turned(market)
+        untraded, growth = self.value(venue.market.reserves), self.growth
         self.take_arbitrage()
         for order in orders:
-            token = self.base if order.sells else self.quote
-            offer = self.offer(token, int(order.size * unit / self.worth(token, 1)))
-            if offer is not None:
-                paid, got = (
-                    self.worth(token, offer.paid),
-                    self.worth(self.other(token), offer.taken),
-                )
-                if got >= paid * (1 - order.tolerance):
-                    self.volume += self.trade(token, offer)
-                    self.take_arbitrage()
+            side = self.base if order.sells else 1 - self.base
+            units = int(order.size * unit / self.worth(side, 1))
+            if (fill := venue.market.tried(side, units)) is None:
+                self._note_refusal(side, units)
+                continue
+            fill = tight(venue.market, side, fill)
+            least = self.worth(side, fill.paid) * (1 - order.tolerance)
+            if self.worth(1 - side, fill.taken) >= least:
+                self.volume += self.trade(side, fill)
+                self.take_arbitrage()
         # A rebalancing portfolio makes the same trades at the market's price, and so loses nothing.
-        without_fees = self.value(self.pool.reserves) * growth / self.growth
+        without_fees = self.value(venue.market.reserves) * growth / self.growth
         self.rebalancing_loss += (untraded - without_fees) / had
-
-    def profit(self, token: Any, market: float, units: int) -> float | None:
-        """What it gains to pay this amount here, and to trade back in the market."""
-        if (offer := self.offer(token, units)) is None:
-            return None
-        got = self.worth(self.other(token), offer.taken, market)
-        return got - self.worth(token, offer.paid, market)
-
-    def best(self, token: Any, market: float) -> int:
-        """The most profitable amount to pay, or 0."""
-        paid = self.worth(token, 1, market)
-        margin = self.worth(self.other(token), self.pool.rate(token), market) / paid - 1
-        if margin < LEAST_MARGIN:
-            return 0
-        guess = min(margin, 1) * self.value(self.pool.reserves) / paid / 4  # as on x * y = k
-        return best_amount(partial(self.profit, token, market), int(guess))
 
     def take_arbitrage(self) -> None:
         """Trade for as long as the exchange's price, with its fee, beats the market's."""
-        for token in (self.base, self.quote):
-            for _ in range(MAX_ARBITRAGES):
-                if not (units := self.best(token, self.market)):
-                    break
-                self.arbitrage += self.trade(token, self.offer(token, units))
-            else:
-                self.cut_short = True
+        arbitrageur = self.arbitrageur
+        for side in (0, 1):
+            if not arbitrageur.take(side, arbitrageur.price, self._arbitrage):
+                self.warnings["limit"] = (
+                    f"limits its trades, and {MAX_TRADES} in a row did not bring it to the market's "
+                    "price: its losses are too low. Use smaller steps of the price"
+                )
+        for side in (0, 1):
+            if not arbitrageur.rate(side).units and self.venue.market.reserves[1 - side]:
+                reason = self._note_refusal(side, int(arbitrageur.size(side) / 1_000))
+                if reason and not arbitrageur.rate(1 - side).units:
+                    self.warnings["stuck"] = f"has refused all trades in a step: {reason}"
 
-    def trade(self, token: Any, offer: Any) -> float:
-        """Make a trade, and return its value. Its fee is about half the loss of trading back."""
-        before, price, other = self.pool.reserves, self.price(), self.other(token)
-        try:
-            done = self.trader.swap(self.app, token, offer.fill.offered, least=offer.taken)
-        except LimitMissed as exc:
-            raise InvalidInput(
-                f"{self.app.name} gives the market's wallet less than it quotes: {exc.args[0]}",
-                hint="one wallet makes all trades, so a price must not rise with the sender's past",
-            ) from exc
-        except InsufficientFunds as exc:
-            raise InvalidInput(
-                f"the wallets have too few tokens to trade on {self.app.name}: {exc}",
-                hint="the market trades with what wallets hold: issue 1,000 times the reserves",
-            ) from exc
-        self.pool = self.sim.pool(self.app)
-        fee = self.worth(token, done.gave * self.fee_share(other, offer), price)
-        fee -= self.worth(other, done.got - offer.taken, price)  # a discount for this sender
-        traded = {token: before[token] + done.gave, other: before[other] - done.got}
-        paid_to_others = self.value(traded, price) - self.value(self.pool.reserves, price)
-        self.growth *= 1 + (fee - paid_to_others) / self.value(before, price)
-        return self.worth(token, done.gave)
+    def _arbitrage(self, side: int, fill: Fill) -> None:
+        self.arbitrage += self.trade(side, fill)
 
-    def fee_share(self, bought: Any, offer: Any) -> float:
-        """The share of a payment that was a fee. Trading back undoes all but the two fees."""
-        back = self.offer(bought, offer.taken)
-        if back is None or back.paid != offer.taken:  # the exchange limits the size of a trade
-            return max(float(self.pool.fee or 0), 0)
-        return float(1 - (back.taken / offer.paid) ** 0.5)
+    def _note_refusal(self, side: int, units: int) -> str:
+        """Count a refusal. Those that differ only in their numbers count as the first of them."""
+        if reason := units > 0 and self.venue.refusal(side, units):
+            self.refused[self._reasons.setdefault(refusal_kind(reason), reason)] += 1
+        return reason or ""
+
+    def trade(self, side: int, fill: Fill) -> float:
+        """Make a trade, and return its value.
+
+        Its fee buys a share of the reserves, at the exchange's price after the trade.
+        """
+        venue = self.venue
+        if isinstance(self.fee, fees.StatedFee):
+            fee: fees.Units | None = self.fee.of(venue, side, fill)
+            trade = venue.make(side, fill, shows=True)
+        else:
+            rate = self.arbitrageur.rate(side).units
+            trade = venue.make(side, fill, shows=True)
+            fee = self.fee.of(venue, trade, rate)
+        if fee is None:
+            self.growth = math.nan
+        elif trade.paid:
+            price = self.price()
+            kept = self.worth(side, fee[0], price) + self.worth(1 - side, fee[1], price)
+            kept -= self.value(trade.to_others, price)
+            if (value := self.value(venue.market.reserves, price)) > max(kept, 0):
+                self.growth *= value / (value - kept)
+                self.rounding += min(self.market, 1) / 2 / value
+                self.turnover += self.worth(side, trade.paid, price) / value
+        return self.worth(side, trade.paid)
 
     def depth(self) -> float:
         """The value that trades within `DEPTH` of the market's price: the mean of both sides."""
-        total = 0.0
-        for token, move in ((self.base, -DEPTH), (self.quote, DEPTH)):
-            if units := self.best(token, self.market * (1 + move)):
-                total += self.worth(token, self.offer(token, units).paid)
-        return total / 2
+        sides = (self.base, 1 - DEPTH), (1 - self.base, 1 + DEPTH)
+        paid = ((s, self.arbitrageur.depth(s, self._turned(self.market * n))) for s, n in sides)
+        return sum(self.worth(*each) for each in paid) / 2
 
-    def measures(self) -> dict[str, float | None]:
-        """The accounts now. Gains and losses are shares of what the first reserves are worth."""
-        value, held = self.value(self.pool.reserves), self.value(self.first)
-        return {
-            "market": self.market,
-            "price": self.price(),
-            "value": value,
-            "volume": self.volume,
-            "arbitrage": self.arbitrage,
-            "fees": (value - value / self.growth) / held,
-            "impermanent loss": value / self.growth / held - 1,
-            "result": value / held - 1,
-            "LVR": self.rebalancing_loss,
-        }
+    def measures(self) -> tuple[float | None, ...]:
+        """`MEASURES` without the depth. Gains are shares of what the first reserves are worth."""
+        value, held = self.value(self.venue.market.reserves), self.value(self.first)
+        bare = value / self.growth
+        flows = self.volume, self.arbitrage
+        shares = (value - bare) / held, bare / held - 1, value / held - 1, self.rebalancing_loss
+        return self.market, self.price(), value, *flows, *shares
+
+    def ended(self, columns: Columns) -> Played:
+        """The result. Where one fee is unknown, no part of `result` is given."""
+        if math.isnan(self.growth):
+            assert isinstance(self.fee, fees.MeasuredFee)
+            columns |= {key: [math.nan] * len(columns[key]) for key in PARTS}
+            self.warnings["fee"] = (
+                f"has no figures for fees, IL and LVR, because {self.fee.trouble}: {fees.HINT}"
+            )
+        elif self.rounding > max(abs(math.log(self.growth)) / 10, self.turnover / 10_000, 1e-5):
+            self.warnings["units"] = (
+                f"has so few units that roundings gain it about {self.rounding:.3%}, which blur "
+                "its fees, IL and LVR: multiply both reserves by a million"
+            )
+        return Played(columns, dict(self.refused), self.warnings)
+
+
+def refusal_kind(reason: str) -> str:
+    """A refusal's text and line, without the numbers that failed."""
+    return re.sub(r"(?<![:\w])(?<!line )-?\d[\d,]*", "", reason)
+
+
+def samples(steps: int, count: int) -> list[int]:
+    """About `count` steps at even distances, with the first and the last."""
+    return [*range(0, steps, math.ceil(steps / count)), steps]
+
+
+def played(  # noqa: PLR0917 -- one caller
+    entry: Entry,
+    path: Sequence[float],
+    orders: Iterator[list[Order]],
+    unit: float,
+    sampled: Sequence[int],
+    advance: Callable[[], object] | None,
+) -> Played:
+    """Play the prices of `path`. Depth is measured, and `advance` called, at the `sampled` steps.
+
+    Without `advance`, only these steps are kept.
+    """
+    play, is_sampled, is_checked = Play(entry), {*sampled}, {*sampled[::5]}
+    columns: Columns = {key: [] for key in MEASURES}
+    for step, price in enumerate(path):
+        if step:
+            play.step(price, next(orders), unit)
+        if step in is_checked:
+            play.arbitrageur.check_probes()
+        depth = None
+        if step in is_sampled:
+            depth = play.depth()
+            if advance is not None:
+                advance()
+        elif advance is None:
+            continue
+        for column, number in zip(columns.values(), (*play.measures(), depth), strict=True):
+            column.append(number)
+    return play.ended(columns)

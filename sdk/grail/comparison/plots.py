@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import io
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime
 from importlib import import_module
 from itertools import cycle
 from typing import Any
 
+from grail.comparison.estimates import Estimate
 from grail.comparison.play import DEPTH
 from grail.display import Html, picture
 from grail.display.frames import library
 
 Measured = Mapping[str, Mapping[str, Sequence[float | None]]]
 """The columns of each exchange, by their names."""
+
+Draw = Callable[[Any], Any]
+"""Draws on a figure, and returns its axes."""
 
 SIZE = (10, 8)
 """The figure's width and height, in inches."""
@@ -33,23 +37,22 @@ INK = "#010203"
 """A picture is drawn in this colour, which then becomes the page's text colour."""
 
 
-def plot(measured: Measured, tokens: Sequence[str], times: Sequence[datetime] | None) -> Any:
+def plot(draw: Draw) -> Any:
     """Draw a figure in matplotlib's present style, and return its axes."""
     library("matplotlib", "a plot")
     figure = import_module("matplotlib.pyplot").figure(figsize=SIZE, layout="constrained")
-    return _draw(figure, measured, tokens, times, every=1)
+    return draw(figure)
 
 
-def drawn(measured: Measured, tokens: Sequence[str], times: Sequence[datetime] | None) -> Html:
+def drawn(draw: Draw, label: str) -> Html:
     """Draw a picture without a background. Raises `Unavailable` without matplotlib."""
     matplotlib, text = library("matplotlib", "a plot"), io.StringIO()
     inked = ("text.color", "axes.edgecolor", "axes.labelcolor", "xtick.color", "ytick.color")
     style = dict.fromkeys((*inked, "grid.color"), INK)
     style |= {"svg.fonttype": "none", "svg.hashsalt": "grail", "font.size": "11"}
-    steps = len(next(iter(measured.values()))["market"])
     with import_module("matplotlib.style").context("default"), matplotlib.rc_context(style):
         figure = import_module("matplotlib.figure").Figure(SIZE, layout="constrained")
-        _draw(figure, measured, tokens, times, every=steps // POINTS + 1)
+        draw(figure)
         figure.savefig(text, format="svg", transparent=True)
     body = text.getvalue().partition("</metadata>")[2].rpartition("</svg>")[0]
     body = re.sub(r"<style.*?</style>", "", body)  # it would apply to the whole page
@@ -57,28 +60,20 @@ def drawn(measured: Measured, tokens: Sequence[str], times: Sequence[datetime] |
         r"(\.\d)\d+(?=[^<>]*>)(?= [-\d]| \n)", r"\1", body
     )  # a tenth of a point is enough
     body = re.sub(r"\s*\n\s*", " ", body).replace(f": {INK}", ": currentColor")
-    label = "each exchange's price, depth, fees, impermanent loss, result and LVR"
     return picture(72 * SIZE[0], 72 * SIZE[1], label, Html(body))  # matplotlib escapes its texts
 
 
-def _draw(
+def draw_run(
     figure: Any,
     measured: Measured,
     tokens: Sequence[str],
     times: Sequence[datetime] | None,
-    every: int,
+    every: int = 1,
 ) -> Any:
+    """Draw one run's measures, with every so many steps."""
     base, quote = map(_text, tokens)
-    titles = {
-        "price": f"Price of {base}, in {quote}",
-        "depth": f"Depth within {100 * DEPTH:g} % of the market, in {quote}",
-        "fees": "Fees",
-        "impermanent loss": "Impermanent loss",
-        "result": "Result against holding: fees and loss",
-        "LVR": "Loss-versus-rebalancing",
-    }
-    ticker, market = import_module("matplotlib.ticker"), next(iter(measured.values()))["market"]
-    axes = figure.subplots(3, 2, sharex=True)
+    panels = _panels(figure, {"price": f"Price of {base}, in {quote}"}, quote)
+    market = next(iter(measured.values()))["market"]
 
     def line(axis: Any, values: Sequence[float | None], every: int, **style: Any) -> None:
         steps = [*range(0, len(values) - 1, every), len(values) - 1]
@@ -86,28 +81,71 @@ def _draw(
         across = [times[at] for at in steps] if times else steps
         axis.plot(across, [values[at] for at in steps], **style)
 
-    line(axes[0, 0], market, every, color="#888888", linewidth=4, alpha=0.45)
-    for axis, (key, title) in zip(axes.flat, titles.items(), strict=True):
-        for columns, colour, dash in zip(measured.values(), cycle(COLOURS), cycle(DASHES)):
-            looks = {"color": colour, "linestyle": dash, "linewidth": 1.3}
+    line(panels["price"], market, every, color="#888888", linewidth=4, alpha=0.45)
+    for key, axis in panels.items():
+        for columns, looks in zip(measured.values(), _looks(), strict=False):
             line(axis, columns[key], 1 if key == "depth" else every, **looks)
-        axis.set_title(title, loc="left", fontsize="medium", fontweight="bold")
+    return _finished(figure, panels, ["market", *measured], has_dates=bool(times))
+
+
+def draw_bands(
+    figure: Any,
+    bands: Mapping[str, Mapping[str, Sequence[Estimate]]],
+    steps: Sequence[int],
+    tokens: Sequence[str],
+) -> Any:
+    """Draw the means of many runs, each in the band of its interval."""
+    first = {"difference": f"Result above that of {_text(next(iter(bands)))}, run by run"}
+    panels = _panels(figure, first, _text(tokens[1]))
+    for key, axis in panels.items():
+        for columns, looks in zip(bands.values(), _looks(), strict=False):
+            mean, low, high = zip(*columns[key], strict=True)
+            axis.plot(steps, mean, **looks)
+            axis.fill_between(steps, low, high, color=looks["color"], alpha=0.2, linewidth=0)
+    return _finished(figure, panels, [*bands], has_dates=False)
+
+
+def _looks() -> Iterator[dict[str, Any]]:
+    for colour, dash in zip(cycle(COLOURS), cycle(DASHES)):
+        yield {"color": colour, "linestyle": dash, "linewidth": 1.3}
+
+
+def _panels(figure: Any, first: Mapping[str, str], quote: str) -> dict[str, Any]:
+    """Return six titled axes, by their measures."""
+    titles = {
+        **first,
+        "depth": f"Depth within {100 * DEPTH:g} % of the market, in {quote}",
+        "fees": "Fees",
+        "impermanent loss": "Impermanent loss",
+        "result": "Result against holding: fees and loss",
+        "LVR": "Loss-versus-rebalancing",
+    }
+    panels = dict(zip(titles, figure.subplots(3, 2, sharex=True).flat, strict=True))
+    for key, axis in panels.items():
+        axis.set_title(titles[key], loc="left", fontsize="medium", fontweight="bold")
         axis.grid(alpha=0.15)
         axis.spines[["top", "right"]].set_visible(False)
+    return panels
+
+
+def _finished(figure: Any, panels: Mapping[str, Any], names: list[str], *, has_dates: bool) -> Any:
+    """Add the units and the legend, and return the axes in three rows."""
+    ticker, axes = import_module("matplotlib.ticker"), [*panels.values()]
+    for key, axis in panels.items():
         if key == "depth":
-            axis.set_ylim(bottom=0)
+            axis.set_ylim(0, 1.1 * max(axis.dataLim.y1, 1))
             axis.yaxis.set_major_formatter(ticker.EngFormatter())
         elif key != "price":
             axis.yaxis.set_major_formatter(ticker.PercentFormatter(1, symbol=" %"))
-    for axis in axes[-1]:
-        if times:
+    for axis in axes[-2:]:
+        if has_dates:
             formatter = import_module("matplotlib.dates").ConciseDateFormatter
             axis.xaxis.set_major_formatter(formatter(axis.xaxis.get_major_locator()))
         else:
             axis.set_xlabel("step")
-    names = ["market", *map(_text, measured)]
-    figure.legend(axes[0, 0].lines, names, loc="outside upper center", ncols=4, frameon=False)
-    return axes
+    labels = [*map(_text, names)]
+    figure.legend(axes[0].lines, labels, loc="outside upper center", ncols=4, frameon=False)
+    return import_module("numpy").array(axes, dtype=object).reshape(3, 2)
 
 
 def _text(name: str) -> str:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from typing import Any
 
 from grail.comparison import plots
@@ -20,11 +22,15 @@ class Comparison(Table):
     - `measured`: for each exchange, the columns of `to_frame()` as lists. This needs no pandas.
     - `tokens`: the names of the priced token, and of the token in which values are counted.
     - `times`: the time of each step, if the prices had dates.
+    - `about`: which prices were read from a file or a frame.
+    - `refused`: for each exchange, how many trades it refused with each message and line.
     """
 
     measured: Measured
     tokens: tuple[str, str]
     times: Sequence[datetime] | None = None
+    about: str = ""
+    refused: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
 
     def to_frame(self) -> Any:
         """A DataFrame with a row for each exchange and step. It needs pandas."""
@@ -38,17 +44,24 @@ class Comparison(Table):
 
     def plot(self) -> Any:
         """Plot the measures in six panels, and return matplotlib's axes."""
-        return plots.plot(self.measured, self.tokens, self.times)
+        return plots.plot(self._draw)
+
+    def _draw(self, figure: Any, every: int = 1) -> Any:
+        return plots.draw_run(figure, self.measured, self.tokens, self.times, every)
 
     def _title(self) -> str:
         market: Any = next(iter(self.measured.values()))["market"]
         base, quote = self.tokens
-        return (
-            f"{len(market) - 1:,} steps, in which {base} goes from {market[0]:.5g} to "
-            f"{market[-1]:.5g} {quote}\n"
-            "result: fees and impermanent loss (IL) together, against holding the tokens\n"
-            f"LVR: loss-versus-rebalancing; volume: that of the traders, in {quote}"
-        )
+        lines = [
+            (
+                f"{len(market) - 1:,} steps, in which {base} goes from {market[0]:.5g} to "
+                f"{market[-1]:.5g} {quote}"
+            ),
+            *[f"prices: {self.about}"] * bool(self.about),
+            "result: fees and impermanent loss (IL) together, against holding the tokens",
+            f"LVR: loss-versus-rebalancing; volume: that of the traders, in {quote}",
+        ]
+        return "\n".join([*lines, *refusal_lines(self.refused)])
 
     def _head(self) -> Sequence[str]:
         return ("exchange", "volume", "fees", "IL", "result", "LVR")
@@ -58,11 +71,25 @@ class Comparison(Table):
         for name, columns in self.measured.items():
             last = {key: values[-1] or 0.0 for key, values in columns.items()}
             shares = (last[key] for key in ("fees", "impermanent loss", "result", "LVR"))
-            rows.append((name, round(last["volume"]), *(f"{100 * n:z7.3f} %" for n in shares)))
+            rows.append((name, round(last["volume"]), *map(_percent, shares)))
         return rows
 
     def _picture(self) -> Html:
+        every = len(next(iter(self.measured.values()))["market"]) // plots.POINTS + 1
+        label = "each exchange's price, depth, fees, impermanent loss, result and LVR"
         try:
-            return plots.drawn(self.measured, self.tokens, self.times)
+            return plots.drawn(partial(self._draw, every=every), label)
         except Unavailable:  # the table needs no matplotlib
             return Html("")
+
+
+def _percent(share: float) -> str:
+    return f"{'NaN':>7}" if math.isnan(share) else f"{100 * share:z7.3f} %"
+
+
+def refusal_lines(refused: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
+    """Yield a line for the three commonest refusals of each exchange."""
+    for name, reasons in refused.items():
+        for reason in sorted(reasons, key=lambda each: -reasons[each])[:3]:
+            count = reasons[reason]
+            yield f"{name} refused {count:,} trade{'s' * (count != 1)}: {reason}"

@@ -193,6 +193,11 @@ def test_all_meet_the_same_traders_who_prefer_the_cheap_and_the_deep(alice):
     assert (pools["one"].state.holds, alice.balance().held(), alice.simulation.height) == before
 
 
+def test_the_market_needs_no_tokens_of_the_wallets():
+    found = last(grail.compare([product(provider(supply=X))], [1, 2], traders=None))
+    assert found["price"] == pytest.approx(2, rel=0.005)
+
+
 def test_prices_may_be_those_of_the_second_token(alice):
     result = grail.compare([product(alice, b=2 * X)], [10, 20], token="USD", traders=None)
     assert result.tokens == ("USD", "GOLD")
@@ -237,7 +242,6 @@ def test_the_result_is_a_table_a_frame_and_plots(alice, monkeypatch):
         (lambda a: [product(a), product(a, name="B", pair=("GOLD", "IRON"))], "IRON"),
         (lambda a: [product(a), product(a, name="B", b=3 * X)], "3"),
         (lambda a: [a.deploy(RangePool(token0="GOLD", token1="USD", root=Q96))], "RangePool"),
-        (lambda _: [product(provider(supply=X))], "POOL"),
     ],
 )
 def test_what_cannot_be_compared_is_refused(alice, given, fact):

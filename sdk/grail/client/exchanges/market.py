@@ -236,6 +236,11 @@ class Market:
         return round(1 - sqrt(both), 5) + 0.0 if both else None
 
     @property
+    def is_constant_product(self) -> bool:
+        """Whether trial trades fit a constant product with one fee, to the unit."""
+        return bool(self._as_constant_product())
+
+    @property
     def refusal(self) -> str:
         """Why an exchange with reserves has no price: the app's refusal, with its line. Else ""."""
         if self.price is not None:

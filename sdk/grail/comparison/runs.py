@@ -1,0 +1,128 @@
+"""Plays many markets in parallel, and shows their means with intervals."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from grail.comparison import plots
+from grail.comparison.estimates import Estimate, estimate
+from grail.comparison.play import MEASURES, Columns
+from grail.comparison.results import refusal_lines
+from grail.display import Cell, Html, Table, pandas
+from grail.display.user_input import as_given, nearest
+from grail.errors import InvalidInput, Unavailable
+
+_SHARES = {"fees": "fees", "IL": "impermanent loss", "result": "result", "LVR": "LVR"}
+
+
+def in_parallel(play: Callable[[int], Any], runs: int) -> Iterator[Any]:
+    """Yield `play(0)`, `play(1)`, .. from all cores, or as `joblib.parallel_config` says."""
+    import joblib
+
+    jobs = joblib.parallel.get_active_backend()[1]
+    with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as="generator") as parallel:
+        yield from parallel(map(joblib.delayed(play), range(runs)))
+
+
+@dataclass(frozen=True, repr=False)
+class Comparisons(Table):
+    """What `grail.compare(.., runs=)` has measured: means with 95 % intervals, and plots.
+
+    - `measured`: for each exchange and run, the measures at `steps`.
+    - `tokens`, `about`, `refused`: as those of a `Comparison`.
+    """
+
+    measured: Mapping[str, Sequence[Columns]]
+    steps: Sequence[int]
+    tokens: tuple[str, str]
+    about: str = ""
+    refused: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+
+    def mean(self, exchange: str, measure: str = "result") -> Estimate:
+        """The mean of a measure at the last step. Raises `InvalidInput` for an unknown name."""
+        return estimate(self._values(exchange, measure))
+
+    def difference(self, exchange: str, other: str, measure: str = "result") -> Estimate:
+        """By how much `exchange` is above `other`, run by run.
+
+        Both meet the same market in a run, so this interval is far narrower than their own.
+        """
+        return self._difference(exchange, other, measure, -1)
+
+    def _difference(self, exchange: str, other: str, measure: str, at: int) -> Estimate:
+        pairs = zip(*(self._values(name, measure, at) for name in (exchange, other)), strict=True)
+        return estimate([one - two for one, two in pairs])
+
+    def _values(self, exchange: str, measure: str, at: int = -1) -> list[float]:
+        for given, known in ((exchange, [*self.measured]), (measure, [*MEASURES])):
+            if given not in known:
+                raise InvalidInput(
+                    f"got {as_given(given)}, expected one of: {', '.join(known)}",
+                    hint=nearest(str(given), known),
+                )
+        values = (run[measure][at] for run in self.measured[exchange])
+        return [math.nan if each is None else each for each in values]
+
+    def to_frame(self) -> Any:
+        """A DataFrame with the last step of each exchange and run. It needs pandas."""
+        pd, frames = pandas(), []
+        for name, runs in self.measured.items():
+            last = {key: self._values(name, key) for key in MEASURES}
+            frames.append(pd.DataFrame({"exchange": name, "run": range(len(runs)), **last}))
+        return pd.concat(frames, ignore_index=True)
+
+    def plot(self) -> Any:
+        """Plot the means with their intervals as bands, and return matplotlib's axes."""
+        return plots.plot(self._draw)
+
+    def _draw(self, figure: Any) -> Any:
+        first, places = next(iter(self.measured)), range(len(self.steps))
+        bands = {
+            name: {
+                key: [estimate(self._values(name, key, at)) for at in places]
+                for key in ("depth", *_SHARES.values())
+            }
+            | {"difference": [self._difference(name, first, "result", at) for at in places]}
+            for name in self.measured
+        }
+        return plots.draw_bands(figure, bands, self.steps, self.tokens)
+
+    def _title(self) -> str:
+        runs = len(next(iter(self.measured.values())))
+        lines = [
+            f"{runs:,} runs of {self.steps[-1]:,} steps: means in %, ± their 95 % intervals",
+            *[f"prices: {self.about}"] * bool(self.about),
+            "result: fees and impermanent loss (IL) together, against holding the tokens",
+            "LVR: loss-versus-rebalancing"
+            + "; A − B: their difference, run by run" * (len(self.measured) > 1),
+        ]
+        return "\n".join([*lines, *refusal_lines(self.refused)])
+
+    def _head(self) -> Sequence[str]:
+        return ("exchange", *_SHARES)
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        first, *others = self.measured
+        rows = [(n, [self.mean(n, key) for key in _SHARES.values()]) for n in self.measured]
+        rows += [
+            (f"{name} − {first}", [self.difference(name, first, key) for key in _SHARES.values()])
+            for name in others
+        ]
+        return [(name, *map(_text, estimates)) for name, estimates in rows]
+
+    def _picture(self) -> Html:
+        try:
+            return plots.drawn(self._draw, "each exchange's mean result, fees and losses")
+        except Unavailable:  # the table needs no matplotlib
+            return Html("")
+
+
+def _text(found: Estimate) -> str:
+    if math.isnan(found.mean):
+        return "NaN"
+    half = 100 * (found.high - found.mean)
+    digits = min(max(3, 1 - math.floor(math.log10(half))), 5) if half else 3
+    return f"{100 * found.mean: z.{digits}f} ± {half:.{digits}f}"

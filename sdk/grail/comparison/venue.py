@@ -1,0 +1,172 @@
+"""`Venue`: an exchange in a private copy of its simulation, on which trades are cheap."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple, NoReturn
+
+from grail.client.exchanges.market import Fill, Market, Run, sales_of
+from grail.contract.held import CARRIER
+from grail.contract.plain.app import NO_SENDER
+from grail.contract.plain.maps import writes_of
+from grail.errors import GrailError, InvalidInput, Unsatisfied
+from grail.protocol.charms.app import Contract, script_fe
+from grail.simulation.exchanges import market_of, state_of
+from grail.simulation.log import Log
+from grail.simulation.plans import Plan, effects_of
+from grail.simulation.world import World, script_of
+
+TRADER = script_fe(script_of("the-market"))
+"""The sender of all trades. He needs no balance."""
+
+
+class _Quoted(Plan):
+    """A call that prints nothing. As a `Run.then`, it waits for `Venue.make`."""
+
+    def show(self) -> None:
+        """Do nothing."""
+
+    def __call__(self) -> NoReturn:
+        raise NotImplementedError("trade on a copy of the venue")
+
+
+class Trade(NamedTuple):
+    """A trade that was made. `to_others` has the units of each token that left for third parties."""
+
+    side: int
+    quoted: Fill
+    paid: int
+    taken: int
+    before: tuple[int, int]
+    to_others: tuple[int, int]
+
+
+def without_history(world: World) -> World:
+    """Return a copy of a world that lacks what only a replay and an undo need."""
+    made = world.copy()
+    made.steps, made.count, made.done = Log(), 0, {}
+    _drop_logs(made)
+    return made
+
+
+def _drop_logs(world: World) -> None:
+    for state in world.apps.values():
+        state.log, state.actions = Log(), 0
+
+
+class Venue:
+    """An exchange that changes `world`. `market` quotes it, and holds until the next change."""
+
+    def __init__(self, world: World, contract: Contract) -> None:
+        self.world, self.state = world, state_of(world, contract)
+        self.market = market_of(world, self.state)
+        self.name, fields = self.market.name, self.state.pool.fields
+        self.sales = sales_of(self.state.app.outline, self.name)
+        self.tokens = [fields[sale.field] for sale in self.sales]
+        self._places = [self.state.tokens.index(token, 1) for token in self.tokens]
+        self._calls = []
+        for sale, token in zip(self.sales, self.tokens, strict=True):
+            given, names = sale.arguments(token, 0), [*sale.method.parameters]
+            arguments = [given[name] for name in names]
+            self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
+        self._renew()
+
+    def copy(self) -> Venue:
+        """Return a venue for trades that must leave no trace."""
+        return Venue(without_history(self.world), self.market.contract)
+
+    def mine(self) -> None:
+        """Let a block pass. Quotes that have not read the height stay valid."""
+        self.world.height += 1
+        if self.state.actions > 1_000:
+            _drop_logs(self.world)
+        if self._reads_height:
+            self._renew()
+
+    def refusal(self, side: int, units: int) -> str:
+        """The app's reason to refuse a trade, with its line; "" if it has none."""
+        try:
+            self._run(side, units)
+        except Unsatisfied as exc:
+            return str(exc.args[0])
+        except GrailError:
+            pass
+        return ""
+
+    def idle_call(self, side: int, units: int) -> Fill | None:
+        """The call for this offer, if the app accepts it but takes at most half and gives nothing."""
+        try:
+            run = self._run(side, units)
+        except GrailError:
+            return None
+        paid, is_free = -run.gets[side], not (run.sats or run.takes_more or run.gets[1 - side])
+        return Fill(units, paid, 0, run) if is_free and 0 <= 2 * paid <= units else None
+
+    def changes_state(self, fill: Fill) -> bool:
+        """Whether a call changes more than the app's clock."""
+        tx, names = _plan(fill).tx, self.state.app.plain.kinds[0].names
+        fields = zip(names, self.state.pool.fields, tx.after[0].fields, strict=True)
+        return any(a != b for name, a, b in fields if name != "last_block") or any(
+            map(writes_of, tx.maps)
+        )
+
+    def make(self, side: int, quoted: Fill, *, shows: bool = False) -> Trade:
+        """Make a trade that was quoted in this state. With `shows`, the app's prints act.
+
+        Raises `InvalidInput` if the app treats the trader worse than it has quoted.
+        """
+        plan, run, before = _plan(quoted), quoted.run, self.market.reserves
+        if plan.tx.reads_sender or plan.others or plan.called or plan.coins:
+            run = self._as_trader(side, quoted)
+            plan = _plan(quoted._replace(run=run))
+        if shows and self.state.app.plain.code.has_looks:
+            Plan(self.world, self.state, plan.name, plan.arguments, plan.sender)
+        for effect, arguments in effects_of([plan]):
+            effect(*arguments)
+        self._renew()
+        gets, after = run.gets, run.reserves
+        others = before[0] - gets[0] - after[0], before[1] - gets[1] - after[1]
+        return Trade(side, quoted, -gets[side], gets[1 - side], before, others)
+
+    def _as_trader(self, side: int, quoted: Fill) -> Run:
+        said = f"{self.name} gives the market's wallet less than it quotes"
+        hint = "one wallet makes all trades, so a price must not rise with the sender's past"
+        try:
+            run = self._run(side, quoted.offered, TRADER)
+        except Unsatisfied as exc:
+            raise InvalidInput(f"{said}: {exc.args[0]}", hint=hint) from exc
+        if (got := run.gets[1 - side]) < quoted.taken or -run.gets[side] > quoted.offered:
+            raise InvalidInput(f"{said}: got {got:,}, expected {quoted.taken:,}", hint=hint)
+        return run
+
+    def _renew(self) -> None:
+        old, holds, (one, other) = self.market, self.state.pool.holds, self._places
+        reserves = holds[one], holds[other]
+        self._reads_height = bool(self.state.app.plain.apps)
+        self.market = Market(
+            old.contract, old.name, old.pair, old.names, reserves, old.shares, self._run
+        )
+
+    def _run(self, side: int, units: int, sender: int = NO_SENDER) -> Run:
+        (name, arguments, at), (one, other) = self._calls[side], self._places
+        arguments = [*arguments]
+        arguments[at] = units
+        had_read, self._reads_height = self._reads_height, True  # a refusal may have read it
+        plan = _Quoted(self.world, self.state, name, arguments, sender, shows=False)
+        self._reads_height = had_read or getattr(plan.tx, "reads_height", True)
+        gets, holds = plan.gets, plan.tx.after[0].holds
+        rest = gets[:-1]
+        rest[one] = rest[other] = 0
+        return Run(
+            (gets[one], gets[other]),
+            (holds[one], holds[other]),
+            plan,
+            max(-gets[-1], 0),
+            CARRIER * (len(plan.coins) + len(plan.others)),
+            min(rest) < 0,
+        )
+
+
+def _plan(fill: Fill) -> Plan:
+    plan: Any = fill.run.then
+    assert isinstance(plan, _Quoted)
+    return plan
