@@ -1,0 +1,168 @@
+"""Models in `Fraction`s judge the accounts of `compare`, and a brute-force search its arbitrageur."""
+
+import math
+import random
+import warnings
+from fractions import Fraction
+from typing import NamedTuple
+
+import pytest
+from amm_models import Accounts, Product, Ranges, best_profit
+from concentrated_liquidity import Q96, RangePool
+
+import grail
+from grail import U64, Call, Token, action
+from grail.comparison.play import PARTS, Play
+
+
+class Unstated(grail.PooledApp):
+    a: Token
+    b: Token
+    base_a: U64
+    base_b: U64
+    by_size: U64
+    heating: U64
+    extra_a: U64
+    extra_b: U64
+    heat: U64 = 0
+    trades = grail.Trades("a", "b", "sell")
+
+    def start(self, tx: Call, x: U64, y: U64) -> None:
+        tx.pay_in(self.a, x)
+        tx.pay_in(self.b, y)
+
+    def before(self, tx: Call) -> None:
+        blocks = tx.blocks_since_last
+        for passed in range(9):
+            self.heat = grail.where(blocks > passed, self.heat // 2, self.heat)
+
+    def _depth(self, token: Token) -> U64:
+        return self.holds(token) + (self.extra_a if token == self.a else self.extra_b)
+
+    def _fee(self, token: Token, amount: U64) -> U64:
+        rate = (self.base_a if token == self.a else self.base_b) + self.heat
+        by_size = self.by_size * amount * amount // (8 * self._depth(token))
+        return grail.ceil_div(amount * rate, 10_000) + by_size
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+        other = self.b if token == self.a else self.a
+        x, y, net = self._depth(token), self._depth(other), amount - self._fee(token, amount)
+        self.heat = min(self.heat + self.heating * amount // x, 300)
+        tx.pay_in(token, amount)
+        tx.pay_out(other, y * net // (x + net))
+
+
+class Stated(Unstated):
+    trades = grail.Trades("a", "b", "sell", fee="_fee")
+
+
+class UnstatedRanges(RangePool):
+    trades = grail.Trades("token0", "token1", "sell0", "sell1")
+
+
+KINDS = ("fixed", "dynamic", "size", "direction", "ranges")
+
+
+def deployed(kind, chance, *, stated):
+    alice = grail.simulate().wallet("alice")
+    for name in "AB":
+        alice.issue(10**19, name)
+    size = int(10 ** chance.uniform(3, 18))
+    if kind == "ranges":
+        app = alice.deploy((RangePool if stated else UnstatedRanges)(token0="A", token1="B", root=Q96))  # fmt: skip
+        ticks = [-60 * chance.randint(1, 5), 60 * chance.randint(1, 5)]
+        for _ in range(4):
+            ticks = [ticks[0] - 60 * chance.randint(1, 9), *ticks, ticks[-1] + 60 * chance.randint(1, 9)]  # fmt: skip
+        liquidity = min(50 * size, 10**19)
+        ranges = [(*ticks[at : at + 2], liquidity // chance.randint(1, 3)) for at in range(0, 10, 2)]  # fmt: skip
+        for each in ranges:
+            alice.use(app.add(*each))
+        return app, Ranges([app.state.holds[name] for name in "AB"], ranges)
+    held = [size, min(int(size * 10 ** chance.choice([0, chance.uniform(0, 4)])), 10**18)]
+    chance.shuffle(held)
+    base, other = chance.sample([1, 5, 30, 100], 2)
+    model = Product(
+        held,
+        (base, other if kind == "direction" else base),
+        by_size=2 * (kind == "size"),
+        heating=20_000 * (kind == "dynamic"),
+        extra=tuple(map(chance.choice([0, 4]).__mul__, held)),
+    )
+    fields = dict(zip(("base_a", "base_b", "extra_a", "extra_b"), (*model.base, *model.extra), strict=True))  # fmt: skip
+    app = (Stated if stated else Unstated)(a="A", b="B", by_size=model.by_size, heating=model.heating, **fields)  # fmt: skip
+    return alice.deploy(app, x=held[0], y=held[1]), model
+
+
+class Verdict(NamedTuple):
+    """`error` is a share of the fees; `missed` one of the best trade's profit, beyond rounding."""
+
+    error: float
+    missed: float
+    is_nan: bool
+    warned: str
+
+
+def judged(kind, seed, *, stated, steps=12):
+    """Let a model make each trade that `compare` makes, and search for better ones."""
+    chance = random.Random(f"{kind} {seed}")
+    app, model = deployed(kind, chance, stated=stated)
+    walk = grail.random_walk(steps, volatility=10 ** chance.uniform(-5, -1), seed=seed)
+    traders = grail.Traders(size=10 ** chance.uniform(-4, -2), seed=seed)
+    books, missed = [], [0.0]
+
+    class Watched(Play):
+        def step(self, market, *rest):
+            if not books:
+                books.append(Accounts(model, self.market))
+            books[0].begin(market)
+            super().step(market, *rest)
+            books[0].end()
+
+        def take_arbitrage(self):
+            market = Fraction(self.market)
+            best, had = best_profit(model, market), books[0].value(model.held)
+            super().take_arbitrage()
+            gained = had - books[0].value(model.held)
+            assert gained >= -5 * max(market, 1)
+            if best:
+                rounding = (8 if kind == "ranges" else 2) * max(market, 1)
+                missed.append(float((best - gained - rounding) / best))
+
+        def trade(self, side, fill):
+            books[0].trade(side, fill.paid, fill.taken)
+            return super().trade(side, fill)
+
+    with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
+        warnings.simplefilter("always")
+        patch.setattr("grail.comparison.play.Play", Watched)
+        [found] = grail.compare([app], walk, traders=traders).measured.values()
+    true, warned = books[0].figures(), " ".join(str(each.message) for each in said)
+    assert found["result"][-1] == pytest.approx(float(true["result"]), abs=1e-14)
+    if math.isnan(found["fees"][-1]):
+        assert all(math.isnan(n) for key in PARTS for n in found[key])
+        assert "Trades(" in warned
+        return Verdict(0, max(missed), True, warned)
+    error = max(abs(found[key][-1] - true[key]) for key in PARTS)
+    return Verdict(float(error / (true["fees"] + Fraction(1, 10**12))), max(missed), False, warned)
+
+
+def check(kind, seeds, stated):
+    for seed in seeds:
+        verdict = judged(kind, seed, stated=stated)
+        assert verdict.missed <= 0.005, seed
+        assert not (stated and verdict.is_nan), seed
+        assert verdict.error <= 0.02 or "few units" in verdict.warned, seed
+
+
+@pytest.mark.parametrize("stated", [True, False])
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_figures_are_the_models_or_nan_and_no_better_trade_is_left(kind, stated):
+    check(kind, range(2 if kind == "ranges" else 4), stated)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("stated", [True, False])
+@pytest.mark.parametrize("kind", KINDS)
+def test_many_more_exchanges_and_markets(kind, stated):
+    check(kind, range(4, 100), stated)
