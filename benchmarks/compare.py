@@ -3,8 +3,8 @@
     python benchmarks/compare.py [--earlier PYTHON] [--curvesim PYTHON] [--year]
 
 `--earlier` is an interpreter that has an earlier checkout, and `--curvesim` one that has curvesim.
-Each side runs in a process of its own, on the same prices. The sides take turns, and a figure is the
-median of their rounds. curvesim has no traders, so the last case has only the arbitrageur.
+Each side runs in a process of its own, on the same prices. The sides take turns, and a figure is
+the median of their rounds. curvesim has no traders, so the last case has only the arbitrageur.
 `--year` also plays 525,600 minutes, and shows the time of a step and the peak memory.
 """
 

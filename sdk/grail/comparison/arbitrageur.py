@@ -65,7 +65,7 @@ class Arbitrageur:
         return a * self.price + b if side else a + b / self.price
 
     def check_probes(self) -> None:
-        """Use small trades only while they agree with a full measurement, as a flat fee does not."""
+        """Use small trades only while they agree with a full measurement. A flat fee ends that."""
         self._probes_work, self._seen = True, None
         for side in (0, 1):
             if (rate := self.rate(side)).probe is not None:

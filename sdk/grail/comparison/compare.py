@@ -128,7 +128,7 @@ def compare(
 
 
 def _seed_of(own: Any, seed: Any, run: int) -> Any:
-    """The seed of a run's walk or traders. The first run of the seed 0 is the one that was given."""
+    """The seed of a run's walk or traders. The first run of the seed 0 keeps their own."""
     return own if (f"{seed}", run) == ("0", 0) else f"{own}, seed {seed}, run {run}"
 
 

@@ -122,8 +122,8 @@ class Play:
         for side in (0, 1):
             if not arbitrageur.take(side, arbitrageur.price, self._arbitrage):
                 self.warnings["limit"] = (
-                    f"limits its trades, and {MAX_TRADES} in a row did not bring it to the market's "
-                    "price: its losses are too low. Use smaller steps of the price"
+                    f"limits its trades, and {MAX_TRADES} in a row did not bring it to the "
+                    "market's price: its losses are too low. Use smaller steps of the price"
                 )
         for side in (0, 1):
             if not arbitrageur.rate(side).units and self.venue.market.reserves[1 - side]:

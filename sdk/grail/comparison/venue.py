@@ -30,7 +30,7 @@ class _Quoted(Plan):
 
 
 class Trade(NamedTuple):
-    """A trade that was made. `to_others` has the units of each token that left for third parties."""
+    """A trade that was made. `to_others` has the units of each token that third parties got."""
 
     side: int
     quoted: Fill
@@ -93,7 +93,7 @@ class Venue:
         return ""
 
     def idle_call(self, side: int, units: int) -> Fill | None:
-        """The call for this offer, if the app accepts it but takes at most half and gives nothing."""
+        """The call for this offer, if the app takes at most half of it and gives nothing."""
         try:
             run = self._run(side, units)
         except GrailError:

@@ -30,7 +30,7 @@ class Heated(grail.PooledApp):
     def before(self, tx: Call) -> None:
         self.fee = grail.where(tx.blocks_since_last > 0, 30, self.fee)
 
-    def _fee(self, tx: Call, amount: U64) -> U64:
+    def _fee(self, tx: Call, amount: U64) -> U64:  # noqa: ARG002
         return amount * self.fee // 10_000
 
     @action
@@ -207,7 +207,7 @@ def test_refused_trades_are_counted_with_their_line(alice):
 
 def test_a_flat_fee_does_not_hide_a_profit(alice):
     class Flat(Heated):
-        def _fee(self, tx: Call, amount: U64) -> U64:
+        def _fee(self, tx: Call, amount: U64) -> U64:  # noqa: ARG002
             return 10**6
 
     found = last(alice.deploy(stating("_fee", Flat)(a="A", b="B")), [1, 1.02], traders=None)
