@@ -13,7 +13,7 @@ _PLAIN, _UNDECLARED = b"deployed", b"undeclared"
 
 def is_trusted(session: Session, app: Contract) -> bool:
     """Whether an app has the class of the network's pools, or a name on this machine."""
-    return app.vk in session.apps.pools or session.labels.show(app.token) != str(app.token)
+    return app.vk in session.apps.pools or session.labels.is_named_here(app.token)
 
 
 def note_deploy(session: Session, description: Description, app: type) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 import anyio
@@ -15,7 +16,7 @@ from grail.contract.description import Description
 from grail.contract.language.other_apps import MAX_COLLECTED
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 from grail.payments import block_state
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, Contract
@@ -57,22 +58,36 @@ async def fetch(session: Session, contract: Contract) -> Description | None:
 
 
 async def check_deploy(session: Session, app: Description, given: Mapping[str, int]) -> None:
-    """Raise `InvalidInput` unless each app field gets a deployed app of the field's class."""
-    if app.apps:
-        await session.refresh()
+    """Raise `InvalidInput` unless each app field gets a deployed app of the field's class.
+
+    Gives the warnings that the new app's users will get when they open it.
+    """
+    if not app.apps:
+        return
+    from grail.client.app_reader import AppReader
+
+    await session.refresh()
+    peers, fields = dict[int, AppOnChain](), [name for name, _ in app.coins[0].fields]
     for name, expected in app.apps.items():
         token = session.ledger.token(given[name])
         found = None if token is None else await fetch(session, token.contract)
-        if found is None or not lookalikes.is_of_class(found, app, name):
+        if token is None or found is None or not lookalikes.is_of_class(found, app, name):
             other = "another version of " * (found is not None and found.name == expected)
             got = "no app of this network" if found is None else f"an app of {other}{found.name}"
             raise InvalidInput(
                 f"{app.name}.{name}: got {got}, expected an app of the class {expected}",
                 hint="give an app that was deployed from the unchanged class",
             )
+        reader = AppReader(session, found, token.contract)
+        with suppress(GrailError):  # an app that cannot be opened gets a warning below
+            await reader.open_others()
+        with suppress(InvalidInput):
+            peers[fields.index(name)] = reader.now()
+    new = AppOnChain(app, Contract(bytes(32), app.compiled.vk), session.context(), None, {})
+    warn_of_other_rules(app.name, replace(new, peers=peers), session)
 
 
-def warn_of_other_rules(name: str, app: AppOnChain, session: Session | None = None) -> None:
+def warn_of_other_rules(name: str, app: AppOnChain, session: Session) -> None:
     """Warn if a field may name an app with other rules than those that its author compiled with."""
     for doubt in lookalikes.doubts(session, name, app):
         warnings.warn(doubt, stacklevel=2)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -10,13 +11,14 @@ import pytest
 
 import grail
 from grail import SATS, U64, Guarded, Map, Owner, PooledApp, PublicKey, Signed, action, codec
-from grail.client.apps import lookalikes, others, payees
+from grail.client.apps import known_here, others, payees
 from grail.client.name_clashes import AppWarning
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, LimitMissed
 from grail.protocol.charms import fact_list
 from grail.protocol.charms.bundle import Setup
 from grail.protocol.charms.fact_list import Fact, FieldRef, Name
+from grail.wallet.class_names import FILE, ClassNames
 
 
 @pytest.fixture(scope="module")
@@ -245,15 +247,44 @@ def test_G16_opening_an_app_warns_of_a_callee_without_a_description(net):
         net.app(saver.contract, Saver)
 
 
-def test_G16_a_callees_claim_of_a_ceremony_gets_a_warning_until_the_user_names_it(net):
+def claims_a_ceremony(described):
+    return forging.with_bundle(with_action(described), setup=Setup(bytes(32), (), True))
+
+
+def test_G16_a_callees_claim_of_a_ceremony_gets_a_warning_until_the_user_names_it(net, monkeypatch):
     alice = net.wallet("alice")
-    for name, count in ((None, 1), ("SAFE", 0)):
-        chain = alice.deploy(Saver(safe=alice.deploy(Safe(owner=alice), name=name))).inner.now()
-        [(at, safe)] = chain.peers.items()
-        claimed = forging.with_bundle(safe.description, setup=Setup(bytes(32), (), False))
-        contract = safe.contract if name else replace(safe.contract, vk=claimed.compiled.vk)
-        chain = replace(chain, peers={at: replace(safe, description=claimed, contract=contract)})
-        assert len([*lookalikes.doubts(net.session, "SAVER", chain)]) == count
+    with monkeypatch.context() as patch:  # on the stranger's own machine
+        patch.setattr(known_here, "note_deploy", lambda *_: None)
+        safe = forging.deploy(alice, Safe(owner=alice), claims_a_ceremony).contract
+        saver = forging.deploy(alice, Saver(safe=safe)).contract
+    with pytest.warns(UserWarning, match="safe"):
+        net.app(saver, Saver)
+    with pytest.warns(UserWarning, match="safe"):
+        net.wallet("bob").deploy(Saver(safe=safe))
+    net.labels.store.write(FILE, ClassNames(tokens={"SAFE@eve": safe.token}).serialize())
+    net.labels.read_class()
+    with pytest.warns(UserWarning, match="safe"):  # the stranger has given this name himself
+        net.app(saver, Saver)
+    net.labels.give("SAFE", safe.token)
+    with warnings.catch_warnings(action="error"):
+        net.app(saver, Saver)
+
+
+class Club(PooledApp):
+    saver: Saver
+
+    @action
+    def save(self, tx, sats: U64):
+        tx.pay_in(SATS, sats)
+        tx.call(self.saver.save(sats))
+
+
+def test_G16_a_deploy_warns_of_a_lookalike_behind_its_callee(net):
+    alice = net.wallet("alice")
+    safe = forging.deploy(alice, Safe(owner=alice), with_action)
+    saver = forging.deploy(alice, Saver(safe=safe))
+    with pytest.warns(UserWarning, match=r"saver\.safe"):
+        net.wallet("bob").deploy(Club(saver=saver.contract))
 
 
 class Fork(PooledApp):
