@@ -73,7 +73,7 @@ async def _parse(
 ) -> int:
     """Remember a stored description if it is of an exchange, and else that it is not.
 
-    Returns the bytes of its circuits. A malformed one may have had any size before it failed.
+    Returns the bytes of its circuits and first entries. A malformed one may have had any size.
     """
     try:
         found = await anyio.to_thread.run_sync(others.stored, session, contract)
@@ -86,6 +86,7 @@ async def _parse(
         return 0
     ways = (way for method in found.methods.values() for way in method.ways)
     size = sum(sum(way.raw.sizes) for way in ways if isinstance(way, ExecutionPath))
+    size += sum(len(shape.first) for shape in found.maps)
     if found.trades is None:
         known.put(contract.vk, (None,))
     else:

@@ -15,6 +15,9 @@ from grail.contract.compiling.circuit_bytes import CircuitBytes
 PER_RUN = 100_000
 """The work in Python around one run, however small its circuit is."""
 
+PER_MAP_BYTE = 1_000
+"""The work of hashing one byte of a map's first entries, which cost their deployer no fee."""
+
 
 class OverBudget(Exception):
     """A run was not started. This is no `GrailError`, so that nobody takes it for a refusal."""
@@ -42,9 +45,14 @@ def paid_by(*allowances: Allowance) -> Iterator[None]:
 
 def charge(circuit: CircuitBytes) -> None:
     """Count a run before it starts. Raises `OverBudget` if an allowance is too small for it."""
-    if allowances := _paying.get():
-        cost = PER_RUN + sum(circuit.sizes)
-        if any(each.left < cost for each in allowances):
-            raise OverBudget
-        for each in allowances:
-            each.left -= cost
+    if _paying.get():
+        spend(PER_RUN + sum(circuit.sizes))
+
+
+def spend(cost: int) -> None:
+    """As `charge`, for any work."""
+    allowances = _paying.get()
+    if any(each.left < cost for each in allowances):
+        raise OverBudget
+    for each in allowances:
+        each.left -= cost
