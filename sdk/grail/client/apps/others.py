@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -20,6 +20,7 @@ from grail.errors import GrailError, InvalidInput
 from grail.payments import block_state
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, Contract
+from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.wallet.coins import Coin
 from grail.wallet.named_values import Gets
 
@@ -64,10 +65,8 @@ async def check_deploy(session: Session, app: Description, given: Mapping[str, i
     """
     if not app.apps:
         return
-    from grail.client.app_reader import AppReader
-
     await session.refresh()
-    peers, fields = dict[int, AppOnChain](), [name for name, _ in app.coins[0].fields]
+    peers, fields = dict[int, Contract](), [name for name, _ in app.coins[0].fields]
     for name, expected in app.apps.items():
         token = session.ledger.token(given[name])
         found = None if token is None else await fetch(session, token.contract)
@@ -78,13 +77,25 @@ async def check_deploy(session: Session, app: Description, given: Mapping[str, i
                 f"{app.name}.{name}: got {got}, expected an app of the class {expected}",
                 hint="give an app that was deployed from the unchanged class",
             )
-        reader = AppReader(session, found, token.contract)
-        with suppress(GrailError):  # an app that cannot be opened gets a warning below
-            await reader.open_others()
-        with suppress(InvalidInput):
-            peers[fields.index(name)] = reader.now()
+        peers[fields.index(name)] = token.contract
     new = AppOnChain(app, Contract(bytes(32), app.compiled.vk), session.context(), None, {})
-    warn_of_other_rules(app.name, replace(new, peers=peers), session)
+    opened = await _opened(session, peers, iter(range(2 * MAX_CONTRACTS)))
+    warn_of_other_rules(app.name, replace(new, peers=opened), session)
+
+
+async def _opened(
+    session: Session, named: Mapping[int, Contract], visits: Iterator[int]
+) -> dict[int, AppOnChain]:
+    """Return these apps, each with those that it names, as far as they can be opened."""
+    found = {}
+    for (at, contract), _ in zip(named.items(), visits, strict=False):
+        with suppress(GrailError):
+            if (description := await fetch(session, contract)) is not None:
+                pool = next(iter(session.ledger.holders(contract.nft, 0)), None)
+                app = AppOnChain(description, contract, session.context(), pool, {})
+                more = named_apps(session, description, app.pool_fields) if pool else {}
+                found[at] = replace(app, peers=await _opened(session, more, visits))
+    return found
 
 
 def warn_of_other_rules(name: str, app: AppOnChain, session: Session) -> None:
