@@ -6,9 +6,10 @@ import pytest
 from page_world import Served
 
 import grail
-from grail import U64, PooledApp, Token, action
+from grail import U64, PooledApp, Set, Token, action
 from grail.client.exchanges import budget, on_chain, paths
 from grail.contract.description import ExecutionPath
+from grail.contract.maps.tree import Tree
 from grail.errors import InvalidInput
 
 MILLION = 10**6
@@ -93,6 +94,21 @@ def test_L12_many_strangers_share_one_budget_and_never_displace_a_pool(net, monk
     limit(monkeypatch, 4 * work, 6 * work)
     assert net.route("A", "B", buy=MILLION).as_dict()["pools"] == ["AB"]
     assert len(runs) == 6
+
+
+class Listed(Curve):
+    barred: Set[U64]
+
+
+def test_L12_the_first_entries_of_a_strangers_map_count_as_work(net, monkeypatch):
+    app = net.wallet("alice").deploy(Listed(a="A", b="B", barred=range(500)), units=10**10)
+    ends, puts, put = (net.token("A"), net.token("B")), [], Tree.put
+    monkeypatch.setattr(Tree, "put", lambda *given: puts.append(1) or put(*given))
+    limit(monkeypatch, 10**7, 10**9)
+    with net.connect() as machine:
+        assert machine.route(*ends, MILLION).pools != (app.contract,)
+        assert not puts
+        assert machine.route(*ends, MILLION, among=[app.contract]).pools == (app.contract,)
 
 
 def test_a_costly_exchange_is_taken_if_it_is_better_or_named_or_listed(net, monkeypatch):
