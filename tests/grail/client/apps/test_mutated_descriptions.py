@@ -9,7 +9,7 @@ from copy import deepcopy
 from dataclasses import replace
 from random import Random
 
-import forging
+import forged_apps
 import pytest
 
 import grail
@@ -160,7 +160,7 @@ def test_L12_a_mutated_description_raises_only_the_projects_errors(world, cases)
         except DecodeError:
             continue
         followed += 1
-        found = forging.with_bundle(found, about=bundle.about)  # it stands for the deployed app
+        found = forged_apps.with_bundle(found, about=bundle.about)  # it stands for the deployed app
         try:
             with warnings.catch_warnings(action="ignore"):
                 app = AsyncDeployedApp(net.session, found, true.contract)
@@ -191,6 +191,6 @@ def test_no_type_hides_a_field(kind, type_):
     coins, at = [*true.coins], [name for name, _ in true.coins[kind].fields].index("heir")
     means = coins[kind].means
     coins[kind] = replace(coins[kind], means=(*means[:at], type_, *means[at + 1 :]))
-    forged = forging.edited(true, coins=tuple(coins))
+    forged = forged_apps.edited(true, coins=tuple(coins))
     with pytest.raises(DecodeError):
         app_bytes.parse(app_bytes.serialize(forged), forged.compiled.bundle)

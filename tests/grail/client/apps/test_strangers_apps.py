@@ -6,7 +6,7 @@ import warnings
 from dataclasses import replace
 from typing import NamedTuple
 
-import forging
+import forged_apps
 import pytest
 
 import grail
@@ -149,10 +149,10 @@ def test_a_payee_with_an_odd_bundle_stops_no_wallet(net, ref):
         facts = {*odd.facts, Fact(Name.RECEIVED, (ref,))}
         facts |= fact_list.automatic(odd, bundle.kinds, [ref])
         odd = replace(odd, facts=tuple(sorted(facts, key=lambda f: codec.encode(f.to_cbor()))))
-        return forging.with_bundle(described, actions={**bundle.actions, odd.number: odd})
+        return forged_apps.with_bundle(described, actions={**bundle.actions, odd.number: odd})
 
     alice = net.wallet("alice")
-    proxy = forging.deploy(alice, Proxy(lender=alice.deploy(Lender())), collecting)
+    proxy = forged_apps.deploy(alice, Proxy(lender=alice.deploy(Lender())), collecting)
     session, script = net.session, proxy.inner.guarded_script
     with pytest.raises(InvalidInput):  # none of these tokens is sats
         payees.check_plain_payment(session, script, None, 5_000)
@@ -219,7 +219,7 @@ class Saver(PooledApp):
 def with_action(described, **changes):
     take = replace(describe(Open).compiled.bundle.action("take"), **changes)
     actions = {**described.compiled.bundle.actions, take.number: take}
-    return forging.with_bundle(described, actions=actions)
+    return forged_apps.with_bundle(described, actions=actions)
 
 
 @pytest.mark.parametrize(
@@ -227,36 +227,36 @@ def with_action(described, **changes):
     [
         pytest.param(with_action, id="another key"),
         pytest.param(lambda d: with_action(d, number=9, name="door"), id="a further action"),
-        pytest.param(lambda d: forging.with_bundle(d, readable=False), id="unreadable"),
+        pytest.param(lambda d: forged_apps.with_bundle(d, readable=False), id="unreadable"),
     ],
 )
 def test_G16_a_bundle_that_copies_a_descriptions_hash_is_no_app_of_that_class(net, edit):
     alice = net.wallet("alice")
-    safe = forging.deploy(alice, Safe(owner=alice), edit)
+    safe = forged_apps.deploy(alice, Safe(owner=alice), edit)
     with pytest.raises(InvalidInput):
         alice.deploy(Saver(safe=safe))
-    saver = forging.deploy(alice, Saver(safe=safe))
+    saver = forged_apps.deploy(alice, Saver(safe=safe))
     with pytest.warns(UserWarning, match="safe"):
         net.app(saver.contract, Saver)
 
 
 def test_G16_opening_an_app_warns_of_a_callee_without_a_description(net):
     alice = net.wallet("alice")
-    saver = forging.deploy(alice, Saver(safe=net.token("USD").contract))
+    saver = forged_apps.deploy(alice, Saver(safe=net.token("USD").contract))
     with pytest.warns(UserWarning, match="safe"):
         net.app(saver.contract, Saver)
 
 
 def claims_a_ceremony(described):
-    return forging.with_bundle(with_action(described), setup=Setup(bytes(32), (), True))
+    return forged_apps.with_bundle(with_action(described), setup=Setup(bytes(32), (), True))
 
 
 def test_G16_a_callees_claim_of_a_ceremony_gets_a_warning_until_the_user_names_it(net, monkeypatch):
     alice = net.wallet("alice")
     with monkeypatch.context() as patch:  # on the stranger's own machine
         patch.setattr(known_here, "note_deploy", lambda *_: None)
-        safe = forging.deploy(alice, Safe(owner=alice), claims_a_ceremony).contract
-        saver = forging.deploy(alice, Saver(safe=safe)).contract
+        safe = forged_apps.deploy(alice, Safe(owner=alice), claims_a_ceremony).contract
+        saver = forged_apps.deploy(alice, Saver(safe=safe)).contract
     with pytest.warns(UserWarning, match="safe"):
         net.app(saver, Saver)
     with pytest.warns(UserWarning, match="safe"):
@@ -281,8 +281,8 @@ class Club(PooledApp):
 
 def test_G16_a_deploy_warns_of_a_lookalike_behind_its_callee(net):
     alice = net.wallet("alice")
-    safe = forging.deploy(alice, Safe(owner=alice), with_action)
-    saver = forging.deploy(alice, Saver(safe=safe))
+    safe = forged_apps.deploy(alice, Safe(owner=alice), with_action)
+    saver = forged_apps.deploy(alice, Saver(safe=safe))
     with pytest.warns(UserWarning, match=r"saver\.safe"):
         net.wallet("bob").deploy(Club(saver=saver.contract))
 
@@ -302,6 +302,8 @@ def test_apps_that_each_name_two_others_are_refused_after_few_visits(net, monkey
     with monkeypatch.context() as patch:  # the stranger's own wallet
         patch.setattr(others, "named_apps", lambda *_: {})
         for _ in range(8):
-            left, right = [forging.deploy(alice, Fork(left=left, right=right)) for _ in range(2)]
+            left, right = [
+                forged_apps.deploy(alice, Fork(left=left, right=right)) for _ in range(2)
+            ]
     with pytest.raises(InvalidInput):
         net.app(left.contract)
