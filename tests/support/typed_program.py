@@ -114,6 +114,14 @@ def right(net: grail.Connection, alice: grail.Wallet, oracle: grail.Oracle) -> N
     print(grail.errors.Unsatisfied, grail.compile_app(Lockers).report())
 
 
+def simulated(oracle: grail.Oracle) -> None:
+    sim = grail.simulate()
+    assert_type(sim.wallet("alice"), grail.Wallet)
+    right(sim, sim.copy().wallet("alice"), oracle)
+    sim.replay(grail.local(), first=3)
+    sim.chekc()  # type: ignore[attr-defined]
+
+
 def wrong(alice: grail.Wallet, app: Lockers) -> None:
     alice.deploy(Stall(goods="GOLD", orakle=1), stock=5)  # type: ignore[call-arg]
     alice.deploy(Lockers, tokne="GOLD")  # type: ignore[type-var]

@@ -20,6 +20,7 @@ from typing import (
     Self,
     TypeAlias,
     TypeVar,
+    cast,
     overload,
 )
 
@@ -100,7 +101,6 @@ if TYPE_CHECKING:
         fields: Any
         as_dict: Any
         contract: Contract
-        state: Self
 
         def action(self, name: str) -> AppAction:
             """The action with this name."""
@@ -113,6 +113,7 @@ if TYPE_CHECKING:
     class PooledApp(guarded.PooledApp, Deployed):
         """Base class of apps. Subclasses add fields, actions and coins."""
 
+        state: Self = cast("Self", None)  # with a default, since the constructor does not take it
         holds: ClassVar[Holds]  # pyright: ignore[reportIncompatibleMethodOverride]
         start: ClassVar[Callable[..., object]]  # type: ignore[assignment]  # see `Started`
 

@@ -170,7 +170,7 @@ class Gets(_ByName[int]):
 class ByOwner(_ByName[V]):
     """Values by the names of owners. A wallet or its address works as a key too."""
 
-    def __init__(self, values: Mapping[str, V] | Iterable[tuple[str, V]] = ()) -> None:
+    def __init__(self, values: Mapping[Any, V] | Iterable[tuple[str, V]] = ()) -> None:
         """Keys that are an `OwnerName` can be found by their owners."""
         given = dict(values)
         super().__init__({str(name): value for name, value in given.items()})

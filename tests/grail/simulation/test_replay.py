@@ -92,7 +92,7 @@ def test_a_difference_of_one_is_found_on_a_network_one_block_ahead(
     if not lasting:
         monkeypatch.undo()
     net.mine()
-    with pytest.raises(SimulationDiffers, match="1000 .* 999"):
+    with pytest.raises(SimulationDiffers, match=r"1000 .* 999"):
         sim.replay(net)
 
 
