@@ -8,9 +8,9 @@ import pytest
 from two_meanings import app_of
 
 import grail
+from grail import DeployWarning
 from grail.errors import InvalidInput
 from grail.simulation import compiling
-from grail.simulation.compiling import DeployWarning
 
 RIGHT, IDLE = "self.fee = n", "self.fee == n"
 
