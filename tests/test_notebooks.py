@@ -163,7 +163,8 @@ def test_lending(shown: Callable[[str], Run]) -> None:
 def amm_with(trades: int, folder: Path) -> Run:
     """Run the AMM's notebook, and check what it shows with any number of trades."""
     path = folder / AMM.name
-    path.write_text(AMM.read_text().replace("TRADES = 100_000", f"TRADES = {trades:_}"))
+    source = AMM.read_text().replace("TRADES = 100_000", f"TRADES = {trades:_}")
+    path.write_text(source.replace("RUNS = 40", f"RUNS = {max(trades // 2_500, 2)}"))
     run = asyncio.run(Run.of(path, folder))
     text = run.outputs["text/plain"]
     assert [bool(re.fullmatch(r"100%\|.*\]\n", each)) for each in run.errors] == [True] * 2  # bars
@@ -177,6 +178,8 @@ def amm_with(trades: int, folder: Path) -> Run:
     if trades >= 100_000:  # after a few steps, they are too small for the digits shown
         for (measured, theory), tolerance in zip(losses, (0.01, 0.05), strict=True):
             assert float(measured) == pytest.approx(float(theory), rel=tolerance)
+    assert len(re.findall(r"dynamic against fixed .*: \w+, \S+% \(\S+% to \S+%\)", text)) == 2
+    assert "NaN" not in text
     assert "image/png" in run.outputs
     return run
 
