@@ -192,6 +192,7 @@ def test_an_exchange_that_refuses_all_trades_is_not_taken_for_an_empty_one(alice
     app = alice.deploy(Fussy(a="A", b="B", most=0))
     with pytest.raises(InvalidInput, match=FUSSY_LINE):
         last(app)
+    assert FUSSY_LINE in str(alice.simulation.pool(app))
 
 
 def test_refused_trades_are_counted_with_their_line(alice):
