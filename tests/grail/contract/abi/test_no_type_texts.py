@@ -13,6 +13,8 @@ SDK = Path(grail.__file__).parent
 NAMES = {*SCALARS, "U64", "Map", "Set", "Note", "Secret", "Price", "AgreedPrice", "MedianPrice"}
 PIECES = re.compile(r"(list|Signed)\[")
 NO_TYPES = re.compile(r'__name__ = |choice\("token"')  # a class gets its name; a form's label
+# These name Python's classes, not a description's types: in Python's errors, and in annotations.
+OF_PYTHON = {"mistakes.py", "public_names.py", "fees.py"}
 SPLITS = {"partition", "rpartition", "split", "startswith", "endswith", "removesuffix"}
 
 
@@ -51,6 +53,7 @@ def test_no_code_outside_abi_compares_with_the_text_of_a_type():
         f"{path.relative_to(SDK)}:{line}"
         for path in sorted(SDK.rglob("*.py"))
         if not {"abi", "compat"} & {*path.relative_to(SDK).parts} and path != SDK / "__init__.py"
+        if path.name not in OF_PYTHON
         for source in [path.read_text()]
         for line in type_texts(source)
         if not NO_TYPES.search(source.splitlines()[line - 1])
