@@ -1,17 +1,14 @@
 """A devnet on which enclaves of 0.5.0 have signed reads in no order opens, and can be upgraded."""
 
-import io
 import os
-import shutil
 import subprocess
-import sys
-import tarfile
 import tempfile
 import time
 from pathlib import Path
 
 import httpx
 import pytest
+from released_install import install
 
 import grail
 from grail.draft import other_apps
@@ -21,7 +18,6 @@ from grail_devnet.devnet import Devnet
 pytestmark = pytest.mark.nightly
 
 ROOT = Path(__file__).resolve().parents[3]
-PACKAGES = ("sdk", "enclave", "devnet")
 
 THEFT = """
 import grail, ordered_apps
@@ -43,15 +39,9 @@ with Devnet("robbed", operators=4, quorum=3, progress=str) as devnet:
 
 
 def run_released(commit, program, folder):
-    """Run a program on the packages of a commit, with today's crate."""
-    packed = subprocess.check_output(["git", "archive", commit, *PACKAGES], cwd=ROOT)
-    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extractall(folder, filter="data")
-    shutil.copy(grail.native._native.__file__, folder / "sdk" / "grail")
-    paths = [*(folder / each for each in PACKAGES), ROOT / "tests" / "support"]
-    variables = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, paths))}
+    variables = os.environ | {"PYTHONPATH": str(ROOT / "tests" / "support")}
     program = f"import grail.draft.other_apps\n{program}"
-    subprocess.run([sys.executable, "-c", program], env=variables, check=True)
+    subprocess.run([install(commit, folder) / "python", "-c", program], env=variables, check=True)
 
 
 def test_G20_a_network_of_0_5_with_a_theft_opens_and_refuses_the_next(tmp_path, monkeypatch):

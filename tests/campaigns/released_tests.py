@@ -1,0 +1,137 @@
+"""Runs the tests, pages and notebooks of the last two releases on today's code, as Rust's crater does.
+
+    python tests/campaigns/released_tests.py RELEASE [PYTEST'S OPTIONS]
+
+It takes them from git, so it needs a clone with its history. It prints each failure that
+tests/released/differences.toml does not explain, and each entry there that explains none.
+With `-k "not with_a_node"`, it leaves out the tests that start a Bitcoin node.
+In the release's own pytest, this module is a plugin.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from public_tests import Reader
+
+ROOT = Path(__file__).resolve().parents[2]
+
+RELEASES = ("7af970e", "cb63ad4")
+"""The newest first. A test that both have unchanged runs only with the first."""
+
+PACKAGES = ("sdk", "enclave", "devnet")
+
+PAGES = {"test_readme.py", "test_notebooks.py", "test_pages.py", "test_page.py"}
+"""These run the code of pages and notebooks, which is public however they get at it."""
+
+WITH_A_NODE = ("tests/e2e/processes", "tests/examples/test_")
+"""These start a Bitcoin node, as do the fixtures `devnet` and `shown`. They run last."""
+
+CHOSEN, OUTCOMES = Path("chosen.json"), Path("outcomes.jsonl")
+
+
+def checked_out(release: str, folder: Path) -> Path:
+    """The files of a release, with today's packages in place of its own."""
+    (root := folder / release).mkdir()
+    archive = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=-1, check=True).stdout
+    subprocess.run(["tar", "x"], input=archive, cwd=root, check=True)
+    for name in PACKAGES:
+        shutil.rmtree(root / name)
+        shutil.copytree(ROOT / name, root / name, ignore=shutil.ignore_patterns("target"))
+    return root
+
+
+def public_tests(release: str, root: Path) -> dict[str, str]:
+    """The release's public tests as `FILE::FUNCTION`, with hashes of their code."""
+    surface = ROOT / "tests/released/records" / release / "surface.json"
+    reader, found = Reader(root, json.loads(surface.read_text())["python"]), {}
+    for path in sorted(root.glob("tests/**/test_*.py")):
+        file = path.relative_to(root).as_posix()
+        if path.name in PAGES and not file.startswith("tests/e2e"):
+            found[file] = release + file
+        elif file.startswith(("tests/grail", "tests/e2e", "tests/examples")):
+            # Tests that read pages or the gallery may differ though their own code is the same.
+            own = release * (file.startswith("tests/examples") or ".md" in path.read_text())
+            found |= {f"{file}::{name}": own + code for name, code in reader.public(path)}
+    return found
+
+
+def run(release: str, folder: Path, *options: str) -> dict[str, str]:
+    """Run a release's public tests. Returns `passed`, `skipped` or `failed` for each case."""
+    newer = {
+        code
+        for each in RELEASES[: RELEASES.index(release)]
+        for code in public_tests(each, checked_out(each, folder)).values()
+    }
+    root = checked_out(release, folder)
+    chosen = [name for name, code in public_tests(release, root).items() if code not in newer]
+    (root / CHOSEN).write_text(json.dumps(chosen))
+    (root / OUTCOMES).touch()
+    for module in ("released_tests.py", "public_tests.py"):
+        shutil.copy(Path(__file__).with_name(module), root)
+    command = [
+        *(sys.executable, "-m", "pytest", "-q", "-p", "released_tests", "--tb=short"),
+        *("-m", "not nightly and not ext and not containers", "--continue-on-collection-errors"),
+        *("-W", "ignore::DeprecationWarning", *options),
+        *sorted({name.partition("::")[0] for name in chosen}),
+    ]
+    env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    env["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), env["PATH"]])
+    env.pop("CI", None)  # the published vectors do not lie beside this folder
+    code = subprocess.run(command, cwd=root, env=env, check=False).returncode
+    assert code in {0, 1}, f"pytest ended with {code}"
+    return dict(map(json.loads, (root / OUTCOMES).read_text().splitlines()))
+
+
+def surprises(release: str, outcomes: dict[str, str]) -> list[str]:
+    """The failures without a reason, and the listed tests that have run without a failure."""
+    listed = tomllib.loads((ROOT / "tests/released/differences.toml").read_text())
+    expected = {name for each in listed["difference"] for name in each.get(release, ())}
+    failed = {name for name, outcome in outcomes.items() if outcome == "failed"}
+    names = {name: {name, name.partition("[")[0]} for name in failed}
+    found = [f"fails: {name}" for name in sorted(failed) if not names[name] & expected]
+    passed = {name for name, outcome in outcomes.items() if outcome == "passed"}
+    passed |= {name.partition("[")[0] for name in passed}
+    unused = (expected & passed).difference(*names.values())
+    return found + [f"is listed, and does not fail: {name}" for name in sorted(unused)]
+
+
+@pytest.hookimpl(tryfirst=True)  # before `-k` chooses
+def pytest_collection_modifyitems(items: list) -> None:
+    chosen = set(json.loads(CHOSEN.read_text()))
+    items[:] = [
+        item
+        for item in items
+        if chosen & {item.nodeid.partition("[")[0], item.nodeid.partition("::")[0]}
+    ]
+    for item in items:
+        if item.nodeid.startswith(WITH_A_NODE) or {"devnet", "shown"} & set(item.fixturenames):
+            item.extra_keyword_matches.add("with_a_node")
+    items.sort(key=lambda item: "with_a_node" in item.extra_keyword_matches)
+
+
+def pytest_runtest_logreport(report) -> None:
+    is_outcome = not report.passed or report.when == "call"
+    if is_outcome and "PYTEST_XDIST_WORKER" not in os.environ:
+        with (Path(__file__).parent / OUTCOMES).open("a") as file:
+            print(json.dumps([report.nodeid, report.outcome]), file=file)
+
+
+pytest_collectreport = pytest_runtest_logreport
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        ended = run(sys.argv[1], Path(temporary), *sys.argv[2:])
+    told = surprises(sys.argv[1], ended)
+    print(dict(Counter(ended.values())), *told, sep="\n")
+    sys.exit(bool(told))

@@ -1,0 +1,14 @@
+"""The tests, pages and notebooks of the last two releases pass on today's code."""
+
+import pytest
+import released_tests
+
+pytestmark = pytest.mark.nightly
+
+
+@pytest.mark.parametrize("part", ["not with_a_node", "with_a_node"])
+@pytest.mark.parametrize("release", released_tests.RELEASES)
+def test_a_release_differs_only_where_the_list_says_why(release, part, tmp_path):
+    outcomes = released_tests.run(release, tmp_path, "-k", part)
+    assert "passed" in outcomes.values()
+    assert released_tests.surprises(release, outcomes) == []
