@@ -123,6 +123,11 @@ NAMES: dict[str, str | tuple[str, str]] = {
     ),
     "grail.connection.app_calls:AppCalls": "grail.connection.connection:Wallet",
     "grail.connection.app_calls:find_app": "grail.connection.find_app:find_app",
+    "grail.connection.app_escrows:MUCH": "grail.client.exchanges.sizes:MUCH",
+    "grail.connection.deposits:check_worthwhile": (
+        "grail.compat.wallets:check_worthwhile",
+        "grail.client.deposits.check_deposit_size",
+    ),
     "grail.connection.async_app:HALF": ("grail.compat.wallets:HALF", "5_000"),
     "grail.connection.fee_raise:raise_fee": ("grail.compat.wallets:raise_fee", "wallet.raise_fee"),
     "grail.connection.joining:MAX_ANSWER": "grail.connection.classmates:MAX_ANSWER",

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Self, TypeVar, cast
 
 from grail.apps.shipped import shipped
+from grail.apps.zkbtc.deposit import Deposit
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import Chain
 from grail.bitcoin.tx import Tx, verify_inputs
@@ -18,6 +19,7 @@ from grail.client import app_escrows
 from grail.client.app_coins import CoinView
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.deployed_app import DeployedApp
+from grail.client.deposits import check_deposit_size
 from grail.client.wallet import AsyncWallet
 from grail.compat import payments
 from grail.compat.drafts import guard
@@ -285,6 +287,11 @@ def labels(folder: Path, zkbtc: App) -> dict[str, Any]:
 def terms(path: Path) -> dict[str, Any]:
     """The arguments of the `Terms` of deposits."""
     return {"store": _store_above(path.parent, WALLETS), "wallet": path.stem}
+
+
+def check_worthwhile(session: Session, deposit: Deposit, sats: int) -> None:
+    """Raise `InvalidInput` if a deposit of this size could not pay the fee of its peg-in."""
+    check_deposit_size(deposit, sats, session.apps.zkbtc, session.rate)
 
 
 def accounts(store: Store, chain: Chain) -> Iterator[Account]:

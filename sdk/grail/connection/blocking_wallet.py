@@ -93,7 +93,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
 
     backup = blocking(AsyncWallet.backup, "alice.backup()")
     coins = blocking(AsyncWallet.coins, "alice.coins()")
-    balance = blocking(AsyncWallet.balance, 'alice.balance().units("TOK")')
+    balance = blocking(AsyncWallet.balance, 'alice.balance().units("zkBTC")')
     pay = blocking(AsyncWallet.pay, "alice.pay(50_000, bob)")
     merge = blocking(AsyncWallet.merge, "alice.merge()")
     deposit = blocking(AsyncWallet.deposit, "deposit = alice.deposit(1_000_000)")

@@ -8,6 +8,7 @@ import inspect
 import sys
 import sysconfig
 from collections.abc import Iterator
+from tokenize import TokenError
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -183,8 +184,11 @@ def tree_of(function: FunctionType) -> Function | None:
     """Return a function's syntax tree, or None if there is no source, as at Python's prompt."""
     text = text_of(function.__code__, function.__globals__)
     first = function.__code__.co_firstlineno - 1
-    lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[first:]]) if text else []
-    if not lines:
+    try:
+        lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[first:]])
+    except (TokenError, SyntaxError):  # the code was taken from a page, and has the page's name
+        return None
+    if not text or not lines:
         return None
     indented = lines[0][:1].isspace()
     try:

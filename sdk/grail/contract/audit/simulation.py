@@ -590,7 +590,7 @@ class Chain:
 
         def read(items: Sequence[Any], state: State, height: int) -> Items:
             if len(items) not in of.lengths:  # an invariant may ask about any list
-                raise Refusal(f"a list must have {of.expected}")
+                raise Refusal(f"a list must have {of.length}")
             rows = (zip(parts, of.cells(item), strict=True) for item in items)
             return Items(tuple(tuple(part(n, state, height) for part, n in row) for row in rows))
 

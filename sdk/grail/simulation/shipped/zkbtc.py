@@ -19,7 +19,7 @@ from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST, Network
-from grail.client.deposits import PendingDeposit, check_worthwhile, gone, listed
+from grail.client.deposits import PendingDeposit, check_deposit_size, gone, listed
 from grail.contract.compiler import CompiledApp, compile_app
 from grail.crypto.schnorr import KeyPair
 from grail.display import Listed, amount
@@ -165,7 +165,7 @@ class ZkbtcCalls(Owned):
         def pay() -> SimulatedDeposit:
             flows = [(self.number, SATS_NUMBER, -sats)]
             balances_after(world, flows, lambda: "deposit")
-            check_worthwhile(deposit, sats, _app(), fee_rates.FEE_RATE)
+            check_deposit_size(deposit, sats, _app(), fee_rates.FEE_RATE)
             coin = _new_coin(sats, deposit.script, context.height)
             made = Deposited(self.number, coin, max_fee, delay)
             step = "deposit", coin.outpoint, sats, max_fee, delay

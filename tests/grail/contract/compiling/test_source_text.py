@@ -213,3 +213,12 @@ def test_a_debugger_stops_once_for_a_call_and_never_in_the_compiler():
     finally:
         debugger.clear_all_breaks()
     assert stops == ["2"]
+
+
+@pytest.mark.parametrize("prose", ["An app (see below:\n", "    far\n  near\n", "It's one.\n"])
+def test_a_class_that_is_run_under_the_name_of_its_page_has_its_id(prose, tmp_path):
+    (page := tmp_path / "page.md").write_text(prose * 20 + f"```python{TEXT}```\n")
+    (file := tmp_path / "counter.py").write_text(TEXT)
+    exec(compile(TEXT, page, "exec"), names := {})
+    plain = runpy.run_path(file)["Counter"]
+    assert describe(names["Counter"]).compiled.vk == describe(plain).compiled.vk
