@@ -217,8 +217,11 @@ def test_a_debugger_stops_once_for_a_call_and_never_in_the_compiler():
 
 @pytest.mark.parametrize("prose", ["An app (see below:\n", "    far\n  near\n", "It's one.\n"])
 def test_a_class_that_is_run_under_the_name_of_its_page_has_its_id(prose, tmp_path):
-    (page := tmp_path / "page.md").write_text(prose * 20 + f"```python{TEXT}```\n")
-    (file := tmp_path / "counter.py").write_text(TEXT)
-    exec(compile(TEXT, page, "exec"), names := {})
+    text = TEXT.replace('print("large", amount)', "self.n += 1")
+    text = text.replace("assert 1 < amount < 100,", "tx.require(amount < 100,")
+    text = text.replace('"out of range"', '"out of range")')
+    (page := tmp_path / "page.md").write_text(prose * 20 + f"```python{text}```\n")
+    (file := tmp_path / "counter.py").write_text(text)
+    exec(compile(text, page, "exec"), names := {})
     plain = runpy.run_path(file)["Counter"]
     assert describe(names["Counter"]).compiled.vk == describe(plain).compiled.vk
