@@ -95,12 +95,16 @@ def deployed(kind, chance, *, stated):
 
 
 class Verdict(NamedTuple):
-    """`error` is a share of the fees; `missed` one of the best trade's profit, beyond rounding."""
+    """`error` is a share of the fees; `missed` one of the best trade's profit, beyond rounding.
+
+    `rounding` is half a unit for each trade, also as a share of the fees.
+    """
 
     error: float
     missed: float
     is_nan: bool
     warned: str
+    rounding: float = 0.0
 
 
 def judged(kind, seed, *, stated, steps=12):
@@ -109,7 +113,7 @@ def judged(kind, seed, *, stated, steps=12):
     app, model = deployed(kind, chance, stated=stated)
     walk = grail.random_walk(steps, volatility=10 ** chance.uniform(-5, -1), seed=seed)
     traders = grail.Traders(size=10 ** chance.uniform(-4, -2), seed=seed)
-    books, missed = [], [0.0]
+    books, missed, halves = [], [0.0], []
 
     class Watched(Play):
         def step(self, market, *rest):
@@ -131,6 +135,7 @@ def judged(kind, seed, *, stated, steps=12):
 
         def trade(self, side, fill):
             books[0].trade(side, fill.paid, fill.taken)
+            halves.append(min(self.market, 1) / 2)
             return super().trade(side, fill)
 
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
@@ -144,7 +149,8 @@ def judged(kind, seed, *, stated, steps=12):
         assert "Trades(" in warned
         return Verdict(0, max(missed), True, warned)
     error = max(abs(found[key][-1] - true[key]) for key in PARTS)
-    return Verdict(float(error / (true["fees"] + Fraction(1, 10**12))), max(missed), False, warned)
+    fees, rounding = true["fees"] + 1e-12, sum(halves) / books[0].value(books[0].first)
+    return Verdict(error / fees, max(missed), False, warned, rounding / fees)
 
 
 def check(kind, seeds, stated):
@@ -152,7 +158,7 @@ def check(kind, seeds, stated):
         verdict = judged(kind, seed, stated=stated)
         assert verdict.missed <= 0.005, seed
         assert not (stated and verdict.is_nan), seed
-        assert verdict.error <= 0.02 or "few units" in verdict.warned, seed
+        assert verdict.error <= 0.02 + verdict.rounding or "few units" in verdict.warned, seed
 
 
 @pytest.mark.parametrize("stated", [True, False])
