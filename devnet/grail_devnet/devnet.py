@@ -51,7 +51,7 @@ from grail.storage.network_file import (
     start_time,
 )
 from grail.types import BlockHash
-from grail_devnet.backend import backends, bitcoind_process
+from grail_devnet.backend import backends, bitcoind_process, systems
 from grail_devnet.backend.processes import Process, ProcessBackend
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
@@ -126,8 +126,7 @@ class Devnet(Renderable):
     ) -> None:
         """Start a network, and return when it can sign.
 
-        - `name`: the network's name. The default is a random name.
-        - `folder`: the network's folder, in place of the default state folder.
+        - `name`, `folder`: by default the network gets a random name, in the state folder.
         - `rogue`: the name of an operator that runs a faulty build, for `equivocate()`. The network
           accepts that build.
         - `replicas`, `zones`: each operator has `replicas` enclaves in different zones. The
@@ -147,6 +146,7 @@ class Devnet(Renderable):
         Raises `InvalidInput` if a network with this name runs, and `NodeUnfit` or `Unavailable` if
         a part cannot start. In these cases, nothing is left behind.
         """
+        systems.require_linux()
         if deploy:
             check_provable(operators, quorum)
         check_quorum(operators, quorum)

@@ -123,11 +123,6 @@ NAMES: dict[str, str | tuple[str, str]] = {
     ),
     "grail.connection.app_calls:AppCalls": "grail.connection.connection:Wallet",
     "grail.connection.app_calls:find_app": "grail.connection.find_app:find_app",
-    "grail.connection.app_escrows:MUCH": "grail.client.exchanges.sizes:MUCH",
-    "grail.connection.deposits:check_worthwhile": (
-        "grail.compat.wallets:check_worthwhile",
-        "grail.client.deposits.check_deposit_size",
-    ),
     "grail.connection.async_app:HALF": ("grail.compat.wallets:HALF", "5_000"),
     "grail.connection.fee_raise:raise_fee": ("grail.compat.wallets:raise_fee", "wallet.raise_fee"),
     "grail.connection.joining:MAX_ANSWER": "grail.connection.classmates:MAX_ANSWER",
@@ -135,6 +130,12 @@ NAMES: dict[str, str | tuple[str, str]] = {
     "grail.connection.rosters:guarded": ("grail.compat.wallets:guarded", "net.books"),
     "grail.connection.rosters:left_behind": ("grail.compat.wallets:left_behind", "net.books"),
     "grail.connection.rosters:move_all": ("grail.compat.wallets:move_all", "net.books"),
+    "grail.client.app_escrows:MUCH": "grail.client.exchanges.sizes:MUCH",
+    "grail.client.deposits:check_worthwhile": (
+        "grail.compat.wallets:check_worthwhile",
+        "grail.client.deposits.check_deposit_size",
+    ),
+    "grail.client.together.block:OF_THE_WHOLE": "grail.client.together.checks:OF_THE_WHOLE",
     "grail.client.founding:FEE_RATE": "grail.wallet.fee_rates:FEE_RATE",
     "grail.connection.connection:HIDDEN": "grail.connection.blocking_wallet:HIDDEN",
     "grail.connection.session:Apps": (

@@ -281,7 +281,7 @@ class Simulation(MarketViews, Renderable):
         guarded coins and the wallets' tokens. Raises `SimulationDiffers` at the first difference,
         or the network's own error if the node or too many operators are down.
         """
-        return replay(self.world, net, None if first is None else whole(first, "calls"))
+        return replay(self.world, net, None if first is None else whole(first, "calls"), simulate)
 
     def close(self) -> None:
         """Do nothing: a simulation has nothing to close."""

@@ -101,7 +101,9 @@ class Replay(Renderable):
         ]
 
 
-def replay(world: World, net: Connection, first: int | None) -> Replay:
+def replay(
+    world: World, net: Connection, first: int | None, simulate: Callable[..., Any]
+) -> Replay:
     """See `Simulation.replay`."""
     if not isinstance(net, Connection):
         raise InvalidInput(
@@ -116,9 +118,9 @@ def replay(world: World, net: Connection, first: int | None) -> Replay:
         warnings.simplefilter("ignore", UserWarning)  # advice on trades that are made already
         with showing("replay", len(steps), shown=True) as begin:
             sender.run(steps, begin, is_whole=is_whole)
-        twins = [_Twin(world, left_out, None)]
+        twins = [_Twin(world, left_out, None, simulate)]
         if any(ahead for _, ahead in sender.heights):
-            twins.append(_Twin(world, left_out, sender.heights))
+            twins.append(_Twin(world, left_out, sender.heights, simulate))
         with redirect_stdout(StringIO()):  # an app's prints
             for twin in twins:
                 twin.run(steps, lambda _: None, is_whole=is_whole)
@@ -659,10 +661,12 @@ class _Twin(_Sender):
     """Sends the steps to a new simulation: at their own heights, or else at those of a network."""
 
     def __init__(
-        self, world: World, left_out: Collection[bytes], heights: Iterable[tuple[int, int]] | None
+        self,
+        world: World,
+        left_out: Collection[bytes],
+        heights: Iterable[tuple[int, int]] | None,
+        simulate: Callable[..., Any],
     ) -> None:
-        from grail.simulation.network import simulate  # which imports this module
-
         super().__init__(world, simulate(automine=world.automine, funds=MAX_MONEY), left_out)
         self._planned = iter(heights or ())
 

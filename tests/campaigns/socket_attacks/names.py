@@ -38,6 +38,7 @@ EXCEPTED = {
     "Unchecked": "a rule asks for a result that no earlier rule gave; no shipped rule does: test_robustness, S35",
     "InternalError": "an unexpected fault in the enclave, which no known request causes: see test_robustness, S35",
     "DepositDepth": "the name of a rule in the configuration; its refusal is NotConfirmed",
+    "NoSerialOrder": "needs two apps that read each other: see test_order_of_reads, G20",
     "NotCommitted": "without its nonces an enclave cannot sign: see test_signing_together",
     "KeyInvalid": "about the group key: see test_group_key",
     "EpochBegins": "about changes of the roster: see test_epochs",

@@ -162,7 +162,11 @@ class Market:
             )
         if paid < 1 or taken < 1:
             said = f"{amount(units, self.names[side])} buys nothing at {self.name}"
-            raise InvalidInput(said, hint="pay in more" if paid > 0 else "try another exchange")
+            idle = (
+                "its action takes nothing now. If it only moves the price, as across a gap between "
+                "ranges, send it once with wallet.use(..); else try another exchange"
+            )
+            raise InvalidInput(said, hint="pay in more" if paid > 0 else idle)
         if len(self._fills) >= KEPT:
             self._fills.clear()
         fill = self._fills[side, units] = Fill(units, paid, taken, run)

@@ -559,7 +559,7 @@ class TracedCall(Call):
     def _list(self, name: str, of: ListType) -> list[object]:
         """Return a list with the length of this execution path."""
         private = self._facts.private_field
-        count = self._how_many(len(of.lengths), f"{name} must have {of.expected}")
+        count = self._how_many(len(of.lengths), f"{name} must have {of.length}")
         length = self.lengths[name] = of.lengths[count - 1]
         self._answered(private(length_input(name)) - length, count)
         self._encoded += count
