@@ -19,7 +19,7 @@ import typer
 
 ROOT = Path(__file__).resolve().parents[1]
 # Beside a script in this folder, `tests/grail` would stand for `grail`: the package first.
-sys.path.insert(0, str(ROOT / "sdk"))
+sys.path[:0] = [str(ROOT / folder) for folder in ("sdk", "enclave", "devnet")]
 
 from grail.cli import build, main
 
