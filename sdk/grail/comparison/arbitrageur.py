@@ -146,7 +146,7 @@ class Arbitrageur:
             fill = best_trade(market, side, worth, self._reach[side] * scale, rate.probe)
             if fill is None:
                 return True
-            if margin > 10 * rate.error:
+            if margin > 10 * rate.error and fill.paid > scale / 10_000:
                 self._reach[side] = fill.paid / scale
             is_last = once and not _is_limited(market, side, fill)
             make(side, fill)

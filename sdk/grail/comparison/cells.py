@@ -50,6 +50,8 @@ def is_missing(cell: object) -> bool:
 def number(cell: Any, mark: str) -> float | None:
     """The number in a cell, if its decimal mark is `mark`. A currency beside it is left out."""
     if isinstance(cell, str) and not (mark == "." and _PLAIN.fullmatch(cell)):
+        # Data sites write 0.000005 as 0.0₅5.
+        cell = re.sub("0([₀-₉]{1,2})", lambda zeros: "0" * int(normalize("NFKC", zeros[1])), cell)
         found = len(cell) < 100 and _AMOUNT.fullmatch(normalize("NFKC", cell).strip().lstrip("'"))
         if not found or not _NUMBER[mark].fullmatch(found[1]):
             return None

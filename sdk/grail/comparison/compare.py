@@ -232,7 +232,8 @@ def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tup
                 raise InvalidInput(
                     f"token: got {as_given(token)}, expected {' or '.join(pool.names)}"
                 )
-            names = pool.names[:: 1 if token is None or sim.token(token) == pool.pair[0] else -1]
+            is_first = token is None or sim.token(token) == pool.pair[0]
+            names = pool.names if is_first else (pool.names[1], pool.names[0])
         if {*pool.names} != {*names}:
             raise InvalidInput(
                 f"{name} trades {' and '.join(pool.names)}, expected {' and '.join(names)}",

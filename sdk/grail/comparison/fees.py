@@ -192,6 +192,8 @@ class MeasuredFee:
         if self._product is None and (found := _product_fees(venue.market, on_output=True)):
             self._product, self._on_output = found, True
         self._share: float | None = None
+        (a, b), price = venue.market.reserves, venue.market.price
+        self._is_balanced = bool(a and b) and math.isclose(price, b / a, rel_tol=1e-4)
         self.trouble = ""
         """Why the fees are unknown, once they are."""
         if self._product is None:
@@ -201,6 +203,11 @@ class MeasuredFee:
                 self.trouble = "its fee depends on the direction"
             else:
                 self._try(venue, sizes)
+
+    @property
+    def is_assumed(self) -> bool:
+        """Whether a reversal shows only the sum of both directions' fees, which is then halved."""
+        return self._product is None and not self.trouble and not self._is_balanced
 
     def _try(self, venue: Venue, sizes: tuple[float, float]) -> None:
         """Find the fee by a trade that can be reversed, since later ones may end at an edge."""

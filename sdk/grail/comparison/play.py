@@ -71,10 +71,16 @@ class Play:
         self.fee: fees.StatedFee | fees.MeasuredFee
         if trades := fees.statement(venue.state.app.plain.kinds[0].plain):
             self.fee = fees.StatedFee(venue, trades)
-            if doubt := fees.doubt_about(self.fee, venue, 0, int(sizes[0] / 1_000)):
-                self.warnings["stated"] = f"{doubt}: check fee= in its Trades(..)"
         else:
             self.fee = fees.MeasuredFee(venue, sizes)
+
+    def check_fee(self) -> None:
+        """Hold a stated fee against a trade and its reversal, in the present state."""
+        for part in (1_000, 10_000):
+            if isinstance(self.fee, fees.StatedFee) and "stated" not in self.warnings:
+                units = int(self.arbitrageur.size(0) / part)
+                if doubt := fees.doubt_about(self.fee, self.venue, 0, units):
+                    self.warnings["stated"] = f"{doubt}: check fee= in its Trades(..)"
 
     def _turned(self, price: float) -> float:
         """Convert between the price of `base`, and that of the exchange's first token."""
@@ -187,7 +193,11 @@ class Play:
             self.warnings["fee"] = (
                 f"has no figures for fees, IL and LVR, because {self.fee.trouble}: {fees.HINT}"
             )
-        elif self.rounding > max(abs(math.log(self.growth)) / 10, self.turnover / 10_000, 1e-5):
+        elif isinstance(self.fee, fees.MeasuredFee) and self.fee.is_assumed:
+            self.warnings["fee"] = f"is taken to have one fee for both directions: {fees.HINT}"
+        if not math.isnan(self.growth) and self.rounding > max(
+            abs(math.log(self.growth)) / 10, self.turnover / 10_000, 1e-5
+        ):
             self.warnings["units"] = (
                 f"has so few units that roundings gain it about {self.rounding:.3%}, which blur "
                 "its fees, IL and LVR: multiply both reserves by a million"
@@ -224,6 +234,7 @@ def played(  # noqa: PLR0917 -- one caller
             play.step(price, next(orders), unit)
         if step in is_checked:
             play.arbitrageur.check_probes()
+            play.check_fee()
         depth = None
         if step in is_sampled:
             depth = play.depth()

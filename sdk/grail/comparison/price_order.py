@@ -148,7 +148,10 @@ def _by_time(
 
     if not (readings := cells.times(when)):
         if None not in (counts := cells.numbers(when)):  # such as a spreadsheet's numbers of days
-            return Order([rows[n] for n in order_of(counts)])
+            order = order_of(counts)
+            said = f"the rows are sorted by numbers that may be no times; {_SAY_ORDER} decides"
+            is_clear = sorted(order) in (order, order[::-1])
+            return Order([rows[n] for n in order], guess="" if is_clear else said)
         odd = next((n for n, cell in enumerate(when) if not cells.times([cell])), None)
         raise InvalidInput(
             "the dates have several formats"

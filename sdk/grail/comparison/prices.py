@@ -7,6 +7,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, time
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -83,6 +84,9 @@ def _read(table: Table, column: object, order: object) -> tuple[Prices, list[str
     rows, times, order_guess = ordered(table, at, prices, order)
     _check_count(len(rows))
     doubts = [each for each in (guess, order_guess, gaps) if each]
+    jumps = [b for a, b in pairwise(rows) if not 0.2 < prices[b] / prices[a] < 5]
+    if jumps and len(table.columns) > 1:  # a cut or shifted row; a plain list means its jumps
+        doubts.append(f"the price jumps over fivefold at {table.place(jumps[0])}")
     told = [table.called(at), f"{len(rows):,} prices"]
     if times:
         told.append(_span(times[0], times[-1]))

@@ -127,6 +127,7 @@ def test_what_is_unclear_is_refused_with_its_place(text, facts):
     form=st.sampled_from(["%Y-%m-%d", "%d.%m.%Y", "%m/%d/%Y %I:%M %p", "%d %b %Y"]),
     direction=st.sampled_from([1, -1]),
 )
+@pytest.mark.filterwarnings("ignore:.*jumps over fivefold")
 def test_any_prices_survive_any_locale(cents, marks, form, direction):
     lines = [
         f"{DAYS[2] + timedelta(at):{form}};"
