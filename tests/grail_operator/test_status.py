@@ -87,7 +87,9 @@ def test_an_operator_whose_node_is_down_is_not_called_starting(board, tmp_path, 
 
 def test_a_probe_needs_the_hosts_certificate_and_its_node(tmp_path):
     async def down():
-        raise Unavailable("node http://node.invalid: ConnectError")
+        error = Unavailable("node http://node.invalid: ConnectError")
+        error.is_node = True  # as the node's transport marks it
+        raise error
 
     async def main():
         async with public_host(world, tmp_path) as host:

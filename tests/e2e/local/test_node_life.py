@@ -187,7 +187,7 @@ def test_G9_a_fee_is_raised_by_one_narrow_replacement(life: Life) -> None:
     paid = life.bob.pay(30_000, life.alice)
     again = life.bob.raise_fee(paid, 12, by="replacement")
     assert mempool(life) == {again.txid}
-    with pytest.raises(InsufficientFunds, match="does not pay"):
+    with pytest.raises(InsufficientFunds, match="100 sat/vB"):
         _raise_too_far(life)
     net.mine()
     assert net.fate(again).state == CONFIRMED

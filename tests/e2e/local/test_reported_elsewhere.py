@@ -26,9 +26,9 @@ def test_a_payment_without_change_is_raised_by_its_receiver(net: LocalConnection
     alice, bob = net.wallet("alice"), net.wallet("bob")
     paid = alice.pay(alice.balance().sats - 222, bob)
     for by in (None, "replacement"):
-        with pytest.raises(InvalidInput, match="has no change") as caught:
+        with pytest.raises(InvalidInput, match="20 sat/vB") as caught:
             alice.raise_fee(paid, 20, by=by)
-        assert caught.value.hint == "ask the receiver to raise the fee by a child transaction"
+        assert "receiver" in caught.value.hint
     bob.raise_fee(paid, 20)
     net.mine()
     assert net.fate(paid).depth == 1

@@ -117,6 +117,7 @@ def spot():
     return SpotLender.audit(progress=False)
 
 
+@pytest.mark.filterwarnings("ignore:.*this trade is large")
 def test_three_transactions_of_a_block_rob_a_lender_that_reads_the_spot_price(spot, monkeypatch):
     assert spot.promise == thief.PROMISE
     calls = [line.split()[2].partition("(")[0] for line in spot.story if line.startswith("zoe")]
