@@ -23,7 +23,7 @@ TREES = {
         "Write and test apps": [
             *("apps", "calls", "maps", "privacy", "together", "other-apps"),
             *("exchanges", "batch", "compare"),
-            *("debugging", "testing", "audit", "safe-apps"),
+            *("debugging", "testing", "simulation", "audit", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
             *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),
         ],

@@ -193,7 +193,7 @@ class MeasuredFee:
             self._product, self._on_output = found, True
         self._share: float | None = None
         (a, b), price = venue.market.reserves, venue.market.price
-        self._is_balanced = bool(a and b) and math.isclose(price, b / a, rel_tol=1e-4)
+        self._is_balanced = bool(a and b) and math.isclose(price or 0, b / a, rel_tol=1e-4)
         self.trouble = ""
         """Why the fees are unknown, once they are."""
         if self._product is None:
