@@ -1,7 +1,7 @@
 """Marks the tests that `make test` leaves to `make test-slow`.
 
-A test is slow if it needs more than `make demo` does, or if it takes two seconds or more. Marks and
-fixtures tell most of the first kind. `slow.txt` names the others: folders, files, and functions.
+A test is slow if it needs more than `make demo` does, or if it plays a whole network. Marks and
+fixtures tell most of these. `slow.txt` names the others: folders, files, and functions.
 """
 
 from pathlib import Path
@@ -12,7 +12,7 @@ TESTS = Path(__file__).resolve().parents[1]
 LISTED = frozenset(
     line for line in (TESTS / "slow.txt").read_text().splitlines() if line and line[0] != "#"
 )
-MARKS = {"docs", "ext"}
+MARKS = {"devnet", "docs", "ext"}
 FIXTURES = {"devnet"}
 
 
