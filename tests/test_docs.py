@@ -115,9 +115,9 @@ def test_changelog_gives_each_version_twenty_lines_at_most() -> None:
     _, *parts = re.split(r"^## (.*)\n", (ROOT / "CHANGELOG.md").read_text(), flags=re.MULTILINE)
     versions = dict(zip(parts[::2], parts[1::2], strict=True))
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    assert next(iter(versions)) == project["version"]
+    assert next(each for each in versions if each != "Unreleased") == project["version"]
     for version, text in versions.items():
-        assert re.fullmatch(r"\d+\.\d+\.\d+", version)
+        assert re.fullmatch(r"\d+\.\d+\.\d+|Unreleased", version)
         lines = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", text).strip().splitlines()
         assert len(lines) <= 20, version
         assert max(map(len, lines)) <= 140, version

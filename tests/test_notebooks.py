@@ -167,7 +167,7 @@ def amm_with(trades: int, folder: Path) -> Run:
     path.write_text(source.replace("RUNS = 40", f"RUNS = {max(trades // 2_500, 2)}"))
     run = asyncio.run(Run.of(path, folder))
     text = run.outputs["text/plain"]
-    assert [bool(re.fullmatch(r"100%\|.*\]\n", each)) for each in run.errors] == [True] * 2  # bars
+    assert [re.sub(r"^100%\|.*\]\n$", "a bar", each) for each in run.errors] == ["a bar"] * 2
     assert not [secret for secret in run.secrets if secret in json.dumps(run.book)]
     assert re.search(r"Zoe began without tokens, and has \d", text)
     assert re.search(r"Surge: fees 0?[.\d]*[1-9]\d* %, loss -", text)

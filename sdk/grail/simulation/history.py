@@ -155,7 +155,7 @@ class LoggedRows:
         return columns | events
 
     def _shown(self, type_: Scalar, numbers: list[int]) -> list[Any]:
-        if type_ in (U64, U128):
+        if type_ in [U64, U128]:
             return numbers
         shown = {n: plain(type_.to_python(n, self._views)) for n in set(numbers)}
         return [*map(shown.__getitem__, numbers)]

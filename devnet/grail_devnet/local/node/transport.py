@@ -173,11 +173,16 @@ class MemoryNodeTransport:
                 with self._lock:
                     self._sleepers.discard(sleeper)
         if patience < enough:
-            raise Unavailable(f"node {self.url}: waitfornewblock: no answer in time")
+            raise self._failure("waitfornewblock: no answer in time")
 
     def _check_up(self, method: str) -> None:
         if not self._up:
-            raise Unavailable(f"node {self.url}: {method}: the node is off", hint="is the node up?")
+            raise self._failure(f"{method}: the node is off", "is the node up?")
+
+    def _failure(self, what: str, hint: str = "") -> Unavailable:
+        error = Unavailable(f"node {self.url}: {what}", hint=hint)
+        error.is_node = True
+        return error
 
     def _switch(self, wanted: bool) -> None:
         if wanted and not self._up:

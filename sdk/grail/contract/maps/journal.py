@@ -96,7 +96,7 @@ class MapShape:
     @property
     def is_ordered(self) -> bool:
         """Whether the tree keeps the keys in their own order. This holds for `U64` and `I64`."""
-        return len(self.keys) == 1 and self.keys[0].abi in (U64, I64)
+        return len(self.keys) == 1 and self.keys[0].abi in [U64, I64]
 
     @property
     def root_field(self) -> str:
