@@ -16,7 +16,7 @@ class Counter(PooledApp):
     n: U64 = 0
 
     @action
-    def bump(self, tx):
+    def bump(self, _):
         self.n += 1
 
 
