@@ -14,6 +14,7 @@ from itertools import pairwise
 
 from grail import native
 from grail.contract.bytes32.halves import split_row
+from grail.contract.compiling import work
 from grail.contract.maps.journal import ARITY, ID_BITS, LEVEL_BITS, MapShape, Numbers
 from grail.errors import DecodeError
 
@@ -61,6 +62,7 @@ class Tree:
         if saved is not None:
             self._load(saved)
             return
+        work.spend(work.PER_MAP_BYTE * len(shape.first))
         for key, values in shape.first_entries():
             if key in self.entries:
                 raise DecodeError(f"{shape.name}: a first entry is given twice")
