@@ -124,3 +124,17 @@ def vectors() -> Path:
             pytest.fail(reason)
         pytest.skip(reason)
     return folder
+
+
+@pytest.fixture(autouse=True)
+def _no_shell_is_left():
+    """IPython's debugger makes a shell, after which later tests would print as in a notebook."""
+
+    def shell_class():
+        module = sys.modules.get("IPython.core.interactiveshell")
+        return module.InteractiveShell if module and module.InteractiveShell.initialized() else None
+
+    had_one = shell_class() is not None
+    yield
+    if not had_one and (made := shell_class()):
+        type(made.instance()).clear_instance()
