@@ -138,3 +138,12 @@ def _no_shell_is_left():
     yield
     if not had_one and (made := shell_class()):
         type(made.instance()).clear_instance()
+
+
+RECURSION_LIMIT = sys.getrecursionlimit()
+
+
+@pytest.fixture(autouse=True)
+def _usual_recursion_limit():
+    """py_ecc and mypy raise the limit, after which a test of deep JSON would crash its worker."""
+    sys.setrecursionlimit(RECURSION_LIMIT)
