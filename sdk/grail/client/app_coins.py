@@ -17,7 +17,8 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
 from grail.contract.abi.composites import ListOf
-from grail.contract.abi.scalars import OWNER, U64, scalar
+from grail.contract.abi.results import result_type
+from grail.contract.abi.scalars import OWNER, U64
 from grail.contract.abi.types import AbiType, Scalar
 from grail.contract.app_bytes import UNSTATED
 from grail.contract.bytes32.halves import whole_fields
@@ -36,7 +37,7 @@ from grail.wallet.coins import Coin
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 from grail.wallet.payee import scripts
 
-Answer = int | bool | str | None
+Answer = int | bool | str | tuple[Any, ...] | None
 """A method's return value. Owners and tokens are names, as in the fields of a `CoinView`."""
 
 
@@ -187,9 +188,9 @@ class CoinViews:
         """What a method returned, shown as a field of that type would be."""
         if outcome.way.answer is None:
             return None
-        value = outcome.value(outcome.way.answer)
+        value = outcome.result
         stated = outcome.way.answer_type
-        type_ = scalar(stated) if stated else self._passed_on(method, outcome, value)
+        type_ = result_type(stated) if stated else self._passed_on(method, outcome, value)
         return cast(Answer, type_.to_python(value, self))
 
     def _passed_on(self, method: Method, outcome: Outcome, value: int) -> Scalar:

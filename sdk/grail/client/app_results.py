@@ -27,8 +27,9 @@ from grail.client.app_coins import (
 )
 from grail.client.apps import past_calls
 from grail.client.maps.views import Published, plain
+from grail.contract.abi.results import Record, in_line
 from grail.contract.maps.hashes import Digest
-from grail.display import Cell, Renderable, text_of
+from grail.display import Cell, Renderable
 from grail.draft.app_call import NO_COIN, only_carrier
 from grail.draft.draft import CARRIER
 from grail.errors import escaped
@@ -145,7 +146,7 @@ def coin_rows(coins: Iterable[CoinView], ended: Iterable[CoinView] = ()) -> list
 
 def returned_rows(value: Answer) -> list[Sequence[Cell]]:
     """A row for an action's return value, if it has one."""
-    return [] if value is None else [("returned", escaped(text_of(value)))]
+    return [] if value is None else [("returned", escaped(in_line(value)))]
 
 
 class Renamed(Gets):
@@ -204,6 +205,10 @@ class Returned:
 
 def _stored(value: Answer) -> object:
     """Return a value for JSON, with its type where JSON has none for it."""
+    if isinstance(value, Record):
+        return {"record": {name: _stored(part) for name, part in vars(value).items()}}
+    if isinstance(value, tuple):
+        return [*map(_stored, value)]
     if isinstance(value, Digest):
         return {"hash": repr(value)}
     if isinstance(value, OwnerName):
@@ -216,6 +221,10 @@ def _stored(value: Answer) -> object:
 def _loaded(stored: object) -> Answer:
     """The inverse of `_stored`. Raises `ValueError`."""
     match stored:
+        case {"record": dict(parts)}:
+            return Record.of({name: _loaded(part) for name, part in parts.items()})
+        case list():
+            return tuple(map(_loaded, stored))
         case {"hash": str(digits)}:
             return Digest(int(digits, 16))
         case {"name": str(name), "owner": str(digits), "address": str(address)}:

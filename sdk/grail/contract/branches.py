@@ -25,6 +25,7 @@ from grail.contract.language.list_parameters import ListType
 from grail.contract.language.outside import ChangedOutside, Outside
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
+from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
 from grail.errors import GrailError, InvalidInput, Unsatisfied
@@ -172,7 +173,7 @@ def outline(way: tuple[TracedCall, Trial] | FailingPath) -> object:
     if isinstance(way, FailingPath):
         return way
     call, trial = way
-    answer = getattr(getattr(call.answer, "element", None), "terms", call.answer)
+    answer = [each.terms for each in results.elements(call.answer)]
     skipped = [[each.terms for each in given] for _, given in call.left_out]
     messages = [each.message for each in trial.circuit.statements]
     return _done(way), trial.inputs, messages, skipped, answer

@@ -41,7 +41,7 @@ class Logged(NamedTuple):
     sender: int
     writes: Writes
     events: Sequence[Any]
-    answer: tuple[type, int] | None
+    answer: tuple[str | type, int] | None
     pool: Coin
     gets: Sequence[int]
     arguments: Sequence[Any]

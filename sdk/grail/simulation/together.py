@@ -223,9 +223,9 @@ class SimulatedTogether(Block[SimulatedSum]):
 
         def read(source: Source) -> int:
             result = SimulatedReceipt(plans[source.step])
-            return int(
-                result.returned if source.token == RESULT else result.gets.get(source.token, 0)
-            )
+            if source.token == RESULT:
+                return source.of_result(result.returned)
+            return int(result.gets.get(source.token, 0))
 
         for step in self._steps:
             old, arguments = step.plan, step.plan.arguments

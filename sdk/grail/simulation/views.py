@@ -12,6 +12,7 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_value
+from grail.contract.abi.results import result_type
 from grail.contract.abi.scalars import scalar
 from grail.contract.any_token.amounts import widened
 from grail.contract.held import CARRIER
@@ -76,9 +77,13 @@ class Views:
         """Return a part of a key, of a value or of an event."""
         return column.abi.to_python(number, self)
 
-    def answer(self, answer: tuple[type, int] | None) -> Any:
+    def answer(self, answer: tuple[str | type, int] | None) -> Any:
         """Return what a method has returned, given as by `PlainApp.answer_of`."""
-        return None if answer is None else self.value(answer[0].__name__, answer[1])
+        if answer is None:
+            return None
+        type_, number = answer  # an older pickle has a class
+        text = type_ if isinstance(type_, str) else type_.__name__
+        return result_type(text).to_python(number, self)
 
     def units(
         self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False

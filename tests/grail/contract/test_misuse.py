@@ -269,7 +269,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (
             a_coin_returned,
             "a_coin_returned returns",
-            "the receipt already lists the coins that an action opened",
+            "of a coin, return its serial",
         ),
         (
             too_many_ways,

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence, Sized
 from contextlib import suppress
+from itertools import count
 from typing import Any, Generic, Protocol, TypeVar
 
 from grail.client.together.linked import RESULT, Formula, Linked, Source, evaluate, formula_of
 from grail.client.trade_limits import stale
+from grail.contract.abi.results import mapped
 from grail.contract.abi.scalars import Integer
 from grail.contract.description import Method
 from grail.display import Renderable
@@ -160,7 +162,11 @@ class Block(Renderable, Generic[R]):
 
     def _linked(self, gets: Mapping[str, int], returned: Any) -> tuple[dict[str, int], Any]:
         """A new step's amounts and result, such that later steps follow them."""
-        at = len(self._steps)
-        if type(returned) is int:
-            returned = Linked(returned, Source(at, RESULT), self)
+        at, parts = len(self._steps), count()
+
+        def linked(value: object) -> object:
+            source = Source(at, RESULT, next(parts))
+            return Linked(value, source, self) if type(value) is int else value
+
+        returned = mapped(returned, linked)
         return {token: Linked(n, Source(at, token), self) for token, n in gets.items()}, returned

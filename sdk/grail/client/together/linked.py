@@ -10,9 +10,12 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from itertools import islice
 from numbers import Integral
 from typing import Any, Self
 
+from grail.contract.abi.results import leaves
+from grail.errors import InvalidInput
 from grail.wallet.named_values import Gets as Gets  # noqa: PLC0414 -- exports it
 
 RESULT = ""
@@ -28,13 +31,25 @@ _OPERATORS: Mapping[str, Callable[[int, int], int]] = {
 
 @dataclass(frozen=True)
 class Source:
-    """What the step with this index gives the sender of a token."""
+    """What the step with this index gives the sender of a token, or a `part` of its result."""
 
     step: int
     token: str
+    part: int = 0
 
     def __str__(self) -> str:
-        return f"{self.step}:{self.token}"
+        return f"{self.step}:{self.token}" + f"[{self.part}]" * bool(self.part)
+
+    def of_result(self, returned: object) -> int:
+        """This part of what the step has returned. Raises `InvalidInput` if it is no number."""
+        found = next(islice(leaves(returned), self.part, None), None)
+        if not isinstance(found, int):
+            raise InvalidInput(
+                f"step {self.step + 1} now returns {returned!r:.60}, without the number that a "
+                "later step takes",
+                hint="the app has changed: make the steps again",
+            )
+        return int(found)
 
 
 @dataclass(frozen=True)

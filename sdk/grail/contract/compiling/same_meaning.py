@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from grail.contract.abi.results import Results, result_type
 from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.samples import NoSample, Sample, Samples
@@ -175,7 +176,7 @@ def _by_circuit(
 
 
 def _ending(plain: PlainApp, method: Method, effects: Effects) -> Ending:
-    found: Ending = {"the result": effects.answer and effects.answer[1] % MODULUS}
+    found: Ending = {"the result": effects.answer and _result(*effects.answer)}
     if not method.is_action:
         return found
     of_trees = {name for each in plain.maps for name in each.of.fields}
@@ -188,6 +189,11 @@ def _ending(plain: PlainApp, method: Method, effects: Effects) -> Ending:
         found[f"the writes to {each.name}"] = dict(writes)
     events = [(shape.name, tuple(row)) for shape, row in effects.events]
     return found | {"the payments": [*effects.paid], "the supply": effects.minted, "events": events}
+
+
+def _result(text: str, number: int) -> object:
+    type_ = result_type(text)
+    return type_.numbers(number) if isinstance(type_, Results) else number % MODULUS
 
 
 def _differs(

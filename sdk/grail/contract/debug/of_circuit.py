@@ -113,7 +113,7 @@ class CircuitCall:
             reads,
             [{w.key: w.new for w in outcome.writes if w.shape == tree.shape} for tree in trees],
             [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
-            None if answer is None else (way.answer_type or U64.name, outcome.value(answer)),
+            None if answer is None else (way.answer_type or U64.name, outcome.result),
             [*self._collected(way)],
         )
         return call

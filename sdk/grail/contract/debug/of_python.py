@@ -11,7 +11,6 @@ def accepted(tx: PlainCall) -> Recorded:
     """Return the record of a call that the app has accepted."""
     call = inputs_of(tx)
     call.maps = [Seen(each, 0) for each in call.maps]  # a map may be full only by now
-    answer = call.python.answer_of(tx)
     call.effects = Effects(
         tx.before[tx._deploys :],  # noqa: SLF001 -- public names belong to the app's methods
         tx.after,
@@ -21,7 +20,7 @@ def accepted(tx: PlainCall) -> Recorded:
         [*map(reads_of, tx.maps)],
         [*map(writes_of, tx.maps)],
         tx.events,
-        None if answer is None else (answer[0].__name__, answer[1]),
+        call.python.answer_of(tx),
         tx.received,
     )
     return call

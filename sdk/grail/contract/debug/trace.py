@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 
 from grail.contract.abi.composites import ForeignCoin, Items, ListOf, Message
 from grail.contract.abi.names import NameOf
-from grail.contract.abi.scalars import ORACLE_KEY, OWNER, TOKEN, Internal, scalar
+from grail.contract.abi.results import result_type
+from grail.contract.abi.scalars import ORACLE_KEY, OWNER, TOKEN, Internal
 from grail.contract.abi.types import AbiType, Scalar
 from grail.contract.debug.explanation import value_text
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, is_secret
@@ -270,7 +271,7 @@ class Tracer:
 
     def _answer(self, call: Recorded, means: str, number: int) -> Value:
         """A return value is not on chain, so it may give a secret away."""
-        return "hidden" if call.has_secrets else self._value(scalar(means), number)
+        return "hidden" if call.has_secrets else self._value(result_type(means), number)
 
     def _value(self, type_: Scalar, number: int) -> Value:
         return type_.brief(number, self._name_of)

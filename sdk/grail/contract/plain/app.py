@@ -7,12 +7,13 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
 from operator import call
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from grail.contract import source, values
+from grail.contract.abi.results import leaves, packed, type_text
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.any_token.plain import AnyPlaces
-from grail.contract.call import DEPLOY, STATE, check_answer, check_asserts
+from grail.contract.call import DEPLOY, STATE, check_asserts, checked_result
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
@@ -34,7 +35,7 @@ from grail.contract.language.list_parameters import ListType
 from grail.contract.language.other_apps import check_fields
 from grail.contract.plain import brought, other_apps
 from grail.contract.plain.around import Around
-from grail.contract.plain.call import PlainCall
+from grail.contract.plain.call import ANSWERS, PlainCall
 from grail.contract.plain.coins import (
     ESCROW,
     Coin,
@@ -48,11 +49,10 @@ from grail.contract.plain.coins import (
 from grail.contract.plain.divisions import Divisions
 from grail.contract.plain.field_types import class_of, field_types
 from grail.contract.plain.frozen import Constants, Frozen
-from grail.contract.plain.ids import NameOf, PlainId, unnamed
+from grail.contract.plain.ids import NameOf, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.mistakes import explain
-from grail.contract.plain.numbers import Truth
 from grail.contract.plain.refusal import TOO_MUCH, Refusal
 from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
@@ -63,8 +63,6 @@ NO_SENDER = script_fe(b"")
 """What `tx.sender` is in a question."""
 
 _BASES: Mapping[type, type] = {Guarded: PlainHeld, Escrow: PlainEscrow}
-
-_ANSWERS = (int, str, Truth, PlainId, values.Owner, type(None))
 
 
 class Method(NamedTuple):
@@ -258,7 +256,7 @@ class PlainApp:
                     other_apps.note_lists(tx)
                 tx.answer = function(*[held, tx][own], **given)
                 if tx.answer is not None:
-                    check_answer(tx.answer, _ANSWERS, function)
+                    tx.answer = checked_result(tx.answer, ANSWERS, function, tx)
             if around is not None:
                 other_apps.check_ending(tx)
             self._finish(tx)
@@ -319,13 +317,24 @@ class PlainApp:
             other_apps.open_apps(tx, held)
         return tx, held
 
-    def answer_of(self, tx: PlainCall) -> tuple[type, int] | None:
-        """Return what a method has returned: the compiler's class, and the stored number."""
-        if (type_ := class_of(tx.answer)) is None:
+    def answer_of(self, tx: PlainCall) -> tuple[str, int] | None:
+        """Return what a method has returned: the text of its type, and its number."""
+        if (result := tx.answer) is None:
             return None
-        if type_ is values.Number or type_ is values.Signed:  # an answer may have any size
-            return type_, self.types[type_].stored(tx.answer)
-        return type_, first_value(self.types[type_], tx.answer)
+        if not isinstance(result, tuple):
+            return _type_name(result), self._stored(result)
+        return type_text(result, _type_name), packed(map(self._stored, leaves(result)))
+
+    def _stored(self, value: object) -> int:
+        type_ = class_of(value)
+        assert type_ is not None
+        if type_ is values.Number or type_ is values.Signed:  # a result may have any size
+            return self.types[type_].stored(value)
+        return first_value(self.types[type_], value)
+
+
+def _type_name(value: object) -> str:
+    return cast(type, class_of(value)).__name__
 
 
 def _each(kind: type, read: Callable[[Any], Any], several: Sequence[Any]) -> Any:

@@ -20,12 +20,15 @@ from grail.contract.plain import brought, numbers
 from grail.contract.plain.around import Around, Called, Seen
 from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
 from grail.contract.plain.field_types import FieldTypes, class_of
-from grail.contract.plain.ids import PlainOwner
+from grail.contract.plain.ids import PlainId, PlainOwner
 from grail.contract.plain.maps import PlainEntries
 from grail.contract.plain.numbers import ZERO, Unsigned
 from grail.contract.plain.refusal import Refusal
 from grail.protocol.charms.fact_list import OWN
 from grail.zk import location
+
+ANSWERS = (int, str, numbers.Truth, PlainId, values.Owner)
+"""The types of the values that a method may return."""
 
 
 class PlainCall(Call):

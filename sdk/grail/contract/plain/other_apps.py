@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, cast
 
-from grail.contract.call import STATE
+from grail.contract.call import STATE, checked_result
 from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of
 from grail.contract.language import other_apps as rules
 from grail.contract.language import reads
@@ -21,7 +21,7 @@ from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.language.other_apps import Pending
 from grail.contract.language.reads import Fields, OtherList, OtherMap
 from grail.contract.plain.around import Called, Found, Seen, callees
-from grail.contract.plain.call import PlainCall
+from grail.contract.plain.call import ANSWERS, PlainCall
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.ids import PlainId, PlainToken
 from grail.contract.plain.lists import PlainCells
@@ -208,7 +208,8 @@ class OtherApp:
         outer = in_python.set(tx)
         try:
             read = {n: r(arguments[n]) for n, r in zip(method.types, method.read, strict=True)}
-            return _value(method.function(*[pool, tx][method.own], **read))
+            result = method.function(*[pool, tx][method.own], **read)
+            return checked_result(result, ANSWERS, method.function, tx)
         except AssertionError as exc:
             refusal = Refusal(str(exc) or "does not hold").with_traceback(exc.__traceback__)
             raise self._passed_on(refusal, found) from None
@@ -251,7 +252,7 @@ class OtherApp:
         for coin, held in zip(passed, _coins_given(run), strict=True):
             vars(coin)["_taken"] = run, held
         self._settle(run)
-        return _value(run.answer)
+        return run.answer
 
     def _check_reads(self, run: PlainCall, earlier: dict[int, PlainCall]) -> None:
         """Refuse if a callee, or one of its callees, has read what an earlier call had changed."""

@@ -16,7 +16,7 @@ from typing import Protocol, cast
 from grail.contract.any_token.traced import AnyTokens
 from grail.contract.bytes32.halves import high_field
 from grail.contract.bytes32.traced import Bytes32, read_argument
-from grail.contract.call import DEPLOY, STATE, Call, check_answer
+from grail.contract.call import DEPLOY, STATE, Call, checked_result
 from grail.contract.compiling import traced_code
 from grail.contract.compiling.links import Links
 from grail.contract.escrow import Escrow, escrows_of
@@ -89,8 +89,8 @@ MAX_QUESTIONS = 24
 """Maximum number of branches on one execution path. It stops loops that branch in each step."""
 
 
-ANSWERS = (int, str, Number, Condition, Id, type(None))
-"""The types that a method may return."""
+ANSWERS = (int, str, Number, Condition, Id)
+"""The types of the values that a method may return."""
 
 ANOTHER_WAY = "the method goes another way"
 
@@ -280,8 +280,8 @@ class TracedCall(Call):
         given = self._arguments(method)
         self.in_action = is_action(method)
         about = (self.pool, self) if is_action(method) else (self.pool,)
-        self.answer = method(*about[is_static(app, name) :], **given)
-        check_answer(self.answer, ANSWERS, method)
+        result = method(*about[is_static(app, name) :], **given)
+        self.answer = checked_result(result, ANSWERS, method, self)
 
     def _open_apps(self) -> None:
         if self._layout.open_apps is not None:

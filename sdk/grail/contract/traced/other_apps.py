@@ -21,9 +21,10 @@ from functools import partial
 from itertools import zip_longest
 from typing import Any, NamedTuple, NoReturn, cast
 
+from grail.contract.abi.results import mapped
 from grail.contract.bytes32.halves import high_field, input_names
 from grail.contract.bytes32.traced import Bytes32, read_argument
-from grail.contract.call import STATE, check_answer
+from grail.contract.call import STATE, checked_result
 from grail.contract.compiling import traced_code
 from grail.contract.compiling.links import Links, Use, prefix
 from grail.contract.description import Description, ExecutionPath
@@ -418,8 +419,7 @@ class _Field:
         own_code = traced_code.installed(run._layout)
         with self.span(name), run.entered(), as_len(run._layout), own_code:
             answer = method(*[pool][is_static(app, name) :], **arguments)
-        check_answer(answer, ANSWERS, method)
-        return _foreign(answer)
+        return mapped(checked_result(answer, ANSWERS, method, run), _foreign)
 
     def _rows(self, name: str, of: ListType, value: Any) -> list[list[Any]]:
         """Return the items of a list argument, each as its values with their declared types."""
@@ -467,7 +467,7 @@ class _Field:
             for (coin, _, _), taken in zip(self.coins, run.changes.coins, strict=True):
                 vars(coin)["_taken"] = run.changes, taken
         self._settle(run)
-        return _foreign(run.answer)
+        return mapped(run.answer, _foreign)
 
     def _passed(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
         """Return the values by the names of the callee's inputs, and the lengths of its lists."""
