@@ -280,7 +280,7 @@ def _written(
     for write in call.outcome.writes:
         shape, name = write.shape, entry_name(write.shape, write.key, views.part)
         is_own = sender in zip((c.abi for c in shape.keys), write.key, strict=True)
-        parts = zip(shape.values, write.old or shape.zeros, write.new, strict=True)
+        parts = zip(shape.values, write.old or shape.zeros, write.new or shape.zeros, strict=True)
         for i, (column, old, new) in enumerate(parts):
             change = new - old if column.type in {"u64", "u128"} else None
             part = f"{name}.{column.name}" if len(shape.values) > 1 else name

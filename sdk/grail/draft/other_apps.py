@@ -112,7 +112,7 @@ def _trees(app: OnChain, use: Use) -> Sequence[Tree]:
     for access in use.accesses:
         shape = maps[access.map] if 0 <= access.map < len(maps) else None
         if not shape or len(access.numbers) != halves.width(
-            shape.columns if access.is_write else shape.keys
+            shape.written if access.is_write else shape.keys
         ):
             raise _contradiction(app.description.name)
     return other.trees_at(other.pool)

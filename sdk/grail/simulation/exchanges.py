@@ -203,7 +203,7 @@ def _maps_after(world: World, state: AppState, row: int) -> list[Stored]:
             old |= {key: numbers for key, numbers in writes.items() if key in unknown}
             unknown.difference_update(writes)
         if old or unknown:  # else no row writes to the app's own map
-            maps[at] = Stored({key: n for key, n in (stored | old).items() if key not in unknown})
+            maps[at] = Stored({k: n for k, n in (stored | old).items() if n and k not in unknown})
     return maps
 
 

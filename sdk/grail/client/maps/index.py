@@ -114,9 +114,12 @@ class MapIndex:
         names = [name for name, _ in self._description.coins[0].fields]
         fields = dict(zip(names, state[1:], strict=True))
         for tree in self._trees:
-            shape, size = tree.shape, len(tree.entries)
+            shape, size = tree.shape, tree.size
             stated = fields[shape.root_field], fields[shape.size_field]
-            if size > shape.capacity or (tree.root.to_bytes(32), size) != stated:
+            if (
+                max(size, len(tree.entries)) > shape.capacity
+                or (tree.root.to_bytes(32), size) != stated
+            ):
                 raise DecodeError(
                     f"{self._description.name}.{shape.name} is not what the app has published: it "
                     "may have hidden entries",

@@ -114,7 +114,7 @@ def _is_name(name: str) -> bool:
     return name.isidentifier() and not name.startswith("_")
 
 
-def in_line(result: object) -> str:
+def in_line(result: Any) -> str:
     """Return a result as one line of text."""
     if isinstance(result, Record):
         return f"({', '.join(f'{name} {in_line(each)}' for name, each in vars(result).items())})"

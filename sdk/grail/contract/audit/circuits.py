@@ -17,6 +17,7 @@ from grail.contract.description import Method, Outcome
 from grail.contract.held import CARRIER, stored_types
 from grail.contract.language.list_parameters import Items
 from grail.contract.maps.tree import Tree
+from grail.contract.plain.stored import written
 from grail.contract.pooled_compiler import _asked, with_other_apps
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, Fact, Name
@@ -127,9 +128,8 @@ class Circuits:
             return False
         maps = [dict(each) for each in before.maps]
         for write in outcome.writes:
-            maps[[each.shape for each in chain.plain.maps].index(write.shape)][write.key] = (
-                write.new
-            )
+            at = [each.shape for each in chain.plain.maps].index(write.shape)
+            maps[at] = written(maps[at], {write.key: write.new})
         payouts = tuple(map(holds, way.payouts))[: len(done.paid)]
         if maps != [*done.state.maps] or payouts != done.paid:
             return False

@@ -32,6 +32,7 @@ from grail.contract.plain.coins import ESCROW
 from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports it
 from grail.contract.plain.maps import Content, reads_of, writes_of
 from grail.contract.plain.messages import was_used
+from grail.contract.plain.stored import written
 from grail.contract.price import ANOTHER, UNIT, Price
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
@@ -690,7 +691,7 @@ def _written(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:
     """Return the maps after a call. A map that it has not written stays the same object."""
     if not any(writes := [*map(writes_of, tx.maps)]):
         return maps
-    return [{**old, **new} if new else old for old, new in zip(maps, writes, strict=True)]
+    return [written(old, new) if new else old for old, new in zip(maps, writes, strict=True)]
 
 
 def _other_coin(state: State, coin: OtherCoin) -> Coin:

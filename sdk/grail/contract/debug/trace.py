@@ -360,6 +360,8 @@ class Tracer:
     def _content(self, shape: MapShape, values: Numbers | None) -> Value:
         if shape.is_set:
             return bool(values and values[0])
+        if shape.removes and not values:
+            return "absent"
         if len(shape.values) > 1:
             return self._listed(shape.values, values or shape.zeros)
         return self._value(shape.values[0].abi, (values or shape.zeros)[0])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import typing
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, replace
 from functools import cache
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
@@ -12,7 +12,14 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 from grail.contract.bytes32.halves import width
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.type_hints import type_hints
-from grail.contract.maps.journal import LEVEL_BITS, MAX_DEPTH, MAX_PARTS, Column, MapShape
+from grail.contract.maps.journal import (
+    LEVEL_BITS,
+    MAX_DEPTH,
+    MAX_PARTS,
+    Column,
+    MapShape,
+    RemovingShape,
+)
 from grail.contract.maps.tree import Tree
 from grail.contract.values import Condition, Id, Number, OracleKey
 from grail.errors import InvalidInput
@@ -30,8 +37,15 @@ ABSENT = object()
 class _Default:
     """The default value of a map or a set. It starts empty, unless its entries are `...`."""
 
+    removes = False  # for a class in an older pickle
+
     def __init__(
-        self, entries: EllipsisType | None = None, /, *, capacity: int = MAX_CAPACITY
+        self,
+        entries: EllipsisType | None = None,
+        /,
+        *,
+        capacity: int = MAX_CAPACITY,
+        removes: bool = False,
     ) -> None:
         """`capacity` is rounded up to 8^n - 1 keys. Proofs take time in proportion to n."""
         if entries is not None and entries is not ...:
@@ -39,7 +53,7 @@ class _Default:
                 f"got {entries!r:.40}, but a map starts empty, or is given at the deployment",
                 hint="write Map(capacity=500), or Map(..., capacity=500) and give it to deploy",
             )
-        self.is_given = entries is ...
+        self.is_given, self.removes = entries is ..., removes
         if type(capacity) is not int or not 1 <= capacity <= MAX_CAPACITY:
             raise InvalidInput(f"capacity: got {capacity!r:.40}, expected 1 to {MAX_CAPACITY:,}")
         self.depth = -(-capacity.bit_length() // LEVEL_BITS)
@@ -74,6 +88,9 @@ else:
         with a smaller tree, whose proofs are faster. The deployer fills `Map(..., capacity=500)`.
         `capacity` is rounded up to 7, 63, 511, 4,095 and so on. `= {}` means `= Map()`.
 
+        `del` removes a key if a method of the app looks for this map's keys, or with
+        `removes=True`. Otherwise it writes the empty value, and the key keeps its slot.
+
         The deployer gives the first entries of a map as a dict, a list of pairs or of dicts, a
         `csv.reader`, a DataFrame, a Series with the keys as its index, or the path of a CSV or JSON
         file. A set or a list field takes a list in place of the dict.
@@ -101,7 +118,10 @@ else:
         """
 
     class Set(_Default, Generic[K]):
-        """A set in an app's state, with `in`, `add`, `discard` and `remove`."""
+        """A set in an app's state, with `in`, `add`, `discard` and `remove`.
+
+        With `removes=True`, a member that leaves frees its slot.
+        """
 
 
 class Root(Id):
@@ -114,7 +134,7 @@ class Root(Id):
 
 
 class Size(Number):
-    """The number of keys that a map has ever had. The SDK maintains it."""
+    """A map's `Tree.size`. The SDK maintains it."""
 
 
 @dataclass(frozen=True)
@@ -130,6 +150,11 @@ class Declared:
     values: tuple[Any, ...]
     record: Any
     is_given: bool
+
+    def removing(self) -> Declared:
+        """Return this map as one whose keys can leave."""
+        parts = (getattr(self.shape, each.name) for each in fields(self.shape))
+        return replace(self, shape=RemovingShape(*parts))
 
     @property
     def fields(self) -> dict[str, type[Root | Size]]:
@@ -198,7 +223,8 @@ def declared(
         raise InvalidInput(f"{what}: expected at most {MAX_PARTS} parts; a Bytes32 counts twice")
     parts = [tuple(classes[each] for each in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
-    return Declared(shape, parts[0], parts[1], record, is_given)
+    found = Declared(shape, parts[0], parts[1], record, is_given)
+    return found.removing() if isinstance(default, _Default) and default.removes else found
 
 
 def _depth(what: str, default: object) -> int:

@@ -17,7 +17,7 @@ from grail.contract.maps.hashes import checked_elements
 from grail.contract.maps.journal import Column
 from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.tree import end_rank
-from grail.contract.values import Condition, Number, as_condition, misused, state_that, where
+from grail.contract.values import Condition, Number, misused, state_that, where
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero
 from grail.zk.gadgets.bits import Bool, equal, select
@@ -27,7 +27,8 @@ from grail.zk.gadgets.bits import Bool, equal, select
 class Open:
     """The open entry of a map: its key, whether it was present, two ranks, and its value.
 
-    `low` is the key's own rank if it was present, and else the rank before it.
+    `low` is the key's own rank if it was present, and else the rank before it. `stays` says whether
+    the key is present after the writes so far.
     """
 
     key: list[Field]
@@ -35,6 +36,7 @@ class Open:
     low: Field
     next: Field
     values: list[Any]
+    stays: Bool
     is_written: bool = False
 
 
@@ -58,9 +60,16 @@ class Entries:
         found, *leaf = self._recorder.access(self._shape, key, 3 + width(self._shape.values))
         return Bool(found), leaf
 
-    def _write(self, entry: Open, values: list[Field]) -> None:
-        """Store the entry that `_read` has opened last."""
-        self._recorder.access(self._shape, [*entry.key, *values], 0)
+    def _write(self, entry: Open, values: list[Field]) -> Field:
+        """Store the entry that `_read` has opened last. Returns the map's new size."""
+        if self._shape.removes:
+            return self._recorder.access(self._shape, self._written(entry, values), 1)[0]
+        self._recorder.access(self._shape, self._written(entry, values), 0)
+        return self._size + 1 - entry.found.field
+
+    def _written(self, entry: Open, values: list[Field]) -> list[Field]:
+        """Return the numbers of `MapShape.written`."""
+        return [*entry.key, *values, *[entry.stays.field] * self._shape.removes]
 
     def _store_root(self) -> None:
         """Put the root after all writes into the pool's field."""
@@ -71,10 +80,10 @@ class Entries:
         entry, self._open = self._open, None
         if entry is not None and entry.is_written:
             with location.on_behalf_of(self._written_at):
-                values, size = checked_elements(entry.values), self._size
-                self._write(entry, values)
-                self._recorder.publish(self._shape, [*entry.key, *values])
-                self._fields[self._shape.size_field] = Size.read(size + 1 - entry.found.field)
+                values = checked_elements(entry.values)
+                size = self._write(entry, values)
+                self._recorder.publish(self._shape, self._written(entry, values))
+                self._fields[self._shape.size_field] = Size.read(size)
 
     @property
     def _size(self) -> Field:
@@ -96,7 +105,7 @@ class Entries:
                     f"{name}.{column.name}" if self._of.record else name
                 )
             )
-            self._open = Open(fields, found, low, next_, values)
+            self._open = Open(fields, found, low, next_, values, found)
         return self._open
 
     def _values(self, element: Callable[[Column], Field]) -> list[Any]:
@@ -113,20 +122,22 @@ class Entries:
                 f"give all entries to deploy, or let it start empty: {self._name}: .. = {{}}",
             )
 
-    def _set(self, key: object, values: Sequence[object]) -> None:
+    def _set(self, key: object, values: Sequence[object], *, stays: bool = True) -> None:
         if self._is_starting:
             self._check_not_given(self._of)
         new = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
         entry, most = self._at(key), self._shape.capacity
-        if not entry.is_written:
+        if stays and not (entry.is_written and entry.stays.field.terms):
             is_full = ~entry.found & equal(self._size, most)
             enforce_zero(is_full.field, f"{self._name} is full: it has room for {most:,} keys")
-        entry.values, entry.is_written = new, True
+        entry.values, entry.stays, entry.is_written = new, Bool.constant(stays), True
         self._written_at = location.app_line()
 
     def _empty(self, key: object) -> None:
-        self._recorder.deletes.setdefault(self._name, location.app_line())
-        self._set(key, self._values(lambda column: Field.constant(column.zero)))
+        if not self._shape.removes and not self._shape.is_set:
+            self._recorder.deletes.setdefault(self._name, location.app_line())
+        zeros = self._values(lambda column: Field.constant(column.zero))
+        self._set(key, zeros, stays=not self._shape.removes)
 
     def _finds_keys(self) -> None:
         self._recorder.finds.setdefault(self._name, location.app_line())
@@ -139,7 +150,7 @@ class Entries:
         if self._shape.is_set:
             return Condition(entry.values[0].yes)
         self._finds_keys()
-        return _is_there(entry)
+        return Condition(entry.stays)
 
     __contains__ = has
 
@@ -155,7 +166,7 @@ class Entries:
         self._set(key, value if self._of.record else [value])
 
     def __delitem__(self, key: object) -> None:
-        """Remove a member of a set. In a map, write the value as which a missing key reads."""
+        """Remove a key. `maps.removing` says in which maps it stays, with the empty value."""
         if self._shape.is_set:
             self.remove(key)
         else:
@@ -167,9 +178,19 @@ class Entries:
         value = self[key]
         if isinstance(value, Number) and (type(default) is int or isinstance(default, Number)):
             is_zero = type(default) is int and not default  # as a deleted key reads
-            has: Any = _is_there(self._at(key)) if is_zero else self.has(key)
+            has: Any = Condition(self._at(key).stays) if is_zero else self.has(key)
             return where(has, value, default)  # type: ignore[call-overload]
         return value if self.has(key) else default
+
+    def pop(self, key: object, *default: Any) -> Any:
+        """Remove a key, and return its value. Without a `default`, a missing key is refused."""
+        self._expect("pop()", is_set=False)
+        if not default:
+            state_that(self.has(key), f"the key is not in {self._name}")
+        self._finds_keys()
+        value = self.get(key, *default) if default else self[key]
+        self._empty(key)
+        return value
 
     def after(self, key: object, default: Any) -> Any:
         """Return the least key above `key` in a map with `U64` or `I64` keys, else `default`."""
@@ -180,6 +201,9 @@ class Entries:
         """Return the greatest key that is at most `key`, else `default`. See `after`."""
         self._expect_order("up_to()")
         entry = self._at(key)
+        if entry.is_written and self._shape.removes:  # the key may have left: read its neighbour
+            self._write_back()
+            entry = self._at(key)
         return self._key_at(entry.key[0] + 1 if entry.is_written else entry.low, 0, default)
 
     def _key_at(self, rank: Field, end: int, default: Any) -> Any:
@@ -199,15 +223,15 @@ class Entries:
         self._set(key, [True])
 
     def discard(self, key: object) -> None:
-        """Take a key out of a set, if it is there. The key keeps or gets a slot."""
+        """Take a key out of a set, if it is there. It has a slot then, unless keys can leave."""
         self._expect("discard()", is_set=True)
-        self._set(key, [False])
+        self._empty(key)
 
     def remove(self, key: object) -> None:
         """Take a key out of a set. Refuses the call if the key is not there."""
         self._expect("remove()", is_set=True)
         state_that(self.has(key), f"the key is not in {self._name}")
-        self._set(key, [False])
+        self._empty(key)
 
     def _expect(self, what: str, *, is_set: bool) -> None:
         if self._shape.is_set != is_set:
@@ -218,7 +242,7 @@ class Entries:
             f"{what} does not work on {self._name}",
             "use `in`, add(), discard() and remove()"
             if self._shape.is_set
-            else "use map[key], map[key] = value, del map[key], `in` and get()",
+            else "use map[key], map[key] = value, del map[key], `in`, get() and pop()",
         )
 
     def __getattr__(self, name: str) -> NoReturn:
@@ -240,10 +264,6 @@ class Entries:
 
     def __repr__(self) -> str:
         return self._name
-
-
-def _is_there(entry: Open) -> Condition:
-    return as_condition(True) if entry.is_written else Condition(entry.found)
 
 
 def begin(entries: Entries) -> None:

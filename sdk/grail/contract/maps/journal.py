@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
-from grail.contract.abi.scalars import I64, U64, scalar
+from grail.contract.abi.scalars import BOOL, I64, U64, scalar
 from grail.contract.abi.types import Scalar
 from grail.errors import DecodeError
 
@@ -63,6 +64,9 @@ class Column:
         return 2 if self.type == "bytes32" else 1
 
 
+STAYS = Column("stays", BOOL.name, "bool")
+
+
 @dataclass(frozen=True, slots=True)
 class MapShape:
     """A map or a set of an app. A set is a map to one bool.
@@ -77,11 +81,23 @@ class MapShape:
     is_set: bool
     depth: int = MAX_DEPTH
     first: bytes = b""
+    removes: ClassVar[bool] = False
 
     @property
     def columns(self) -> tuple[Column, ...]:
         """The parts of an entry: the key, then the value."""
         return (*self.keys, *self.values)
+
+    @property
+    def written(self) -> tuple[Column, ...]:
+        """The parts of a write: those of the entry, and if keys can leave, whether it stays."""
+        return (*self.columns, STAYS) if self.removes else self.columns
+
+    def write_of(self, row: Numbers) -> Numbers:
+        """Return the key and the value in the parts of a write. A removal has no value."""
+        if not self.removes:
+            return row
+        return row[:-1] if row[-1] else row[: len(self.keys)]
 
     @property
     def zeros(self) -> Numbers:
@@ -105,7 +121,7 @@ class MapShape:
 
     @property
     def size_field(self) -> str:
-        """The pool's field with the number of slots in use."""
+        """The pool's field with `Tree.size`."""
         return f"_{self.name}_size"
 
     def first_entries(self) -> Iterator[tuple[Numbers, Numbers]]:
@@ -121,6 +137,13 @@ class MapShape:
             yield tuple(row[:keys]), tuple(row[keys:])
 
 
+@dataclass(frozen=True, slots=True)
+class RemovingShape(MapShape):
+    """A map or a set whose keys can leave, and so free their slots."""
+
+    removes: ClassVar[bool] = True
+
+
 def pack_entries(entries: Iterable[tuple[Numbers, Numbers]]) -> bytes:
     """Return keys and values in the form of `MapShape.first`."""
     return b"".join(n.to_bytes(32) for key, values in entries for n in (*key, *values))
@@ -132,6 +155,11 @@ class EventShape:
 
     name: str
     columns: tuple[Column, ...]
+
+    @property
+    def written(self) -> tuple[Column, ...]:
+        """The parts that the journal has."""
+        return self.columns
 
 
 Shape = MapShape | EventShape
@@ -156,14 +184,18 @@ class Journal:
         return ("_journal", *(f"_journal_{i}" for i in range(self.words)))
 
     def read(self, state: Sequence[int]) -> list[tuple[Shape, Numbers]]:
-        """Return the entries in a state of the pool, in order. Raises `DecodeError`."""
+        """Return the entries in a state of the pool, in order. Raises `DecodeError`.
+
+        The entry that removes a key has only the key.
+        """
         kinds, *words = state[-1 - self.words :]
         found, rest, shapes = [], iter(words), self.shapes
         for number in kinds.to_bytes(MAX_ENTRIES, "little").rstrip(b"\0"):
             if not 0 < number <= len(shapes):
                 raise DecodeError("the app's journal names a map that its description lacks")
             shape = shapes[number - 1]
-            found.append((shape, tuple(_number(column, rest) for column in shape.columns)))
+            row = tuple(_number(column, rest) for column in shape.written)
+            found.append((shape, shape.write_of(row) if isinstance(shape, MapShape) else row))
         return found
 
 

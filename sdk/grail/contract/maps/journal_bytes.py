@@ -18,6 +18,7 @@ from grail.contract.maps.journal import (
     EventShape,
     Journal,
     MapShape,
+    RemovingShape,
 )
 from grail.contract.maps.witness import MAX_ACCESSES, Access
 from grail.errors import DecodeError
@@ -32,7 +33,15 @@ MAX_TERMS = 1_024
 def write_journal(journal: Journal) -> list[Any]:
     """Return `[maps, events, words]`."""
     maps = [
-        [m.name, _columns(m.keys), _columns(m.values), m.is_set, m.depth, m.first]
+        [
+            m.name,
+            _columns(m.keys),
+            _columns(m.values),
+            m.is_set,
+            m.depth,
+            m.first,
+            *[True] * m.removes,
+        ]
         for m in journal.maps
     ]
     return [
@@ -63,11 +72,13 @@ def read_journal(
         return found
 
     shapes = []
-    for name, keys, values, is_set, depth, first in maps:
+    for name, keys, values, is_set, depth, first, *removes in maps:
+        _expect(removes in ([], [True]), "a map of an unknown kind")
         _expect(type(depth) is int and 1 <= depth <= MAX_DEPTH, "a tree of another depth")
         _expect(type(first) is bytes, "first entries that are no bytes")
         parts = columns(keys, 1, MAX_PARTS), columns(values, 1, MAX_PARTS)
-        shape = MapShape(name_of(name), *parts, is_set is True, depth, first)
+        kind = RemovingShape if removes else MapShape
+        shape = kind(name_of(name), *parts, is_set is True, depth, first)
         _expect(
             {(shape.root_field, "id"), (shape.size_field, "u64")} <= {*pool}, "a map without root"
         )
@@ -95,7 +106,7 @@ def read_accesses(
     for number, is_write, numbers in value:
         _expect(type(number) is int and 0 <= number < len(journal.maps), "an unknown map")
         shape = journal.maps[number]
-        parts = shape.columns if is_write is True else shape.keys
+        parts = shape.written if is_write is True else shape.keys
         _expect(len(numbers) == width(parts), "a key or a value of another length")
         _expect(all(len(each) <= MAX_TERMS for each in numbers), "a key of too many wires")
     return tuple(Access(at, w is True, tuple(map(terms, numbers))) for at, w, numbers in value)

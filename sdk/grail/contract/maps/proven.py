@@ -2,9 +2,10 @@
 
 The prover chooses the slot, the leaf and the nodes. The constraints leave one choice:
 
-- A leaf must hash to the root, and an empty slot is 0, which is no leaf's hash.
+- A leaf must hash to the root, and a free slot holds a small number, which is no leaf's hash.
 - The leaf must have `rank <= r < next rank`, and only one leaf of the sorted list has.
-- A new key takes slot `size + 1`, which must be empty.
+- A new key takes slot `size + 1`, which is free. What that slot held gives the next size.
+- A key that leaves changes the leaf whose next rank is its own, and only one leaf has.
 """
 
 from __future__ import annotations
@@ -81,7 +82,9 @@ class Proven(Entries):
             self._opened = leaf, path, rank
             return equal(low, rank), leaf
 
-    def _write(self, entry: Open, values: list[Field]) -> None:
+    def _write(self, entry: Open, values: list[Field]) -> Field:
+        if self._shape.removes:
+            return self._write_or_remove(entry, values)
         ((low, next_, *stored), path, rank), found = self._opened, entry.found
         nodes = self._recorder.access(self._shape, [*entry.key, *values], self._shape.depth * ARITY)
         with existing_circuit(path.slot).statement(f"{self._name}: {OFF}"):
@@ -92,6 +95,43 @@ class Proven(Entries):
             second.root.assert_equal(path.with_leaf(changed))
             self._root = second.with_leaf(select(found, changed, poseidon([rank, next_, *values])))
         self._is_changed = True
+        return self._size + 1 - found.field
+
+    def _write_or_remove(self, entry: Open, values: list[Field]) -> Field:
+        """Write to a map whose keys can leave. `Tree.writing` explains the private inputs."""
+        ((low, next_, *stored), path, rank), size = self._opened, self._size
+        circuit, count = existing_circuit(path.slot), self._shape.depth * ARITY
+        with circuit.statement(f"{self._name}: {OFF}"):
+            updates = entry.found & entry.stays
+            adds, removes = (
+                Bool(each.field - updates.field) for each in (entry.stays, entry.found)
+            )
+            numbers = self._written(entry, values)
+            given = self._recorder.access(self._shape, numbers, count + 3 + len(values))
+            nodes, (skipped, *before) = given[:count], given[count:]
+            assert_product(1 - adds.field, skipped, 0, OFF)
+            for each in before:
+                assert_product(1 - removes.field, each, 0, OFF)
+            slot, other_rank, *other_values = before
+
+            kept = [select(updates, new, old) for new, old in zip(values, stored, strict=True)]
+            first = select(
+                removes, size - path.slot, poseidon([low, select(adds, rank, next_), *kept])
+            )
+            # For a key that neither comes nor leaves, the second path is the first again.
+            same = Bool(1 - adds.field - removes.field)
+            again = same.field * first
+            old = again + skipped
+            if removes.field.terms:
+                old += removes.field * poseidon([other_rank, rank, *other_values])
+            second = Path(same.field * path.slot + adds.field * (size + 1) + slot, nodes, old)
+            second.root.assert_equal(path.with_leaf(first))
+            moved = [
+                adds.field * new + other for new, other in zip(values, other_values, strict=True)
+            ]
+            new = poseidon([adds.field * rank + other_rank, next_, *moved])
+            self._root, self._is_changed = second.with_leaf(select(same, first, new)), True
+            return select(removes, path.slot - 1, size + adds.field + skipped)
 
     def _store_root(self) -> None:
         if self._is_changed:

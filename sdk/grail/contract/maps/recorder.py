@@ -71,7 +71,7 @@ class Recorder:
         return len(self.words) <= words and len(self.entries) <= MAX_ENTRIES
 
     def access(self, shape: MapShape, numbers: Sequence[Field], inputs: int) -> list[Field]:
-        """Record a read of a key, or a write of a key and a value.
+        """Record a read of a key, or a write of the numbers in `MapShape.written`.
 
         Returns this many private inputs, which `grail.contract.maps.witness` fills in.
         """
@@ -88,7 +88,7 @@ class Recorder:
     def publish(self, shape: Shape, numbers: Sequence[Field]) -> None:
         """Add an entry to the journal. The caller has proven the range of all numbers but ids."""
         words: list[Field] = []
-        columns = (column for column in shape.columns for _ in range(column.elements))
+        columns = (column for column in shape.written for _ in range(column.elements))
         for column, number in zip(columns, numbers, strict=True):
             if column.type == "id":
                 bits = decompose(number, ID_BITS)
@@ -166,7 +166,7 @@ def still_found(name: str, deleted: tuple[str, int], found: tuple[str, int]) -> 
     return InvalidInput(
         f"{location.place(*deleted)}: `del` empties a value, but its key stays in {name}, so "
         f"{location.place(*found)} would still find it",
-        hint=f"test the value there, as in {name}[key] != 0, or keep the keys in a Set",
+        hint=f"declare the map as {name}: Map[..] = Map(removes=True)",
     )
 
 

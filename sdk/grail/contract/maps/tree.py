@@ -3,20 +3,25 @@
 Each entry is a leaf `(rank, next rank, values..)`, in the slot that was next when its key was first
 written. The leaves form a list that is sorted by rank. Its head, in slot 0, has rank 0. So exactly
 one leaf has `rank <= r < next rank`. That leaf shows the value at rank r, or that there is none.
+
+The free slots form a list too, which begins at slot `size + 1`. A free slot holds the number of
+slots between itself and the next free one: 0 in a new tree, and negative for a step back. A key
+that leaves puts its slot at the front of that list.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_right, insort
-from collections.abc import Sequence
 from functools import cache
 from itertools import pairwise
 
 from grail import native
-from grail.contract.bytes32.halves import split_row
+from grail.contract.bytes32.halves import split_row, width
 from grail.contract.compiling import work
 from grail.contract.maps.journal import ARITY, ID_BITS, LEVEL_BITS, MapShape, Numbers
 from grail.errors import DecodeError
+from grail.zk.location import centered
+from grail.zk.r1cs import MODULUS
 
 RANK_BITS = 250
 """The bits of a key's hash that make its rank. One subtraction cannot order numbers of 253 bits."""
@@ -53,9 +58,14 @@ class Tree:
         """
         self.shape = shape
         self.entries: dict[Numbers, Numbers] = {}
-        """Keys and values, in the order of their slots."""
+        """Keys and values. If no key has left, they are in the order of their slots."""
         self._leaves = [[0, end_rank(shape), *shape.zeros]]
+        """The slots that were ever in use. A free slot has only the number that it holds."""
+        self.size = 0
+        """The slot that the next new key takes, less 1. If no key has left, the number of keys."""
         self._ranks, self._slots = [0], {0: 0}
+        self._keys: dict[int, Numbers] = {}
+        """The key that each slot has, or had last."""
         self._nodes: list[dict[int, int]] = [{} for _ in range(shape.depth + 1)]
         self._stale = {0}
         self._undo: list[tuple[Numbers, int, Numbers | None]] = []
@@ -76,24 +86,46 @@ class Tree:
         return self._slots[self._ranks[bisect_right(self._ranks, rank) - 1]]
 
     def put(self, key: Numbers, values: Numbers) -> int:
-        """Write an entry, and return its slot. Only the circuit checks the capacity."""
+        """Write an entry, or remove it if there are no `values`. Returns its slot.
+
+        Only the circuit checks the capacity.
+        """
         rank = rank_of(self.shape, key)
+        slot, before = self._low(rank), self.entries.get(key)
+        if before is None and (self._leaves[slot][0] == rank or not values):
+            return slot  # nothing to remove; or an unchecked key that has the rank of another
+        self._undo.append((key, rank, before))
+        return self._put(key, rank, values)
+
+    def _put(self, key: Numbers, rank: int, values: Numbers | None) -> int:
+        """Removing the newest key, or adding the last that left, restores the tree before that."""
         slot = self._low(rank)
         low = self._leaves[slot]
-        if low[0] == rank and key not in self.entries:  # no checked key has the rank of another
-            return slot
-        self._undo.append((key, rank, self.entries.get(key)))
-        self.entries[key] = values
         self._stale.add(slot)
+        if not values:
+            del self.entries[key], self._slots[rank]
+            del self._ranks[bisect_right(self._ranks, rank) - 1]
+            self._leaves[slot], self.size = [self.size - slot], slot - 1
+            if slot == len(self._leaves) - 1 and self._leaves[slot] == [0]:  # as if never used
+                self._leaves.pop()
+            self._stale.add(before := self._low(rank))
+            self._leaves[before][1] = low[1]
+            return slot
+        self.entries[key] = values
         if low[0] == rank:
             low[2:] = values
             return slot
-        slot = self._slots[rank] = len(self._leaves)
-        self._leaves.append([rank, low[1], *values])
+        slot = self._slots[rank] = self.size + 1
+        self.size, self._keys[slot] = slot + self._skipped(slot), key
+        self._leaves[slot : slot + 1] = [[rank, low[1], *values]]
         low[1] = rank
         insort(self._ranks, rank)
         self._stale.add(slot)
         return slot
+
+    def _skipped(self, slot: int) -> int:
+        """Return the number that a free slot holds."""
+        return self._leaves[slot][0] if slot < len(self._leaves) else 0
 
     @property
     def mark(self) -> int:
@@ -103,17 +135,7 @@ class Tree:
     def rewind(self, mark: int) -> None:
         """Take back the writes since a mark."""
         while len(self._undo) > mark:
-            key, rank, before = self._undo.pop()
-            slot = self._slots[rank]
-            self._stale.add(slot)
-            if before is not None:
-                self.entries[key] = self._leaves[slot][2:] = before
-                continue
-            del self.entries[key], self._slots[rank]
-            del self._ranks[bisect_right(self._ranks, rank) - 1]
-            low = self._low(rank)
-            self._leaves[low][1] = self._leaves.pop()[1]
-            self._stale.add(low)
+            self._put(*self._undo.pop())
 
     # ---- nodes
 
@@ -129,8 +151,9 @@ class Tree:
     def _hash(self) -> None:
         stale = self._stale
         for slot in stale:
-            is_used = slot < len(self._leaves)
-            self._nodes[0][slot] = native.poseidon(self._leaf(slot)) if is_used else 0
+            is_used = slot < len(self._leaves) and len(self._leaves[slot]) > 1
+            node = native.poseidon(self._leaf(slot)) if is_used else self._skipped(slot) % MODULUS
+            self._nodes[0][slot] = node
         for level in range(self.shape.depth):
             stale = {at >> LEVEL_BITS for at in stale}
             for at in stale:
@@ -163,16 +186,28 @@ class Tree:
         return [slot, *self._leaf(slot), *(self.path(slot) if path else ())]
 
     def writing(self, key: Numbers, values: Numbers) -> list[int]:
-        """Write an entry. Returns the path to its slot, after the opened leaf has changed."""
-        size = len(self._leaves)
-        slot = self.put(key, values)
-        if slot < size:
-            return self.path(slot)
-        leaf = self._leaves.pop()  # the circuit proves that the new slot is still empty
+        """Write an entry. Returns the path to the second slot that changes, after the first has.
+
+        That is the new key's slot, the slot before a key that leaves, or else the opened one again.
+        If keys can leave, there follow what a new key's slot held; and the slot, the rank and the
+        value before a key that leaves. Those that do not apply are 0.
+        """
+        more = [0] * (3 + width(self.shape.values))
+        was_there, rank = key in self.entries, rank_of(self.shape, key)
+        skipped, slot = self._skipped(self.size + 1), self.put(key, values)
+        if was_there == (key in self.entries):
+            return self.path(slot) + more * self.shape.removes
+        if was_there:
+            slot = self._low(rank)
+            low, _, *stored = self._leaf(slot)
+            old, more = [low, rank, *self._leaves[slot][2:]], [0, slot, low, *stored]
+        else:
+            old, more[0] = [skipped], skipped
+        new, self._leaves[slot] = self._leaves[slot], old
         path = self.path(slot)
-        self._leaves.append(leaf)
+        self._leaves[slot] = new
         self._stale.add(slot)
-        return path
+        return path + more * self.shape.removes
 
     # ---- on disk
 
@@ -181,32 +216,42 @@ class Tree:
         return [1 + (size >> LEVEL_BITS * level) for level in range(self.shape.depth + 1)]
 
     def save(self) -> bytes:
-        """Return the entries with their ranks, and the nodes. Loading them needs no hash."""
+        """Return the entries with their ranks, and the nodes. Loading them needs no hash.
+
+        The row of a free slot is all zeros. If keys can leave, `size` comes last.
+        """
         self._hash()
-        numbers = [len(self.entries)]
-        for key, (rank, _, *values) in zip(self.entries, self._leaves[1:], strict=True):
-            numbers += (rank, *key, *values)
-        for nodes, width in zip(self._nodes, self._widths(len(self.entries)), strict=True):
-            numbers += map(nodes.__getitem__, range(width))
+        slots, free = len(self._leaves) - 1, [0] * (1 + len(self.shape.columns))
+        numbers = [slots]
+        for slot, (rank, *rest) in enumerate(self._leaves[1:], 1):
+            numbers += (rank, *self._keys[slot], *rest[1:]) if rest else free
+        for nodes, count in zip(self._nodes, self._widths(slots), strict=True):
+            numbers += map(nodes.__getitem__, range(count))
+        numbers += [self.size] * self.shape.removes
         return b"".join([number.to_bytes(32) for number in numbers])
 
     def _load(self, raw: bytes) -> None:
-        size, *numbers = (int.from_bytes(raw[at : at + 32]) for at in range(0, len(raw) or 1, 32))
-        keys, width, widths = len(self.shape.keys), 1 + len(self.shape.columns), self._widths(size)
-        if len(numbers) != size * width + sum(widths):
+        slots, *numbers = (int.from_bytes(raw[at : at + 32]) for at in range(0, len(raw) or 1, 32))
+        keys, length = len(self.shape.keys), 1 + len(self.shape.columns)
+        widths, end = self._widths(slots), slots * length
+        if len(numbers) != end + sum(widths) + self.shape.removes:
             raise DecodeError(f"{self.shape.name}: the saved tree has another size")
-        for at in range(0, size * width, width):
-            row: Sequence[int] = numbers[at : at + width]
-            self.entries[tuple(row[1 : 1 + keys])] = tuple(row[1 + keys :])
-            self._slots[row[0]] = len(self._leaves)
-            self._leaves.append([row[0], 0, *row[1 + keys :]])
-        if not len(self.entries) == len(self._slots) - 1 == size:
+        self.size, free = numbers[-1] if self.shape.removes else slots, 0
+        for slot, at in enumerate(range(0, end, length), 1):
+            rank, *row = numbers[at : at + length]
+            if self.shape.removes and not rank:
+                self._leaves.append([centered(numbers[end + slot])])
+                free += 1
+                continue
+            self.entries[key := tuple(row[:keys])] = tuple(row[keys:])
+            self._slots[rank], self._keys[slot] = slot, key
+            self._leaves.append([rank, 0, *row[keys:]])
+        if not len(self.entries) == len(self._slots) - 1 == slots - free:
             raise DecodeError(f"{self.shape.name}: the saved tree has a key twice")
         self._ranks = sorted(self._slots)
         for rank, next_ in pairwise([*self._ranks, end_rank(self.shape)]):
             self._leaves[self._slots[rank]][1] = next_
-        at = size * width
         for nodes, count in zip(self._nodes, widths, strict=True):
-            nodes.update(enumerate(numbers[at : at + count]))
-            at += count
+            nodes.update(enumerate(numbers[end : end + count]))
+            end += count
         self._stale = set()

@@ -23,7 +23,7 @@ class Access:
     """A read or a write of an execution path.
 
     - `map`: the map's position among the app's maps.
-    - `numbers`: the key, and for a write then the value. Each is a sum of wires with factors.
+    - `numbers`: the key, or for a write `MapShape.written`. Each is a sum of wires with factors.
     """
 
     map: int
@@ -33,7 +33,7 @@ class Access:
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """What a call does to one key. `old` is None if the key was absent."""
+    """What a call does to one key. `old` is None if it was absent, `new` is () if it leaves."""
 
     shape: MapShape
     key: Numbers
@@ -122,16 +122,18 @@ def _replay(
     try:
         for at, (access, elements) in enumerate(zip(accesses, numbers, strict=True)):
             tree = trees[access.map]
-            row = whole_row(tree.shape.columns, elements)
+            row = whole_row(tree.shape.written, elements)
+            row = tree.shape.write_of(row) if access.is_write else row
             key, values = row[: len(tree.shape.keys)], row[len(tree.shape.keys) :]
             if access.is_write:
                 earlier = writes.get((access.map, key))
                 old = tree.entries.get(key) if earlier is None else earlier.old
                 writes[access.map, key] = Write(tree.shape, key, old, values)
-                if not paths:
+                if proven and paths:
+                    found = tree.writing(key, values)
+                else:
                     tree.put(key, values)
-                    continue
-                found = tree.writing(key, values)
+                    found = [tree.size] if tree.shape.removes and not proven else []
             else:
                 found = tree.opening(key, path=paths) if proven else tree.look(key)
             inputs |= {input_name(at, i): number % MODULUS for i, number in enumerate(found)}

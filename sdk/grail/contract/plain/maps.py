@@ -15,7 +15,7 @@ from grail.contract.plain.field_types import FieldTypes
 from grail.contract.plain.numbers import NO, YES, PlainNumber, where
 from grail.contract.plain.refusal import Refusal, is_looking
 from grail.contract.plain.stored import Content as Content  # noqa: PLC0414 -- exports it
-from grail.contract.plain.stored import Snapshot
+from grail.contract.plain.stored import Snapshot, written
 from grail.contract.plain.stored import Stored as Stored  # noqa: PLC0414 -- pickles name it here
 from grail.contract.values import misused
 from grail.zk import location
@@ -34,7 +34,7 @@ class MapType:
         self.read, self.assigned, self.stored = zip(*self.values, strict=True)
         self.zeros, self.capacity = of.shape.zeros, of.shape.capacity
         self.deleted_at: tuple[str, int] | None = None
-        """A line that has deleted a key. From then on, no method may ask which keys there are."""
+        """A line that has deleted a key that stays. From then on, nobody may look for keys."""
 
 
 class PlainEntries(Entries):
@@ -60,7 +60,7 @@ class PlainEntries(Entries):
         found = self._writes.get(key)
         if found is None:
             found = self._reads[key] = self._content.get(key)
-        return found
+        return found or None
 
     def _value(self, numbers: Numbers) -> Any:
         type_ = self._type
@@ -68,21 +68,29 @@ class PlainEntries(Entries):
             return type_.record(*map(call, type_.read, numbers))
         return type_.read[0](numbers[0])
 
-    def _set(self, key: object, values: Sequence[object]) -> None:
+    def _set(self, key: object, values: Sequence[object]) -> None:  # type: ignore[override]
         type_ = self._type
         if self._is_starting:
             self._check_not_given(type_.of)
         new = tuple(map(call, type_.stored, map(call, type_.assigned, values)))
         at, content = self._key(key), self._content
         if self._find(at) is None and len(content) + len(self._writes) >= type_.capacity:
-            added = sum(each not in content for each in self._writes)
+            added = sum(bool(row) - (each in content) for each, row in self._writes.items())
             if len(content) + added >= type_.capacity:
                 raise Refusal(f"{self._name} is full: it has room for {type_.capacity:,} keys")
         self._writes[at] = new
 
     def _empty(self, key: object) -> None:
-        self._type.deleted_at = self._type.deleted_at or location.app_line()
-        self._set(key, [*map(call, self._type.read, self._type.zeros)])
+        type_ = self._type
+        if self._shape.removes:
+            if self._is_starting:
+                self._check_not_given(type_.of)
+            self._find(at := self._key(key))
+            self._writes[at] = ()
+            return
+        if not self._shape.is_set:
+            type_.deleted_at = type_.deleted_at or location.app_line()
+        self._set(key, [*map(call, type_.read, type_.zeros)])
 
     def _finds_keys(self) -> None:
         if self._type.deleted_at and not is_looking():
@@ -140,15 +148,21 @@ class PlainEntries(Entries):
         content = self._content
         keys = content.sorted_keys() if isinstance(content, Stored | Snapshot) else sorted(content)
         at = bisect_right(keys, key)
-        near = keys[max(0, at - 1) : at + 1]
+        gone = [each for each, values in self._writes.items() if not values]
+        first, last = at - 1, at
+        while first > 0 and keys[first] in gone:
+            first -= 1
+        while last < len(keys) and keys[last] in gone:
+            last += 1
+        near = keys[max(0, first) : last + 1]
         self._reads |= {each: content[each] for each in near}
-        return [*near, *self._writes]
+        return [each for each in (*near, *self._writes) if each not in gone]
 
     def _chosen(self, key: Numbers | None, default: Any) -> Any:
         return where(key is None, default, self._type.keys[0].read(key[0] if key else 0))
 
     def __repr__(self) -> str:
-        entries = {**self._content, **self._writes}
+        entries = written(self._content, self._writes)
         shown = []
         for key, numbers in [*entries.items()][:MAX_SHOWN]:
             parts = tuple(t.read(number) for t, number in zip(self._type.keys, key, strict=True))
@@ -161,7 +175,7 @@ class PlainEntries(Entries):
 
 
 def writes_of(entries: PlainEntries) -> Content:
-    """Return what a call has written to a map."""
+    """Return what a call has written to a map. A key that it has removed has the value ()."""
     return entries._writes  # noqa: SLF001 -- public names belong to the app's methods
 
 

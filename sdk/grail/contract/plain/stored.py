@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import insort
+from bisect import bisect_left, insort
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any
@@ -11,22 +11,34 @@ from weakref import ref
 from grail.contract.maps.journal import Numbers
 
 Content = Mapping[Numbers, Numbers]
-"""The entries of a map, in the numbers that a chain stores. A set's value is 1, or 0 if removed."""
+"""The entries of a map, in the numbers that a chain stores. A set's value is 1, or 0 if removed.
+
+Among the writes of a call, a key that leaves its map has the value ()."""
 
 SHORT_LOG = 64
 """An undo log may have this many rows more than its map has entries."""
+
+
+def written(content: Content, writes: Content) -> dict[Numbers, Numbers]:
+    """Return a copy of a map's entries, after these writes."""
+    found = {**content, **writes}
+    for key, values in writes.items():
+        if not values:
+            del found[key]
+    return found
 
 
 class _UndoLog(list[tuple[Numbers, Numbers | None]]):
     """The keys that were written to `entries`, each with its value before. None is absent."""
 
     entries: Stored
+    has_removals = False
 
 
 class Stored(dict[Numbers, Numbers]):
     """The entries of a map that many calls use. It keeps its keys sorted once a call needs that.
 
-    Only `write` may change it, and no key is ever removed.
+    Only `write` may change it.
     """
 
     _sorted: list[Numbers] | None = None
@@ -44,10 +56,16 @@ class Stored(dict[Numbers, Numbers]):
             self._log(writes)
         if (keys := self._sorted) is not None:
             self._sorted = None
-            for key in writes:
-                if key not in self:
+            for key, values in writes.items():
+                if values and key not in self:
                     insort(keys, key)
-        self.update(writes)
+                elif not values and key in self:
+                    del keys[bisect_left(keys, key)]
+        for key, values in writes.items():
+            if values:
+                self[key] = values
+            else:
+                self.pop(key, None)
         self._sorted = keys
 
     def undo_log(self) -> _UndoLog:
@@ -64,6 +82,7 @@ class Stored(dict[Numbers, Numbers]):
         elif len(log) > len(self) + SHORT_LOG:  # a copy now takes less memory than the log
             log.entries, self._undo = Stored(self), None
         else:
+            log.has_removals = log.has_removals or not all(writes.values())
             log.extend([(key, self.get(key)) for key in writes])
 
     def __getstate__(self) -> None:
@@ -77,28 +96,36 @@ class Snapshot(Mapping[Numbers, Numbers]):
         self._log = stored.undo_log()
         self._seen, self._size = len(self._log), len(stored)
         self._differing: dict[Numbers, Numbers | None] = {**(writes or {})}
-        self._added = [key for key in self._differing if key not in stored]
+        self._added = [key for key, row in self._differing.items() if row and key not in stored]
+        self._gone = sum(not row and key in stored for key, row in self._differing.items())
         self._sorted: list[Numbers] | None = None
 
-    def __getitem__(self, key: Numbers) -> Numbers:
+    def _differences(self) -> Mapping[Numbers, Numbers | None]:
         log = self._log
         if self._seen < len(log):
-            for written, before in log[self._seen :]:
-                self._differing.setdefault(written, before)
+            for key, before in log[self._seen :]:
+                self._differing.setdefault(key, before)
             self._seen = len(log)
-        if (found := self._differing.get(key, log.entries.get(key))) is None:
+        return self._differing
+
+    def __getitem__(self, key: Numbers) -> Numbers:
+        if not (found := self._differences().get(key, self._log.entries.get(key))):
             raise KeyError(key)
         return found
 
     def __iter__(self) -> Iterator[Numbers]:
+        if self._gone or self._log.has_removals:
+            every = {**self._log.entries, **self._differences()}
+            return iter([key for key, values in every.items() if values])
         return iter([*islice(self._log.entries, self._size), *self._added])
 
     def __len__(self) -> int:
-        return self._size + len(self._added)
+        return self._size + len(self._added) - self._gone
 
     def sorted_keys(self) -> Sequence[Numbers]:
         """Return the keys in their order."""
-        if not self._added and len(self._log.entries) == self._size:
+        is_same = not (self._added or self._gone or self._log.has_removals)
+        if is_same and len(self._log.entries) == self._size:
             return self._log.entries.sorted_keys()
         if self._sorted is None:
             self._sorted = sorted(self)

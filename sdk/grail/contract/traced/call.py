@@ -61,6 +61,7 @@ from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
+from grail.contract.maps.removing import maps_in
 from grail.contract.values import (
     U64,
     Condition,
@@ -214,7 +215,7 @@ class TracedCall(Call):
         """What the pool has got from its callees and has collected, and so not from the sender."""
         self.proves: bool | None = None
         """Whether the circuit proves the entries of maps."""
-        maps = [each.shape for each in maps_of(layout.app).values()]
+        maps = [each.shape for each in maps_in(layout).values()]
         self.recorder = Recorder(maps, facts.private_field)
         self.tokens = AnyTokens(layout, lambda: self.pool)
 
@@ -291,7 +292,7 @@ class TracedCall(Call):
         if self.proves is None:  # a run for another app has that app's value
             acts = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
             self.proves = acts and not self._trial
-        for name, each in maps_of(self._layout.app).items():
+        for name, each in maps_in(self._layout).items():
             found = vars(self.pool)[name] = self._entries(each, proven=self.proves)
             if method == DEPLOY:
                 entries.begin(found)

@@ -84,8 +84,10 @@ def change_rows(before: CoinView | None, after: CoinView, did: Published) -> lis
         called = "units issued" if name == "shares" else " ".join(map(short, name.split(" ")))
         called = f"app {called}" if name.startswith("holds ") else called
         rows.append((called, f"{in_line(old)} {ARROW} {in_line(new)}"))
-    wrote = did.wrote.items()
-    return rows + [(_cut(escaped(name)), f"{ARROW} {in_line(value)}") for name, value in wrote]
+    for name, value in did.wrote.items():
+        said = "is removed" if value is None else f"{ARROW} {in_line(value)}"
+        rows.append((_cut(escaped(name)), said))
+    return rows
 
 
 def event_rows(did: Published) -> list[tuple[str, str]]:
