@@ -41,12 +41,15 @@ Name = Annotated[
 
 def _compiled(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
     from grail.apps.shipped import network_apps
+    from grail.contract.held import own_tokens_of
     from grail.contract.pooled_compiler import describe
 
     if not classes:
         return network_apps()
     with prints_apart():
-        return [describe(loaded(which)).compiled for which in classes]
+        apps = [loaded(which) for which in classes]
+        minters = {each.minter for app in apps for each in own_tokens_of(app).values()}
+        return [describe(app).compiled for app in (*apps, *minters)]
 
 
 @contextmanager

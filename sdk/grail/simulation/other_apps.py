@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from grail.contract.own_tokens.fields import MINTER
 from grail.contract.plain.around import Around, Found
 from grail.errors import InvalidInput
 from grail.simulation.compiling import is_edited
@@ -29,6 +30,8 @@ def around_of(world: World, state: AppState) -> Around:
 def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
     """Raise `InvalidInput` unless each app field gets a deployed app of exactly its class."""
     for field, wanted in app.plain.apps.items():
+        if app.outline.apps[field] == MINTER:  # the deploy makes it
+            continue
         what, name = f"deploy: {field}", wanted.__name__
         if field not in fields:
             raise InvalidInput(

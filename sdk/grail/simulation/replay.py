@@ -28,6 +28,7 @@ from grail.contract.held import FIELD_CLASSES, SATS, coins_of
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import Digest, Note
 from grail.contract.maps.journal import Column
+from grail.contract.own_tokens.fields import own_tokens_in
 from grail.contract.price import AgreedPrice, Oracle, OracleGroup, Price, SignedPrice
 from grail.contract.secret import Secret
 from grail.contract.signed.parameter import MessageType
@@ -451,6 +452,8 @@ class _Sender:
         app, who = plain.rules.app(**given | self._arguments(state, row)), self._owner(row.sender)
         self._apps[state.app.key] = made = self._retried(lambda: who.deploy(app, name=name))
         self._tokens[state.tokens[0]], self._sent[state.app.key] = made.token, 1
+        for field in own_tokens_in(state.app.outline.apps):
+            self._tokens[fields[pool.names.index(field)]] = made.state.fields[field].token
 
     def _place(self, who: Any, state: AppState, at: object, coin: Any, delay: int) -> None:
         left = state.app.outline.escrow

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping, Sequence
-from copy import deepcopy
+from copy import copy, deepcopy
 from dataclasses import replace
 from functools import wraps
 from hashlib import sha256
@@ -25,6 +25,7 @@ from grail.contract.call import DEPLOY
 from grail.contract.guarded import PooledApp, given_to
 from grail.contract.held import CARRIER, Sats
 from grail.contract.maps.journal import ID_BITS
+from grail.contract.own_tokens.fields import own_tokens_in, token_names
 from grail.contract.plain.coins import ESCROW, Coin, mark_of
 from grail.contract.plain.maps import Stored
 from grail.display import Cell, amount
@@ -348,23 +349,43 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             entries = read_maps(outline, given, read)
             first = {each.shape.name: dict(each.pairs()) for each in entries}
             token = self._new_token(deployed.contract.token, name, outline.name)
-            pool = plain.first_pool(fields, world.height)
+            called = token_names(name, own_tokens_in(outline.apps))
+            minters = {f: self._minter(deployed, f, n) for f, n in called.items()}
+            own = {field: each.tokens[0] for field, each in minters.items()}
+            pool = plain.first_pool({**fields, **own}, world.height)
             tokens = (token.fe, *(pool.fields[at] for at in plain.token_fields), SATS_NUMBER)
             maps = [Stored(first.get(each.name, ())) for each in plain.maps]
             state = AppState(deployed, tokens, pool, maps)
-            plan = Plan(world, state, DEPLOY, arguments, self.number)
+            new = {each.app.key: each for each in minters.values()}
+            with_minters = copy(world)
+            with_minters.apps = world.apps | new
+            plan = Plan(with_minters if new else world, state, DEPLOY, arguments, self.number)
+            plan.world = world
+            plans = [plan, *(Plan(world, each, DEPLOY, (), self.number) for each in new.values())]
             pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < -CARRIER
             report([*lists, *entries], lambda _: None, pays_in=pays_in)
             world.directory.apps[deployed.owner] = deployed.key
             world.directory.owners[deployed.owner] = token.name
-            effects = [*effects_of([plan]), (world.apps.__setitem__, (deployed.key, state))]
+            effects = [*effects_of(plans), (world.apps.update, ({deployed.key: state} | new,))]
+            for field, number in own.items():
+                effects.append((self._enter, (world.directory.tokens[number], called[field])))
+            flows = [flow for each in plans for flow in each.flows()]
+            balances = balances_after(world, flows, plan.what)
             step = (DEPLOY, deployed.key, name, pool.fields, first)
-            commit(world, step, plan.balances(), [*effects, (self._enter, (token, name))])
+            commit(world, step, balances, [*effects, (self._enter, (token, name))])
             old_handles.check_again()
             return deployed
 
         identity = outline.name, name, sorted(fields.items())
         return SimulatedApp(self.simulation, paid_once(self, options.get("once"), identity, pay))
+
+    def _minter(self, app: Deployed, field: str, name: str | None) -> AppState:
+        """Return the minter of an own token of an app, before its deploy."""
+        world = self._world
+        minter = Deployed(app.plain.apps[field], new_contract(), world.directory)
+        token = self._new_token(minter.contract.token, name, f"{app.outline.name}.{field}")
+        pool = minter.plain.first_pool({"owner": app.owner}, world.height)
+        return AppState(minter, (token.fe, SATS_NUMBER), pool, [])
 
     def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:  # type: ignore[override]
         """Carry out an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""

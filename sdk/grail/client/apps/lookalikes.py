@@ -13,9 +13,11 @@ from grail.client.apps import known_here
 from grail.contract import app_bytes
 from grail.contract.description import Description
 from grail.contract.keys.key_file import is_seeded
+from grail.contract.own_tokens.fields import MINTER
 from grail.draft.app_call import AppOnChain
 from grail.payments.keys.acceptance import seed_vk
 from grail.payments.session import Session
+from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.fact_list import LINKS, Name
 
 
@@ -46,13 +48,37 @@ def _has_rules(app: Description, about: bytes) -> bool:
     return hashlib.sha256(app_bytes.serialize(replace(app, journal=journal))).digest() == about
 
 
+def foreign_tokens(name: str, app: AppOnChain) -> Iterator[str]:
+    """Yield a message for each own token, at any depth, that others than its app could mint."""
+    names = [field for field, _ in app.description.coins[0].fields]
+    for field, expected in app.description.apps.items():
+        other, path = app.peers.get(names.index(field)), f"{name}.{field}"
+        if expected != MINTER:
+            yield from foreign_tokens(path, other) if other else ()
+        elif fault := _minter_fault(app, field, other):
+            yield f"{path} {fault}, so others than {name} could mint it"
+
+
+def _minter_fault(app: AppOnChain, field: str, minter: AppOnChain | None) -> str:
+    if minter is None or not is_of_class(minter.description, app.description, field):
+        return "lacks the rules of an own token"
+    ours, theirs = (each.description.compiled.bundle for each in (app, minter))
+    if is_seeded(theirs) > is_seeded(ours) or theirs.setup.single_party > ours.setup.single_party:
+        return "has weaker keys than its app"
+    names = [name for name, _ in minter.description.coins[0].fields]
+    is_owned = minter.pool_fields[names.index("owner")] == script_fe(app.script)
+    return "" if is_owned else "has another owner"
+
+
 def doubts(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a warning for each field, at any depth, whose app may have other rules."""
     names = [field for field, _ in app.description.coins[0].fields]
     risk = f"its author could take what {name} gives it, or show false prices"
     for field, expected in app.description.apps.items():
         other, path = app.peers.get(names.index(field)), f"{name}.{field}"
-        if other is None or not is_of_class(other.description, app.description, field):
+        if expected == MINTER and (fault := _minter_fault(app, field, other)):
+            yield f"{path} {fault}, so others than {name} could mint it"
+        elif other is None or not is_of_class(other.description, app.description, field):
             of = f"of the class {expected} that {name} was written for"
             yield f"{path} is not an app {of}: {risk}"
         elif session and not (

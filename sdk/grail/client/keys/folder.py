@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from os import PathLike
 from pathlib import Path
 
@@ -32,8 +33,13 @@ def with_folder(app: CompiledApp, folder: Path, *, shown: bool) -> CompiledApp:
     The bundle is marked `single_party` unless each key has two private contributions. Raises
     `CeremonyInvalid`, `InvalidInput`, and `TooLarge` for a key that no host would take.
     """
-    verified = verify(folder, [app], progress=shown)
-    made = with_verified(app, verified)
+    return all_with_folder([app], folder, shown=shown)[0]
+
+
+def all_with_folder(apps: Sequence[CompiledApp], folder: Path, *, shown: bool) -> list[CompiledApp]:
+    """Like `with_folder`, for a folder of several apps."""
+    verified = verify(folder, apps, progress=shown)
+    made = [with_verified(app, verified) for app in apps]
     if shown:
         notebook.note(str(verified))
     return made

@@ -51,6 +51,7 @@ from grail.contract.held import (
     defaults_of,
     fields_of,
     maps_of,
+    own_tokens_of,
     several_of,
 )
 from grail.contract.language.list_parameters import ListType
@@ -174,7 +175,9 @@ class Players:
         }
         given |= {name: self._first_entries(of) for name, of in maps.items()}
         for field, forms in chain.others.items():
-            given[field] = self._other_deployment(cast(Named, given[field]), forms)
+            given[field] = made = self._other_deployment(cast(Named, given[field]), forms)
+            if field in own_tokens_of(chain.app):
+                made.deed = replace(made.deed, given={"owner": getattr(chain, "owner", APP)})
         return Deed(OWNERS[0], DEPLOY, given)
 
     def _other_deployment(self, token: Named, forms: Sequence[Chain]) -> OtherDeployment:

@@ -111,7 +111,7 @@ class PlainApp:
         app, constants, code = app if isinstance(app, Rules) else (app, None, None)
         check_fields(app)
         self.apps, self._name_of = apps_of(app), name_of
-        own = (each for each in app.__mro__ if each.__module__.startswith("grail.contract."))
+        own = (each for each in app.__mro__[1:] if each.__module__.startswith("grail.contract."))
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
         frozen, self._prices = Frozen({**_BASES, **pools}, constants), prices
         self.layout, self.types, self._messages = Layout(app), field_types(name_of), messages

@@ -14,12 +14,13 @@ from functools import partial
 from typing import Any, NoReturn, cast
 
 from grail.contract.call import STATE, checked_result
-from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of
+from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of, own_tokens_of
 from grail.contract.language import other_apps as rules
 from grail.contract.language import reads
 from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.language.other_apps import Pending
 from grail.contract.language.reads import Fields, OtherList, OtherMap
+from grail.contract.own_tokens.fields import supply_field
 from grail.contract.plain.around import Called, Found, Seen, callees
 from grail.contract.plain.call import ANSWERS, PlainCall
 from grail.contract.plain.coins import Coin
@@ -251,7 +252,10 @@ class OtherApp:
             check_order({each.found.around.token: each.tx for each in caller.called})
         for coin, held in zip(passed, _coins_given(run), strict=True):
             vars(coin)["_taken"] = run, held
-        self._settle(run)
+        if self._field in own_tokens_of(caller.inputs[0].layout.app):  # the sender gets the units
+            caller.received = [*caller.received, (caller.places[self._token], run.gets()[0])]
+        else:
+            self._settle(run)
         return run.answer
 
     def _check_reads(self, run: PlainCall, earlier: dict[int, PlainCall]) -> None:
@@ -359,9 +363,10 @@ def _value(value: Any) -> Any:
 
 def open_apps(tx: PlainCall, pool: Any) -> None:
     """Put the other apps into the fields of a run's pool."""
-    fields = vars(pool)
+    fields, own = vars(pool), own_tokens_of(tx.inputs[0].layout.app)
     for field, app in tx.inputs[0].apps.items():
-        fields[field] = OtherApp(tx, field, app, fields[field])
+        if field not in own:
+            fields[field] = OtherApp(tx, field, app, fields[field])
 
 
 def note_lists(tx: PlainCall) -> None:
@@ -376,7 +381,16 @@ def other_coin(field: str, name: str, coin: Coin) -> OtherCoin:
 
 
 def check_ending(tx: PlainCall) -> None:
-    """Raise `InvalidInput` if a method has left out a `tx.call`."""
+    """Call the minters of the tokens whose supply has changed.
+
+    Raises `InvalidInput` if a method has left out a `tx.call`.
+    """
+    plain, _, before, _ = tx.inputs
+    for field in own_tokens_of(plain.layout.app):
+        supply = getattr(tx.pool, supply_field(field))
+        if int(supply) != before.fields[plain.kinds[0].names.index(supply_field(field))]:
+            minter = OtherApp(tx, field, plain.apps[field], getattr(tx.pool, field))
+            minter._call(Pending(field, "set_supply", {"supply": int(supply)}, ("", 0)))
     for pending in tx.pending:
         rules.never_called(pending)
     for name, coin in tx.arguments.items():

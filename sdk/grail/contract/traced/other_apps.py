@@ -43,6 +43,7 @@ from grail.contract.held import (
     fields_of,
     is_static,
     maps_of,
+    own_tokens_of,
     questions_of,
     several_of,
     stored_types,
@@ -55,6 +56,7 @@ from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.other_apps import Pending
 from grail.contract.language.reads import Fields, OtherList, OtherMap
 from grail.contract.language.text_length import as_len
+from grail.contract.own_tokens.fields import supply_field
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
 from grail.contract.traced.changes import Changes, elements
 from grail.contract.values import U64, Condition, Number, Token, misused
@@ -347,7 +349,7 @@ class _Field:
         app = self.other.layout.app
         if name not in fields_of(app) and name not in maps_of(app) and name not in several_of(app):
             rules.unknown(app, name)
-        if name in apps_of(app):
+        if name in _other_apps(app):
             other = vars(self.current().pool)[name]
             return _ThirdApp(f"{self.name}.{name}", apps_of(app)[name], other)
 
@@ -413,7 +415,7 @@ class _Field:
         vars(pool).update({each: was[each] for each in (*fields_of(app), "_units")})
         for each in maps_of(app):
             vars(pool)[each] = _map(self.name, each, partial(_applied, was[each]))
-        for each, third in apps_of(app).items():
+        for each, third in _other_apps(app).items():
             vars(pool)[each] = _ThirdApp(each, third, was[each])
         method = getattr(app, name)
         own_code = traced_code.installed(run._layout)
@@ -466,7 +468,11 @@ class _Field:
         if Correction.FRESH_READS.applies:
             for (coin, _, _), taken in zip(self.coins, run.changes.coins, strict=True):
                 vars(coin)["_taken"] = run.changes, taken
-        self._settle(run)
+        if self.name in own_tokens_of(self.call._layout.app):  # the sender gets or gives the units
+            ref = cast(FieldRef, self.token.ref)
+            self.call.gained[ref] = _released(run, OWN) + self.call.gained.get(ref, ZERO)
+        else:
+            self._settle(run)
         return mapped(run.answer, _foreign)
 
     def _passed(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
@@ -521,6 +527,11 @@ class _Field:
                 checked = wide.narrowed(left, 64, message, left=left)
                 units[key] = Number(UInt(checked.field + least, checked.bound + least))
                 call.gained[key] = call.gained.get(key, ZERO) + amount
+
+
+def _other_apps(app: type[Pooled]) -> dict[str, type[Pooled]]:
+    """Return the app fields that a method sees as apps. It sees an own token as a token."""
+    return {name: of for name, of in apps_of(app).items() if name not in own_tokens_of(app)}
 
 
 def _elements(name: str, value: Any) -> Iterable[tuple[str, Field]]:
@@ -605,7 +616,9 @@ class OtherApps:
         self._fields = {name: _Field(call, name, pool[name], other) for name, other in named}
         self._coins: list[OtherCoin] = []
         self._same: dict[tuple[_Field, _Field], bool] = {}
-        pool.update({name: OtherApp(each) for name, each in self._fields.items()})
+        app = call._layout.app
+        self._supplies = {name: pool[supply_field(name)].element for name in own_tokens_of(app)}
+        pool.update({name: OtherApp(self._fields[name]) for name in _other_apps(app)})
 
     def coin(self, name: str, held: type[Held], of: str) -> OtherCoin:
         """Return the argument `name`, a coin of the app that the field `of` names."""
@@ -666,7 +679,14 @@ class OtherApps:
                         raise RefusedHere(message, *location.app_line())
 
     def finish(self) -> None:
-        """Prove the fields of passed coins. Raises `InvalidInput` for what the method left open."""
+        """Prove the fields of passed coins. Raises `InvalidInput` for what the method left open.
+
+        First, each minter whose token's supply may have changed is called.
+        """
+        for name, before in self._supplies.items():
+            supply, minter = vars(self._call.pool)[supply_field(name)], self._fields[name]
+            if supply.element.terms != before.terms:
+                minter.carry_out(minter.action("set_supply", supply))
         for of in self._fields.values():
             for each in of.pending:
                 rules.never_called(each)

@@ -1,0 +1,39 @@
+"""The fields that `grail.OwnToken()` gives to an app's class, and to its description."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+MINTER = "OwnTokenMinter"
+"""The name of the minters' class. In a description, an app field of this class is an own token."""
+
+
+class Minted:
+    """Marks a field as an own token. The subclass `OwnToken` adds the class of its `minter`."""
+
+    minter: ClassVar[type[Any]]
+
+    def __repr__(self) -> str:
+        return "OwnToken()"
+
+
+def supply_field(token: str) -> str:
+    """Return the name of the field that counts the units of an own token."""
+    return f"{token}_supply"
+
+
+def own_tokens_in(apps: Mapping[str, str]) -> list[str]:
+    """Return the own tokens among the `apps` of a description."""
+    return [field for field, of in apps.items() if of == MINTER]
+
+
+def token_names(app: str | None, fields: list[str]) -> dict[str, str | None]:
+    """Return the name of each own token of a named app, such as `CALL.option`."""
+    if app is None:
+        return dict.fromkeys(fields)
+    whole = {field: f"{app}.{field}" for field in fields}
+    return {
+        field: name if len(name) <= 16 and name.isascii() else f"{app[:12]}.t{at}"
+        for at, (field, name) in enumerate(whole.items(), 1)
+    }
