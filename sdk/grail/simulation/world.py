@@ -20,7 +20,7 @@ from grail.contract.plain.app import PlainApp, Rules
 from grail.contract.plain.around import Waiting
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Stored
-from grail.contract.pooled_compiler import outline, with_other_apps
+from grail.contract.pooled_compiler import note_removing, outline, with_other_apps
 from grail.display import user_input
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
@@ -87,6 +87,7 @@ class Deployed(Immutable):
         self.key = contract.identity
         self.script = script_of(f"app {self.key.hex()}")
         self.owner = script_fe(self.script)
+        note_removing(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
         self.plain.own_token = contract.token.fe
         self.plain.divisions.with_other_apps = with_other_apps

@@ -33,6 +33,7 @@ from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports 
 from grail.contract.plain.maps import Content, reads_of, writes_of
 from grail.contract.plain.messages import was_used
 from grail.contract.plain.stored import written
+from grail.contract.pooled_compiler import note_removing
 from grail.contract.price import ANOTHER, UNIT, Price
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
@@ -415,6 +416,7 @@ class Chain:
         self, app: type[Pooled], whole: Chain | None = None, tokens: Sequence[Named] | None = None
     ) -> None:
         """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
+        note_removing(app)
         self.app, self.plain = app, PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
         if whole is not None:  # it would be slow to trace each copy
             self.plain.divisions = whole.plain.divisions

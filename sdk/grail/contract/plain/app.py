@@ -27,12 +27,12 @@ from grail.contract.held import (
     coin_field,
     coins_of,
     is_static,
-    maps_of,
     parameters,
     questions_of,
 )
 from grail.contract.language.list_parameters import ListType
 from grail.contract.language.other_apps import check_fields
+from grail.contract.maps.removing import maps_in
 from grail.contract.plain import brought, other_apps
 from grail.contract.plain.around import Around
 from grail.contract.plain.call import ANSWERS, PlainCall
@@ -121,7 +121,8 @@ class PlainApp:
         ]
         left = escrow_class(app)
         self.escrow = None if left is None else Kind(ESCROW, left, frozen.of(left), self.types)
-        self.maps = [MapType(of, self.types, frozen.of(of.record)) for of in maps_of(app).values()]
+        maps = maps_in(self.layout).values()
+        self.maps = [MapType(of, self.types, frozen.of(of.record)) for of in maps]
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}

@@ -1,12 +1,18 @@
 """`del` means the same in Python, in the simulation and in circuits, or the class is refused."""
 
+import pickle
+import re
 from random import Random
 
 import pytest
-from two_meanings import HEAD, Compiled, Refused, agreed, app_of, simulation_says, some_state
+from page_world import Served
+from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_state
 
-from grail.contract.pooled_compiler import describe
-from grail.errors import InvalidInput
+import grail
+from grail import U64, Map, Owner, PooledApp, Set, action
+from grail.contract.plain.app import PlainApp
+from grail.contract.pooled_compiler import describe, note_removing
+from grail.errors import InvalidInput, Unsatisfied
 
 MAPS = "    m: Map[U64, U64] = Map(capacity=7)\n    s: Set[U64] = Set(capacity=7)\n"
 
@@ -34,13 +40,113 @@ def test_del_is_that_of_python(line):
     assert not all(isinstance(each, Refused) for each in found)
 
 
-@pytest.mark.parametrize("asks", ["has(b)", "get(b, 7) > 0", "after(b, 0) > 0", "up_to(b, 0) > 0"])
-def test_no_method_finds_a_key_that_was_deleted(asks):
-    method = Compiled(source(f"del self.m[a]; self.t = self.m.{asks}"))
-    with pytest.raises(InvalidInput, match="`del`"):
-        describe(method.app)
-    with pytest.raises(InvalidInput, match="`del`"):
-        simulation_says(method, state(), {"a": 1, "b": 1})
+def shape_of(app):
+    """The map's shape, on which the compiler and the simulation agree."""
+    note_removing(app)
+    shape = PlainApp(app).maps[0].shape
+    assert describe(app).maps[0] == shape
+    return shape
+
+
+@pytest.mark.parametrize(
+    ("asks", "removes"),
+    [
+        *(
+            (each, True)
+            for each in ("has(b)", "get(b, 7) > 0", "after(b, 0) > 0", "up_to(b, 0) > 0")
+        ),
+        ("get(b, 0) > 0", False),
+        ("get(b, 0) > 0 if LIMIT else b in self.m", False),
+    ],
+)
+def test_keys_leave_only_the_maps_that_no_release_has_compiled(asks, removes):
+    app = app_of(source(f"del self.m[a]; return self.m.{asks}", head=""))
+    assert shape_of(app).removes == removes
+
+
+class Shelf(PooledApp):
+    items: Map[U64, U64] = Map(capacity=7)
+    asked: Map[str, Owner] = Map(capacity=7, removes=True)
+    seen: Set[U64] = Set(capacity=7, removes=True)
+
+    @action
+    def put(self, _tx, key: U64):
+        self.items[key] = key + 1
+
+    @action
+    def move(self, _tx, old: U64, new: U64):
+        del self.items[old]
+        around = self.items.up_to(old, 99), self.items.after(0, 99), self.items.has(old)
+        self.items[new] = 5
+        return around, self.items.pop(new + 1, 77)
+
+    @action
+    def flip(self, tx, key: U64):
+        if key in self.seen:
+            self.seen.remove(key)
+            del self.asked["who"]
+        else:
+            self.seen.add(key)
+            self.asked["who"] = tx.sender
+
+
+def test_a_map_that_removes_keys_is_a_dict_in_a_simulation_and_on_a_chain():
+    sim, random, model = grail.simulate(), Random(3), {}
+    alice = sim.wallet("alice")
+    shelf = alice.deploy(Shelf, name="SHELF")
+    for key in range(1, 8):
+        alice.use(shelf.put(key))
+        model[key] = key + 1
+    first = shelf.state.items
+    with pytest.raises(Unsatisfied, match="full"):
+        alice.use(shelf.move(9, 9))
+    for old, new in [
+        (1, 20),
+        (3, 3),
+        *((random.randrange(9), random.randrange(9)) for _ in range(5)),
+    ]:
+        model.pop(old, None)
+        around = max((k for k in model if k <= old), default=99), min(model, default=99), False
+        model[new] = 5
+        assert alice.use(shelf.move(old, new)).returned == (around, model.pop(new + 1, 77))
+        assert [*shelf.state.items.items()] == sorted(model.items())
+    alice.use(shelf.flip(4))
+    assert alice.use(shelf.flip(4)).wrote == {"seen[4]": None, "asked[who]": None}
+    assert dict(first) == {key: key + 1 for key in range(1, 8)}
+    assert dict(pickle.loads(pickle.dumps(sim)).app("SHELF").state.items) == model
+
+    with grail.local(1, 1, proofs=False, automine=True) as net, Served(net) as served:
+        sim.replay(net)
+        real, alice, key = net.app("SHELF"), net.wallet("alice"), min(model)
+        assert (dict(real.state.items), len(real.state.asked)) == (model, 0)
+        call = {"wallet": "alice", "arguments": {"old": str(key), "new": "50"}}
+        assert served.post("apps/SHELF/preview/move", **call)["wrote"][f"items[{key}]"] is None
+        assert key not in real.preview(alice, real.move(key, 50)).state.items
+        receipt = alice.use(real.move(key, 50))
+        assert re.search(rf"removes +items\[{key}\]", str(receipt))
+        assert net.trace(receipt).calls[0].wrote[f"items[{key}]"] == (model[key], "absent")
+
+
+def test_the_audit_sees_keys_leave():
+    class Registry(PooledApp):
+        count: U64 = 0
+        names: Map[U64, U64] = Map(capacity=7)
+
+        @action
+        def flip(self, _tx, key: U64):
+            if key % 3 in self.names:
+                del self.names[key % 3]
+                self.count -= 1
+            else:
+                self.names[key % 3] = 1
+                self.count += 1
+
+        @grail.invariant
+        def counts(self, _step) -> bool:
+            """The count is that of the names."""
+            return self.count == len(self.names)
+
+    assert Registry.audit(progress=False).passed
 
 
 def test_del_takes_the_constraints_of_the_forms_that_it_stands_for():
