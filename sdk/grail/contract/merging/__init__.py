@@ -1,0 +1,8 @@
+"""Runs both sides of a branch in one circuit. docs/protocol.md states the rule, under "Branches".
+
+- `rewrite` turns a function's control flow into calls of `hooks`.
+- `flow` runs each side under a guard from `guards`, and joins the sides again.
+- `states` saves and restores what a side can change, and `selection` merges two such states.
+- `numbers` and `copies` keep Python's meaning for merged numbers, quotients and lists.
+- `plan` has the branches that fork after all.
+"""

@@ -1,0 +1,273 @@
+"""Runs the sides of branches one after the other, and merges their states where they meet.
+
+A branch splits the running state in two. A state that ends its side, or meets `break`, `continue`
+or `return`, waits at its target. Of the running and the waiting states, exactly one has the guard
+1. So before an effect that cannot merge, `fork` asks whether that is the running one. This question
+is an ordinary branch of the execution path, and each answer gets its own circuit.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from types import CellType, FrameType
+from typing import Any
+
+from grail.contract.description import OPPOSITE
+from grail.contract.language.running import RefusedHere, answering, refusal_of
+from grail.contract.merging import guards, states
+from grail.contract.merging.copies import Frozen
+from grail.contract.merging.guards import Guard
+from grail.contract.merging.numbers import message_of
+from grail.contract.merging.plan import ITERATORS, Plan, Site
+from grail.contract.merging.selection import Differs, Merger
+from grail.contract.merging.states import Heap, Saved
+from grail.contract.values import Condition, Number, mark_used
+from grail.errors import Unsatisfied
+from grail.zk import location
+from grail.zk.circuit import Circuit, Field, enforce_zero
+from grail.zk.gadgets.bits import Bool
+
+Block = Callable[[], Any]
+
+
+class Left(BaseException):
+    """The running state waits elsewhere, or does not exist on this execution path."""
+
+
+@dataclass(eq=False)
+class State:
+    """A state that waits. `value` is the result of its block."""
+
+    guard: Guard | None
+    heap: Heap
+    value: Any
+
+
+class Flow:
+    """One call of a function of the app, with all that it calls.
+
+    `roots` returns the coins and the other objects of the call that a method can change.
+    `branches` is the run's list of merged branches, with the guard of each one's True side.
+    """
+
+    def __init__(
+        self,
+        circuit: Circuit,
+        plan: Plan,
+        roots: Callable[[], Collection[object]],
+        branches: list[Guard],
+        *,
+        merges_tokens: bool,
+    ) -> None:
+        self.circuit, self.plan, self.branches = circuit, plan, branches
+        self.guard: Guard | None = None
+        self.frozen = Frozen()
+        self.why = ""
+        """While the flow forks, the reason."""
+        self.without_source: list[str] = []
+        """The running functions that have no source."""
+        self.opaque: dict[int, object] = {}
+        """The opaque objects that variables have given to the method."""
+        self.entry: FrameType | None = None
+        """The frame that calls the app's function."""
+        self._roots, self._merges_tokens = roots, merges_tokens
+        self._blocks: list[object] = []
+        self._waiting: list[State] = []
+        self._targets: Mapping[Hashable, list[State]] = {}
+        self._saved: dict[int, object] = {}
+        """All objects of the waiting states. An unfinished expression may still refer to one."""
+        self._certain: dict[int, Number] = {}
+
+    # ---- states
+
+    def _save(self, value: object = None) -> Saved:
+        self.frozen.check()
+        saved = Saved([value, *self._blocks, *self._roots()])
+        for key, thing in self._saved.items():
+            if key not in saved.heap:
+                saved.heap[key] = thing, states.contents(thing)
+        return saved
+
+    def _wait(self, value: object, heap: Heap, guard: Guard | None) -> State:
+        self._saved |= {key: thing for key, (thing, _) in heap.items()}
+        self._waiting.append(state := State(guard, heap, value))
+        return state
+
+    def _resume(self, state: State) -> Any:
+        self._waiting.remove(state)
+        states.restore(state.heap)
+        self._enter(state.guard if self._waiting else None)
+        return state.value
+
+    def _enter(self, guard: Guard | None) -> None:
+        self.guard, self.circuit.guard = guard, None if guard is None else guard.field
+        if guard is None:
+            self._waiting.clear()
+            self._saved.clear()
+
+    def is_certain(self, value: object) -> bool:
+        """Return whether a number was computed without a guard. Else it may be out of range."""
+        return id(value) in self._certain
+
+    # ---- forks
+
+    def _site(self, label: Hashable = None) -> Site:
+        found, frame = [], sys._getframe(1)  # noqa: SLF001 -- inspect.stack() is slow
+        while frame is not self.entry and frame.f_back is not None:
+            if not location.is_of_language(frame):
+                found.append((id(frame.f_code), frame.f_lasti))
+            frame = frame.f_back
+        return label, *found
+
+    def _is_taken(self, guard: Guard | None, why: str) -> bool:
+        if guard is None:
+            return True
+        side, *others = guard.sides
+        if not others and side.test.answer == (not side.holds):
+            return False
+        running, self.guard, self.why = self.guard, None, why
+        try:
+            with self.circuit.guarded(None):
+                is_taken = answering.get()(Condition(Bool(guard.field)))
+        finally:
+            self.guard, self.why = running, ""
+        guards.learn(guard, is_taken=is_taken)
+        return is_taken
+
+    def fork(self, why: str) -> None:
+        """Go on without a guard, on an execution path for the calls that get here."""
+        if self.guard is not None:
+            if not self._is_taken(self.guard, why):
+                raise Left
+            self._enter(None)
+
+    def decide(self, test: Condition, why: str) -> bool:
+        """Branch as a method that does not merge."""
+        self.fork(why)
+        self.why = why
+        try:
+            return bool(test)
+        finally:
+            self.why = ""
+
+    # ---- control flow
+
+    def branch(self, test: Condition, then: Block, otherwise: Block) -> Any:
+        """Run both blocks, and return the result of the one that the call takes."""
+        site = self._site()
+        self._blocks.append((then, otherwise))
+        try:
+            saved, why = self._save(), self.plan.forks.get(site, "")
+            if saved.elsewhere or (saved.in_variables and ITERATORS in self.plan.forks):
+                why = "a condition beside an iterator, a set or another object that cannot be copied"
+            if why:
+                return then() if self.decide(test, why) else otherwise()
+            if self.guard is None:
+                self._certain |= saved.numbers
+            mark_used(test.element)
+            sides = guards.split(self.circuit, self.guard, test, len(self.branches))
+            self.branches.append(sides[0])
+            arrived, both = list[State](), [self._wait(None, saved.heap, each) for each in sides]
+            for state, block in zip(both, (then, otherwise), strict=True):
+                if state in self._waiting:
+                    self._resume(state)
+                    self._attempt(block, arrived)
+            return self._join(arrived, site)
+        finally:
+            self._blocks.pop()
+
+    @contextmanager
+    def keeping(self, block: Block) -> Iterator[None]:
+        """Save the variables of a block too, which `branch` gets inside another function."""
+        self._blocks.append(block)
+        try:
+            yield
+        finally:
+            self._blocks.pop()
+
+    def scope(self, label: Hashable, block: Block, dead: Collection[CellType] = ()) -> Any:
+        """Run a block that `jump` leaves with this label. Nothing reads `dead` afterwards."""
+        outer, arrived = self._targets, list[State]()
+        self._targets = {**outer, label: arrived}
+        self._blocks.append(block)
+        try:
+            ended = self._attempt(block, arrived, may_go_on=True)
+            return ended[0] if ended else self._join(arrived, self._site(label), {*map(id, dead)})
+        finally:
+            self._targets = outer
+            self._blocks.pop()
+            for cell in dead:
+                self._saved.pop(id(cell), None)
+
+    def jump(self, label: Hashable, value: object = None) -> None:
+        """Let the running state wait at the end of a scope."""
+        self._targets[label].append(self._wait(value, self._save(value).heap, self.guard))
+        raise Left
+
+    def _attempt(self, block: Block, arrived: list[State], *, may_go_on: bool = False) -> list[Any]:
+        """Run a block, whose state then waits. If it may go on alone, returns its result."""
+        try:
+            value = block()
+        except Left:
+            return []
+        except (RefusedHere, Unsatisfied, AssertionError, ValueError) as error:
+            refusal = error if isinstance(error, Unsatisfied) else refusal_of(error)
+            if self.guard is None or refusal is None:
+                raise
+            self._refuse(self.guard, refusal)
+            return []
+        if may_go_on and not arrived:
+            return [value]
+        arrived.append(self._wait(value, self._save(value).heap, self.guard))
+        return []
+
+    def _refuse(self, guard: Guard, refusal: RefusedHere | Unsatisfied) -> None:
+        """Add the rule that no call takes a side, with the comparison that would lead there."""
+        side, *others = guard.sides
+        compared = {} if others else dict(side.test.compared)
+        if side.holds:
+            compared = {OPPOSITE.get(role, role): value for role, value in compared.items()}
+        message = refusal.message if isinstance(refusal, RefusedHere) else message_of(refusal)
+        with self.circuit.guarded(None), location.on_behalf_of((refusal.file, refusal.line)):
+            enforce_zero(guard.field, message, **compared)
+
+    def _join(self, arrived: list[State], site: Site, dead: set[int] | None = None) -> Any:
+        """Merge the states that can be merged, fork between the rest, and go on."""
+        groups: list[list[State]] = []  # each has the merged state first
+        lists: list[list[Any]] = []
+        why = self.plan.forks.get(site, "")
+        for state in reversed([each for each in arrived if each in self._waiting]):
+            for group in () if site in self.plan.forks else groups:
+                try:
+                    lists += self._merge(state, group[0], site, dead or set())
+                except Differs as differs:
+                    why = str(differs)
+                else:
+                    group.append(state)
+                    self._waiting.remove(state)
+                    break
+            else:
+                groups.append([state])
+        while groups:
+            first, *others = groups.pop()
+            if others:
+                first.guard = guards.joined(self.circuit, [each.guard for each in (first, *others)])
+            if groups:
+                if not self._is_taken(first.guard, why):
+                    self._waiting.remove(first)
+                    continue
+                self._waiting[:] = [first]
+            value = self._resume(first)
+            self.frozen.add(lists, site)
+            return value
+        raise Left
+
+    def _merge(self, one: State, into: State, site: Site, dead: set[int]) -> list[list[Any]]:
+        yes = Field.constant(1) if one.guard is None else one.guard.field
+        merger = Merger(yes, one.heap, into.heap, site, self.plan, merges_tokens=self._merges_tokens)
+        with self.circuit.guarded(None):
+            into.value, into.heap = merger.value(one.value, into.value), merger.heap(dead)
+        return merger.lists

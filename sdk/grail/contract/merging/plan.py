@@ -1,0 +1,58 @@
+"""Which branches of a merged method fork after all.
+
+Some merged values cannot do what the value of either side could, such as be the argument of
+`range`. A run that finds this raises `CannotMerge`. The compiler then starts again, and forks where
+that value was merged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable
+from dataclasses import dataclass, field
+from types import CodeType
+
+Site = Hashable
+"""A branch, with the calls that lead to it; or one of the options below."""
+
+Origins = frozenset[Site]
+"""The sites at which a value was merged."""
+
+NOWHERE: Origins = frozenset()
+
+ITERATORS = "iterators"
+"""The option that a branch forks if a variable has an iterator, or another object without a copy."""
+
+LISTS = "lists"
+"""With a site, the option that two lists in a variable merge there."""
+
+
+class CannotMerge(BaseException):
+    """These sites must fork. `error` is what an operation on the merged value has raised."""
+
+    def __init__(self, sites: Iterable[Site], why: str, error: Exception | None = None) -> None:
+        super().__init__(why)
+        self.sites, self.why, self.error = frozenset(sites), why, error
+
+
+@dataclass(eq=False)
+class Plan:
+    """How one method merges. All its runs share this."""
+
+    forks: dict[Site, str] = field(default_factory=dict)
+    """The sites that fork, each with the reason."""
+    constants: set[Site] = field(default_factory=set)
+    """The sites that have merged plain Python values."""
+    codes: dict[int, tuple[CodeType, CodeType | None]] = field(default_factory=dict)
+    """By its `id`, each function's code with the rewritten code. Sites have the `id` of the last."""
+
+    def amend(self, sites: Iterable[Site], why: str) -> bool:
+        """Let these sites fork. Returns whether any of them is new."""
+        new = {*sites} - self.forks.keys()
+        self.forks |= dict.fromkeys(new, why)
+        return bool(new)
+
+
+def origins_of(*values: object) -> Origins:
+    """Return the sites at which these values were merged from plain Python values."""
+    found = (getattr(each, "__dict__", {}).get("merged_at", NOWHERE) for each in values)
+    return NOWHERE.union(*found)

@@ -1,0 +1,62 @@
+"""Calls a function of an app so that its branches merge."""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from collections.abc import Callable
+from typing import Any
+
+from grail.contract.language import signs
+from grail.contract.language.outside import ChangedOutside
+from grail.contract.language.running import merging, refusal_of
+from grail.contract.merging import hooks
+from grail.contract.merging.flow import Flow
+from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, origins_of
+from grail.errors import InvalidInput, TooLarge, Unsatisfied
+from grail.zk import location
+
+NEEDS_CONSTANT = "a constant that depends on a condition, and is used where Python needs its value"
+
+
+class TooManyWays(InvalidInput):
+    """A method has too many execution paths, or too many branches on one of them."""
+
+
+def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named: Any) -> Any:
+    """Call a function. Without a flow, each of its branches forks. Raises `CannotMerge`."""
+    token = merging.set(flow)
+    if flow is None:
+        try:
+            return function(*given, **named)
+        finally:
+            merging.reset(token)
+    noting = signs.noting.set(None)  # a merged number has the sign that Python gives it
+    flow.entry = sys._getframe()  # noqa: SLF001 -- inspect.stack() is slow
+    try:
+        result = hooks.merged(function)(*given, **named)
+        flow.frozen.check()
+    except (TooManyWays, TooLarge, ChangedOutside, Unsatisfied, RecursionError):
+        raise
+    except Exception as error:
+        if refusal_of(error) is not None:
+            raise
+        for suspects in (_suspects(error), flow.plan.constants):
+            if suspects - flow.plan.forks.keys():
+                raise CannotMerge(suspects, NEEDS_CONSTANT, error) from None
+        raise
+    finally:
+        flow.entry = flow.circuit.guard = None
+        signs.noting.reset(noting)
+        merging.reset(token)
+    return result
+
+
+def _suspects(error: Exception) -> Origins:
+    """Return the origins of the merged constants that the failing operation has got."""
+    found = origins_of(getattr(error, "obj", None))
+    for frame, _ in reversed([*traceback.walk_tb(error.__traceback__)]):
+        if not location.is_of_language(frame):
+            return found
+        found |= origins_of(*frame.f_locals.values())
+    return NOWHERE
