@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Protocol, Self, cast
 
 from grail.contract.language.edition import Correction
+from grail.contract.language.running import fork
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import key_number, state_signed, storable_key
 from grail.contract.traced.call import TracedCall
@@ -88,6 +89,7 @@ class Price:
         in `of`. Otherwise callers could pass the price of one token for the price of another.
         """
         call = self._call
+        fork("a signature's check")  # else a check on one side would count for both
         self._is_checked = True
         # A broken price feed may report 0. At that price anybody could take all collateral.
         state_that(cast(U64, self._value) >= 1, "a price of 0")

@@ -11,6 +11,7 @@ import secrets
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar, Self, cast
 
+from grail.contract.language.running import fork
 from grail.contract.values import U64, Condition, Number, Seal
 from grail.crypto.poseidon import poseidon as hashed
 from grail.display.user_input import whole
@@ -94,6 +95,8 @@ class ShownSecret(Secret):
 
     def opens(self, seal: Seal | int) -> bool:
         """Return whether `seal` commits to this secret. Apps check this before using `number`."""
+        if not self._is_opened:
+            fork("a secret's check")  # else a check on one side would count for both
         vars(self)["_is_opened"] = True
         found = poseidon([SEALED, self._number.element, cast(Field, self._salt)])
         return cast(bool, Condition(equal(found, cast(Seal, seal).field)))

@@ -111,9 +111,7 @@ def _trees(app: OnChain, use: Use) -> Sequence[Tree]:
     maps = other.description.maps
     for access in use.accesses:
         shape = maps[access.map] if 0 <= access.map < len(maps) else None
-        if not shape or len(access.numbers) != halves.width(
-            shape.written if access.is_write else shape.keys
-        ):
+        if not shape or access.conditions(shape) not in {0, 1}:
             raise _contradiction(app.description.name)
     return other.trees_at(other.pool)
 

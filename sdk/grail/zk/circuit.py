@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cache
@@ -376,6 +376,12 @@ class Circuit:
         self._check_size = size_check.get()
         self._in_typing = False
         self._open: Statement | None = None
+        self.guard: Field | None = None
+        """A boolean. Where it is 0, new constraints hold for any values, and new hints must be 0."""
+
+    def guarded(self, guard: Field | None) -> AbstractContextManager[None]:
+        """Return a context with another guard. None suits a gadget that refuses no value."""
+        return _NESTED if guard is self.guard else _guarding(self, guard)
 
     # ------------------------------------------------------------------ wires
 
@@ -441,7 +447,17 @@ class Circuit:
     def hint(self, op: Op, a: Field, b: Field | int = 0, *, name: str = "") -> Field:
         """Add a wire whose value the prover computes with `op`. The caller must constrain it."""
         secret = a.secret or (isinstance(b, Field) and b.secret)
-        return self.allocate(self.compute(op, a, b), name=name, secret=secret)
+        return self.hinted(self.compute(op, a, b), name=name, secret=secret)
+
+    def hinted(self, register: int, *, name: str = "", secret: bool = False) -> Field:
+        """As `allocate`. Where the guard turns the caller's constraints off, the wire must be 0."""
+        if (guard := self.guard) is None:
+            return self.allocate(register, name=name, secret=secret)
+        register = self._program.emit(Op.MUL, register, self.register(guard))
+        wire = self.allocate(register, name=name, secret=secret or guard.secret)
+        with self.guarded(None):
+            self.enforce(1 - guard, wire, Field.constant(0))
+        return wire
 
     # ------------------------------------------------------------------ constraints
 
@@ -467,6 +483,8 @@ class Circuit:
             with self.statement("does not hold", a=a, b=b, c=c):
                 self.enforce(a, b, c)
             return
+        if self.guard is not None:
+            a, b, c = self.guard, a * b - c, Field.constant(0)
         self._add([(a.terms, b.terms, c.terms)], len(a.terms) + len(b.terms) + len(c.terms))
 
     def _add(self, rows: list[Constraint], terms: int) -> None:
@@ -553,6 +571,9 @@ class Circuit:
 
     def multiply(self, a: Field, b: Field) -> Field:
         """Return a new wire that holds the product."""
+        if self.guard is not None:
+            with self.guarded(None):
+                return self.multiply(a, b)
         product = self.hint(Op.MUL, a, b)
         with self.statement("is not the product", left=a, right=b):
             self.enforce(a, b, product)
@@ -567,7 +588,7 @@ class Circuit:
     def materialise(self, value: Field) -> Field:
         """Return a new wire that equals a combination. Later constraints need only this wire."""
         wire = self.allocate(self.register(value), name=value.name, secret=value.secret)
-        with self.statement("is not the sum", value=value):
+        with self.guarded(None), self.statement("is not the sum", value=value):
             self.enforce(value, Field.constant(1), wire)
         return wire
 
@@ -706,6 +727,15 @@ class Circuit:
         return witness
 
 
+@contextmanager
+def _guarding(circuit: Circuit, guard: Field | None) -> Iterator[None]:
+    outer, circuit.guard = circuit.guard, guard
+    try:
+        yield
+    finally:
+        circuit.guard = outer
+
+
 class _Stating:
     __slots__ = ("_circuit", "_line", "_message", "_operands", "_outer")
 
@@ -738,7 +768,7 @@ class _Stating:
 
 
 class _Typing:
-    __slots__ = ("_circuit", "_outer")
+    __slots__ = ("_circuit", "_guard", "_outer")
 
     def __init__(self, circuit: Circuit) -> None:
         self._circuit = circuit
@@ -746,6 +776,8 @@ class _Typing:
     def __enter__(self) -> None:
         self._outer = self._circuit._in_typing  # noqa: SLF001, a part of the circuit
         self._circuit._in_typing = True  # noqa: SLF001
+        # An input's range is proven once, at its first use, and must then hold under any guard.
+        self._guard, self._circuit.guard = self._circuit.guard, None
 
     def __exit__(
         self,
@@ -754,3 +786,4 @@ class _Typing:
         trace: TracebackType | None,
     ) -> None:
         self._circuit._in_typing = self._outer  # noqa: SLF001, a part of the circuit
+        self._circuit.guard = self._guard

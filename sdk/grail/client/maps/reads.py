@@ -18,7 +18,8 @@ _RANK, _VALUES = 1, 3
 def _accesses(outcome: Outcome, maps: Sequence[MapShape]) -> Iterator[tuple[int, Access, Numbers]]:
     """Yield each access with its position and its key."""
     for at, access in enumerate(outcome.way.accesses):
-        yield at, access, whole_row(maps[access.map].keys, map(outcome.value, access.numbers))
+        if access.is_made(maps[access.map], outcome.value):
+            yield at, access, whole_row(maps[access.map].keys, map(outcome.value, access.numbers))
 
 
 def finds_a_hash(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
@@ -58,6 +59,7 @@ def updated_parts(outcome: Outcome, maps: Sequence[MapShape]) -> set[tuple[str, 
     return {
         (maps[access.map].name, key, i)
         for _, access, key in _accesses(outcome, maps)
+        if access.is_write
         for i, (then, now) in enumerate(
             zip(written(other, access), written(outcome, access), strict=True)
         )

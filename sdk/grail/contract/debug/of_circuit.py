@@ -91,8 +91,9 @@ class CircuitCall:
         reads: list[dict[Numbers, Numbers | None]] = [{} for _ in trees]
         for access in way.accesses:
             tree = trees[access.map]
-            key = whole_row(tree.shape.keys, map(outcome.value, access.numbers))
-            reads[access.map][key] = tree.entries.get(key)
+            if access.is_made(tree.shape, outcome.value):
+                key = whole_row(tree.shape.keys, map(outcome.value, access.numbers))
+                reads[access.map][key] = tree.entries.get(key)
         is_shown = python is not None and python.code.has_looks  # a print may read any entry
         pairs = zip(trees, reads, strict=True)
         call = self._recorded([{**t.entries} if is_shown else _near(t, read) for t, read in pairs])

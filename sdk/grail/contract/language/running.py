@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any
+
+from grail.contract.language.texts import unmarked
+from grail.zk import location
+from grail.zk.circuit import Field
+
+BRANCH = "the call takes one side of this branch"
+"""The message of the constraints of a merged branch. Its two values are the guards of its sides."""
 
 answering: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
@@ -21,3 +29,43 @@ what a method does. During that test, `x - 0` and `0 // x` add no constraints.""
 
 has_wide: ContextVar[bool] = ContextVar("has_wide", default=False)
 """True while a method runs whose app has a `U128` or an `I64`. `mul_div` then has no limit."""
+
+merging: ContextVar[Any] = ContextVar("merging", default=None)
+"""While a method is traced whose branches merge, holds its `Flow`."""
+
+
+def fork(effect: str) -> None:
+    """Call this before an effect that cannot merge. Calls with the effect get their own circuit."""
+    if (flow := merging.get()) is not None:
+        flow.fork(effect)
+
+
+def guard() -> Field | None:
+    """Return the value that is 1 if the call reaches the running line, or None if all calls do."""
+    return None if (flow := merging.get()) is None else flow.circuit.guard
+
+
+class RefusedHere(Exception):
+    """Raised where a method refuses every call on this execution path."""
+
+    def __init__(self, message: str, file: str, line: int) -> None:
+        super().__init__(message)
+        self.message, self.file, self.line = message, file, line
+
+
+def refusal_of(error: Exception) -> RefusedHere | None:
+    """Return the refusal that an error stands for, or None if the error is a mistake."""
+    if isinstance(error, AssertionError):
+        frame, line = [*traceback.walk_tb(error.__traceback__)][-1]
+        return RefusedHere(unmarked(str(error)) or "does not hold", frame.f_code.co_filename, line)
+    if isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
+        return RefusedHere("the value is not in the list", *location.raised_at(error))
+    return error if isinstance(error, RefusedHere) else None
+
+
+def by_kind(*operands: Any) -> Callable[[Callable[..., Any]], Any] | None:
+    """If a merged number of several kinds is among these, return what applies a function to them."""
+    for each in operands if merging.get() is not None else ():
+        if apply := getattr(type(each), "_by_kind", None):
+            return lambda function: apply(function, *operands)
+    return None

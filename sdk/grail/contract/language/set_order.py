@@ -202,6 +202,27 @@ def _sorting(code: CodeType, _file: str, text: str) -> CodeType:
     def change(tree: ast.FunctionDef) -> None:
         if guard is not None:
             printing.Looks(tree, guard.effects).guard()
-        tree.body = [*map(_Wrapping().visit, tree.body)]
+        sort_sets(tree)
 
-    return recompiled(printing.original_of(code), text, change, _Hooks, as_imported=False) or code
+    found = recompiled(printing.original_of(code), text, change, _Hooks, as_imported=False)
+    return code if found is None else found.replace(co_consts=(*found.co_consts, _Unsorted(code)))
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class _Unsorted:
+    """A constant of the code that `_sorting` makes."""
+
+    code: CodeType
+
+
+def unsorted(code: CodeType) -> CodeType:
+    """Return a function's code as it was before its sets were put in order."""
+    return next((each.code for each in code.co_consts if isinstance(each, _Unsorted)), code)
+
+
+def sort_sets(tree: ast.FunctionDef) -> None:
+    """Pass each value of a function that may be a set through the hook `in_order`."""
+    tree.body = [*map(_Wrapping().visit, tree.body)]
+
+
+in_order = _Hooks.in_order

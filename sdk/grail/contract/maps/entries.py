@@ -2,25 +2,31 @@
 
 Each map has at most one open entry. It is written back when the method turns to another key, or
 ends. Every opening sees the writes before it, so two keys may be equal, as in a dict.
+
+Inside merged branches, reads and writes are proven for every call. On a side that the call does not
+take, a write keeps the entry as it is, and a key that may be out of range becomes 0.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass
+from itertools import repeat
 from typing import Any, NoReturn, cast
 
 from grail.contract.bytes32.halves import width
 from grail.contract.bytes32.traced import Bytes32
+from grail.contract.language.running import guard, merging
 from grail.contract.maps.declared import Declared, Size
 from grail.contract.maps.hashes import checked_elements
 from grail.contract.maps.journal import Column
 from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.tree import end_rank
-from grail.contract.values import Condition, Number, misused, state_that, where
+from grail.contract.values import Condition, Number, Signed, misused, state_that, where
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero
-from grail.zk.gadgets.bits import Bool, equal, select
+from grail.zk.gadgets.bits import Bool, choose, equal, select
 
 
 @dataclass
@@ -37,7 +43,17 @@ class Open:
     next: Field
     values: list[Any]
     stays: Bool
+    at: int
+    """The position of the read among the run's accesses."""
+    asked: list[object]
+    """The terms of the key that the method gave."""
+    mask: Any = None
+    """The `Guard` outside which `key` is 0, and not the key that the method gave."""
+    used: Field | None = None
+    """Not 0 if the call reaches a line that uses the entry. None if all calls do."""
     is_written: bool = False
+    when: Field | None = None
+    """1 if the call reaches a line that writes the entry. None if all calls do."""
 
 
 class Entries:
@@ -65,7 +81,7 @@ class Entries:
         if self._shape.removes:
             return self._recorder.access(self._shape, self._written(entry, values), 1)[0]
         self._recorder.access(self._shape, self._written(entry, values), 0)
-        return self._size + 1 - entry.found.field
+        return self._size + entry.stays.field - entry.found.field
 
     def _written(self, entry: Open, values: list[Field]) -> list[Field]:
         """Return the numbers of `MapShape.written`."""
@@ -78,11 +94,14 @@ class Entries:
 
     def _write_back(self) -> None:
         entry, self._open = self._open, None
+        if entry is not None:
+            self._recorder.only_if(entry.at, entry.used)
         if entry is not None and entry.is_written:
             with location.on_behalf_of(self._written_at):
                 values = checked_elements(entry.values)
                 size = self._write(entry, values)
-                self._recorder.publish(self._shape, self._written(entry, values))
+                self._recorder.only_if(-1, entry.when)
+                self._recorder.publish(self._shape, self._written(entry, values), entry.when)
                 self._fields[self._shape.size_field] = Size.read(size)
 
     @property
@@ -95,8 +114,20 @@ class Entries:
         if len(parts) != len(types):
             misused(f"{self._name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
         fields = checked_elements(t.assigned(part) for t, part in zip(types, parts, strict=True))
-        if self._open is None or [f.terms for f in self._open.key] != [f.terms for f in fields]:
+        asked: list[object] = [each.terms for each in fields]
+        entry, flow = self._open, merging.get()
+        now = None if flow is None else flow.guard
+        is_open = entry is not None and entry.asked == asked
+        if entry and is_open and (entry.mask is None or (now and now.implies(entry.mask))):
+            if entry.used is not None and not (now and now.field.terms.keys() <= entry.used.terms.keys()):
+                entry.used = None if now is None else entry.used + now.field
+            return entry
+        mask = None
+        if now is not None and not all(map(_is_always_valid, parts, types, repeat(flow))):
+            fields, mask = [now.field * each for each in fields], now
+        with nullcontext() if flow is None else flow.circuit.guarded(None):
             self._write_back()
+            at = len(self._recorder.accesses)
             found, (low, next_, *stored) = self._read(fields)
             name = f"{self._name}[{', '.join(field.name or '..' for field in fields)}]"
             rest = iter(stored)
@@ -105,7 +136,8 @@ class Entries:
                     f"{name}.{column.name}" if self._of.record else name
                 )
             )
-            self._open = Open(fields, found, low, next_, values, found)
+        used = None if now is None else now.field
+        self._open = Open(fields, found, low, next_, values, found, at, asked, mask, used)
         return self._open
 
     def _values(self, element: Callable[[Column], Field]) -> list[Any]:
@@ -127,10 +159,21 @@ class Entries:
             self._check_not_given(self._of)
         new = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
         entry, most = self._at(key), self._shape.capacity
-        if stays and not (entry.is_written and entry.stays.field.terms):
+        if stays and not (entry.is_written and entry.when is None and entry.stays.field.terms):
             is_full = ~entry.found & equal(self._size, most)
             enforce_zero(is_full.field, f"{self._name} is full: it has room for {most:,} keys")
-        entry.values, entry.stays, entry.is_written = new, Bool.constant(stays), True
+        self._recorder.reserve(self._shape, entry.at)
+        if (when := guard()) is None:
+            entry.values, entry.stays, entry.when = new, Bool.constant(stays), None
+        else:
+            pairs = zip(checked_elements(new), checked_elements(entry.values), strict=True)
+            entry.values = self._values(lambda _: choose(Bool(when), *next(pairs)))
+            entry.stays = Bool(choose(Bool(when), Field.constant(int(stays)), entry.stays.field))
+            if not entry.is_written:
+                entry.when = when
+            elif entry.when is not None:
+                entry.when = choose(Bool(when), Field.constant(1), entry.when)
+        entry.is_written = True
         self._written_at = location.app_line()
 
     def _empty(self, key: object) -> None:
@@ -204,7 +247,8 @@ class Entries:
         if entry.is_written and self._shape.removes:  # the key may have left: read its neighbour
             self._write_back()
             entry = self._at(key)
-        return self._key_at(entry.key[0] + 1 if entry.is_written else entry.low, 0, default)
+        rank = choose(entry.stays, entry.key[0] + 1, entry.low) if entry.is_written else entry.low
+        return self._key_at(rank, 0, default)
 
     def _key_at(self, rank: Field, end: int, default: Any) -> Any:
         self._finds_keys()
@@ -264,6 +308,16 @@ class Entries:
 
     def __repr__(self) -> str:
         return self._name
+
+
+def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:
+    """Return whether a part of a key is in range even on a side that the call does not take."""
+    if isinstance(key, Number):
+        if not flow.is_certain(key) or isinstance(key, Signed) != (type_ is Signed):
+            return False
+        low, high = (key.sint.low, key.sint.high) if isinstance(key, Signed) else (0, key.uint.bound)
+        return low in type_.RANGE and high in type_.RANGE
+    return not isinstance(key, Bytes32 | Condition)
 
 
 def begin(entries: Entries) -> None:

@@ -107,7 +107,7 @@ def read_accesses(
         _expect(type(number) is int and 0 <= number < len(journal.maps), "an unknown map")
         shape = journal.maps[number]
         parts = shape.written if is_write is True else shape.keys
-        _expect(len(numbers) == width(parts), "a key or a value of another length")
+        _expect(len(numbers) - width(parts) in {0, 1}, "a key or a value of another length")
         _expect(all(len(each) <= MAX_TERMS for each in numbers), "a key of too many wires")
     return tuple(Access(at, w is True, tuple(map(terms, numbers))) for at, w, numbers in value)
 

@@ -87,15 +87,16 @@ class Proven(Entries):
             return self._write_or_remove(entry, values)
         ((low, next_, *stored), path, rank), found = self._opened, entry.found
         nodes = self._recorder.access(self._shape, [*entry.key, *values], self._shape.depth * ARITY)
+        same = found if entry.when is None else Bool(1 - entry.stays.field + found.field)
         with existing_circuit(path.slot).statement(f"{self._name}: {OFF}"):
             kept = [select(found, new, old) for new, old in zip(values, stored, strict=True)]
-            changed = poseidon([low, select(found, next_, rank), *kept])
-            # For a key that is present, the second path is the first again, and changes nothing.
-            second = Path(select(found, path.slot, self._size + 1), nodes, found.field * changed)
+            changed = poseidon([low, select(same, next_, rank), *kept])
+            # Unless a key is added, the second path is the first again, and changes nothing.
+            second = Path(select(same, path.slot, self._size + 1), nodes, same.field * changed)
             second.root.assert_equal(path.with_leaf(changed))
-            self._root = second.with_leaf(select(found, changed, poseidon([rank, next_, *values])))
+            self._root = second.with_leaf(select(same, changed, poseidon([rank, next_, *values])))
         self._is_changed = True
-        return self._size + 1 - found.field
+        return self._size + 1 - same.field
 
     def _write_or_remove(self, entry: Open, values: list[Field]) -> Field:
         """Write to a map whose keys can leave. `Tree.writing` explains the private inputs."""

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, NoReturn
 
 from grail.contract.bytes32.halves import width
 from grail.contract.bytes32.traced import Bytes32
+from grail.contract.language.running import guard
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash, checked_elements
 from grail.contract.maps.journal import (
@@ -34,12 +36,29 @@ from grail.contract.values import (
 from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS
 from grail.zk import location
-from grail.zk.circuit import Field
-from grail.zk.gadgets.bits import decompose
+from grail.zk.circuit import Field, existing_circuit
+from grail.zk.gadgets.bits import Bool, choose, decompose
 
 MAX_LEVELS = 320
 """Maximum number of tree nodes that all paths of an action with a list of escrows hash together.
 These are ten writes to a map of full depth."""
+
+
+@dataclass(frozen=True)
+class Usage:
+    """The most entries and words that a call has put into the journal when it gets to some line.
+
+    `counted` has the reads whose writes are part of these numbers, by their positions.
+    """
+
+    entries: int = 0
+    words: int = 0
+    counted: frozenset[int] = frozenset()
+
+    def either(self, other: Usage) -> Usage:
+        """Return the usage where two sides of a branch meet."""
+        most = max(self.entries, other.entries), max(self.words, other.words)
+        return Usage(*most, self.counted & other.counted)
 
 
 class Recorder:
@@ -50,6 +69,9 @@ class Recorder:
         self.accesses: list[Access] = []
         self.entries: list[tuple[Shape, list[Field]]] = []
         """The writes and the events, each with its words."""
+        self.usage = Usage()
+        self._conditions: list[Field | None] = []
+        self._closed: tuple[dict[Shape, Field], list[Field]] | None = None
         self.deletes: dict[str, tuple[str, int]] = {}
         """By the name of a map, a line that deletes a key."""
         self.finds: dict[str, tuple[str, int]] = {}
@@ -57,8 +79,15 @@ class Recorder:
 
     @property
     def words(self) -> list[Field]:
-        """The words of all entries."""
+        """The words of all entries that a call makes."""
+        if self._closed is not None:
+            return self._closed[1]
         return [word for _, words in self.entries for word in words]
+
+    @property
+    def count(self) -> int:
+        """The most entries that a call makes."""
+        return len(self.entries) if self._closed is None else self.usage.entries
 
     @property
     def levels(self) -> int:
@@ -68,7 +97,7 @@ class Recorder:
     def has_room(self, own_fields: int) -> bool:
         """Return whether the entries fit a pool that has this many other fields."""
         words = MAX_FIELDS - own_fields - 1
-        return len(self.words) <= words and len(self.entries) <= MAX_ENTRIES
+        return len(self.words) <= words and self.count <= MAX_ENTRIES
 
     def access(self, shape: MapShape, numbers: Sequence[Field], inputs: int) -> list[Field]:
         """Record a read of a key, or a write of the numbers in `MapShape.written`.
@@ -85,29 +114,68 @@ class Recorder:
         self.accesses.append(Access(self._maps.index(shape), is_write, terms))
         return [self._private(input_name(at, i)) for i in range(inputs)]
 
-    def publish(self, shape: Shape, numbers: Sequence[Field]) -> None:
-        """Add an entry to the journal. The caller has proven the range of all numbers but ids."""
+    def only_if(self, at: int, when: Field | None) -> None:
+        """Note that a call makes the access at this position only where `when` is not 0."""
+        if when is not None:
+            access = self.accesses[at]
+            self.accesses[at] = replace(access, numbers=(*access.numbers, (*when.terms.items(),)))
+
+    def reserve(self, shape: Shape, read: int | None = None) -> None:
+        """Count an event, or a write of the entry that the `read` at this position has opened."""
+        if read not in (used := self.usage).counted:
+            words = sum(each.elements * (1 + (each.type == "id")) for each in shape.written)
+            counted = used.counted if read is None else used.counted | {read}
+            self.usage = Usage(used.entries + 1, used.words + words, counted)
+
+    def publish(self, shape: Shape, numbers: Sequence[Field], when: Field | None = None) -> None:
+        """Add an entry to the journal, for the calls in which `when` is 1.
+
+        The caller has proven the range of all numbers but ids.
+        """
         words: list[Field] = []
         columns = (column for column in shape.written for _ in range(column.elements))
         for column, number in zip(columns, numbers, strict=True):
             if column.type == "id":
-                bits = decompose(number, ID_BITS)
+                bits = decompose(number if when is None else when * number, ID_BITS)
                 words += [bits.number(WORD_BITS), bits.number(0, WORD_BITS)]
             else:
                 words.append(number)
         self.entries.append((shape, words))
+        self._conditions.append(when)
+
+    def close_gaps(self) -> None:
+        """Move the entries that a call makes to the front, where readers expect them."""
+        if not (known := [each for each in self._conditions if each is not None]):
+            return
+        circuit, zero = existing_circuit(*known), Field.constant(0)
+        made = [Bool(Field.constant(1) if each is None else each) for each in self._conditions]
+        places: dict[Shape, Field] = {}
+        place = Field.constant(1)  # of the next entry's byte, in the word that lists their kinds
+        for yes, (shape, _) in zip(made, self.entries, strict=True):
+            places[shape] = places.get(shape, zero) + yes.field * place
+            place = choose(yes, 256 * place, place)
+        words = [zero] * self.usage.words
+        for yes, (_, own) in zip(made[::-1], self.entries[::-1], strict=True):
+            words = [choose(yes, *pair) for pair in zip(own + words, words, strict=False)]
+        self._closed = {shape: circuit.materialise(sum_) for shape, sum_ in places.items()}, words
 
     def emit(self, name: object, values: Mapping[str, object]) -> None:
         """Add an event to the journal. Raises `InvalidInput` with the app's line."""
         check_names(name, values)
         parts = {part: _value(part, value) for part, value in values.items()}
         columns = tuple(column_of(part, type(value)) for part, value in parts.items())
-        self.publish(EventShape(str(name), columns), checked_elements(parts.values()))
+        self.reserve(shape := EventShape(str(name), columns))
+        self.publish(shape, checked_elements(parts.values()), guard())
 
     def fields(self, journal: Journal) -> list[Field]:
         """Return the values of the journal's fields."""
-        numbers = bytes(1 + journal.shapes.index(shape) for shape, _ in self.entries)
-        words = [Field.constant(int.from_bytes(numbers, "little")), *self.words]
+        if self._closed is None:
+            numbers = bytes(1 + journal.shapes.index(shape) for shape, _ in self.entries)
+            kinds = Field.constant(int.from_bytes(numbers, "little"))
+        else:
+            each = (at * (1 + journal.shapes.index(of)) for of, at in self._closed[0].items())
+            kinds = sum(each, Field.constant(0))
+        words = [kinds, *self.words]
         return words + [Field.constant(0)] * (1 + journal.words - len(words))
 
 
@@ -188,7 +256,7 @@ def journal_for(
     for action, run in runs:
         if not run.has_room(own_fields):
             raise InvalidInput(
-                f"{action} publishes {len(run.words)} words in {len(run.entries)} writes and "
+                f"{action} publishes {len(run.words)} words in {run.count} writes and "
                 f"events, but the pool has room for {max(room, 0)} words in {MAX_ENTRIES}",
                 hint="write and emit less in one action, or give the app fewer fields: a number or "
                 "a bool takes one word; an owner, a text, a hash or a Bytes32 takes two",

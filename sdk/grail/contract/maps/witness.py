@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
-from grail.contract.bytes32.halves import whole_row
+from grail.contract.bytes32.halves import whole_row, width
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.maps.tree import Tree
 from grail.errors import InvalidInput
@@ -29,6 +30,18 @@ class Access:
     map: int
     is_write: bool
     numbers: tuple[tuple[tuple[int, int], ...], ...]
+
+    def conditions(self, shape: MapShape) -> int:
+        """Return how many numbers follow the key and the value. Valid accesses have 0 or 1.
+
+        An access inside merged branches has a condition. Where that is 0, the call does not make
+        the access: a write changes nothing, and nothing depends on a read.
+        """
+        return len(self.numbers) - width(shape.written if self.is_write else shape.keys)
+
+    def is_made(self, shape: MapShape, value: Callable[[Any], int]) -> bool:
+        """Return whether a call makes this access. `value` computes a sum of the call's wires."""
+        return not self.conditions(shape) or value(self.numbers[-1]) != 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,10 +135,16 @@ def _replay(
     try:
         for at, (access, elements) in enumerate(zip(accesses, numbers, strict=True)):
             tree = trees[access.map]
-            row = whole_row(tree.shape.written, elements)
+            conditions = access.conditions(tree.shape)
+            row = whole_row(tree.shape.written, elements[: len(elements) - conditions])
             row = tree.shape.write_of(row) if access.is_write else row
             key, values = row[: len(tree.shape.keys)], row[len(tree.shape.keys) :]
-            if access.is_write:
+            if access.is_write and conditions and not elements[-1]:
+                if not proven:
+                    found = [tree.size] * tree.shape.removes
+                else:  # the circuit proves the opened path again
+                    found = tree.opening(key)[3 + width(tree.shape.values) :] if paths else []
+            elif access.is_write:
                 earlier = writes.get((access.map, key))
                 old = tree.entries.get(key) if earlier is None else earlier.old
                 writes[access.map, key] = Write(tree.shape, key, old, values)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 from types import CodeType
+from weakref import WeakKeyDictionary
 
 Site = Hashable
 """A branch, with the calls that lead to it; or one of the options below."""
@@ -50,6 +51,10 @@ class Plan:
         new = {*sites} - self.forks.keys()
         self.forks |= dict.fromkeys(new, why)
         return bool(new)
+
+
+of_layout: WeakKeyDictionary[object, dict[str, Plan]] = WeakKeyDictionary()
+"""For the `Layout` of each compilation, the methods that merge."""
 
 
 def origins_of(*values: object) -> Origins:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 import traceback
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import Any, Protocol
 
 from grail.contract.language import signs
 from grail.contract.language.outside import ChangedOutside
@@ -16,11 +16,37 @@ from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, origins_o
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
 
+_SHOWN_LINES = 6
+
 NEEDS_CONSTANT = "a constant that depends on a condition, and is used where Python needs its value"
 
 
 class TooManyWays(InvalidInput):
     """A method has too many execution paths, or too many branches on one of them."""
+
+
+class Forked(Protocol):
+    """A run of a method: the place and the cause of each branch of its execution path."""
+
+    asked: list[tuple[str, int]]
+    causes: list[str]
+
+
+def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
+    """Return the error that names the effects which have forked in these runs."""
+    lines: dict[str, set[tuple[str, int]]] = {}
+    for each in runs:
+        for line, cause in zip(each.asked, each.causes, strict=True):
+            lines.setdefault(cause or "a branch of another app", set()).add(line)
+    named = (
+        f"{cause} ({', '.join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])})"
+        for cause, places in lines.items()
+    )
+    return TooManyWays(
+        f"{what}. Each of these needs a circuit with it and one without: {'; '.join(named)}",
+        hint="do it once and outside the `if`, with values that the `if` chooses; or split the "
+        "action. Other branches cost no circuit",
+    )
 
 
 def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named: Any) -> Any:

@@ -10,6 +10,7 @@ from functools import reduce
 from typing import Any, Generic, Protocol, TypeVar
 
 from grail.contract.bytes32.traced import Bytes32
+from grail.contract.language.running import fork
 from grail.contract.language.type_hints import type_hints
 from grail.contract.signed.keys import PublicKey, state_signed
 from grail.contract.signed.shape import MAX_FIELDS, SIGNATURE, MessageShape
@@ -127,6 +128,7 @@ class _Traced(Signed[Any]):
         self._shape, self._call, self._inputs, self._is_checked = of, call, inputs, False
 
     def require_signed(self, key: Any) -> None:
+        fork("a signature's check")  # else a check on one side would count for both
         self._is_checked, call = True, self._call
         about = PublicKey.assigned(key).field, call.fact(Name.SELF), call.fact(Name.NET)
         if not call.leaves_out(self._verify, *about, *self._inputs):

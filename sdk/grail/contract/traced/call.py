@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import Protocol, cast
+from typing import Any, Protocol, cast
 
 from grail.contract.any_token.traced import AnyTokens
 from grail.contract.bytes32.halves import high_field
@@ -54,13 +54,20 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
-from grail.contract.language.running import any_tokens
+from grail.contract.language.running import RefusedHere as RefusedHere  # noqa: PLC0414
+from grail.contract.language.running import any_tokens, fork, guard, merging, refusal_of
 from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
+from grail.contract.maps.hashes import Note
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
+from grail.contract.merging import hooks, numbers, plan
+from grail.contract.merging import running as merged
+from grail.contract.merging.flow import Flow
+from grail.contract.merging.guards import Guard
+from grail.contract.merging.states import Attributes
 from grail.contract.maps.removing import maps_in
 from grail.contract.values import (
     U64,
@@ -156,14 +163,6 @@ class Others(Protocol):
         """Yield each fact of a callee's outputs, the value that it must have, and a message."""
 
 
-class RefusedHere(Exception):
-    """Raised where a method refuses every call on this execution path."""
-
-    def __init__(self, message: str, file: str, line: int) -> None:
-        super().__init__(message)
-        self.message, self.file, self.line = message, file, line
-
-
 class TracedCall(Call):
     """A call whose numbers are wires of a circuit, and the record of what the method did."""
 
@@ -197,6 +196,12 @@ class TracedCall(Call):
         """For each branch, the index of the constraint that enforces its result."""
         self.asked: list[tuple[str, int]] = []
         """File and line of each branch."""
+        self.causes: list[str] = []
+        """For each of these, what has kept it from merging. Empty if the method does not merge."""
+        self.plan: plan.Plan | None = None
+        """How the method merges, if it does."""
+        self.merged: list[Guard] = []
+        """For each merged branch, the guard of the side on which its condition holds."""
         self.moves: list[Move] = []
         """What the sender pays and gets, in the order of the method."""
         self.signs = signs.Notes()
@@ -228,12 +233,10 @@ class TracedCall(Call):
         choosing = any_tokens.set(self.tokens if self._layout.any_token else None)
         try:
             yield
-        except (
-            ValueError
-        ) as exc:  # `index` and `remove` raise it on the path where no item is equal
-            if not str(exc).endswith((" not in list", " not in tuple")):
+        except ValueError as exc:  # `index` and `remove` raise it where no item is equal
+            if (refusal := refusal_of(exc)) is None:
                 raise
-            raise RefusedHere("the value is not in the list", *location.raised_at(exc)) from None
+            raise refusal from None
         finally:
             answering.reset(token)
             has_wide.reset(wide)
@@ -243,6 +246,7 @@ class TracedCall(Call):
 
     def run(self, name: str) -> None:
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
+        self.plan = self._plan_of(name)
         with self.entered():
             unchanged = Outside(self._layout).unchanged(place(self._method(name)))
             with unchanged, as_len(self._layout), traced_code.installed(self._layout):
@@ -251,6 +255,7 @@ class TracedCall(Call):
                 self.others.finish()
             for each in maps_of(self._layout.app):
                 entries.finish(vars(self.pool)[each])
+            self.recorder.close_gaps()
             for coin in self.live:
                 for several in several_of(type(coin)).values():
                     several.store(coin)
@@ -269,20 +274,43 @@ class TracedCall(Call):
             self.pool = self._created(app)
             self._open_maps(name)
             self._open_apps()
-            self.pool.start(self, **self._arguments(app.start))
+            self.invoke(self.plan, self.pool.start, self, **self._arguments(app.start))
             return
         self.pool = cast(Pooled, self._take(app))
         self._open_maps(name)
         self._open_apps()
-        self.pool.before(self)
+        self.invoke(self.plan, self.pool.before, self)
         if name == STATE:
             return
         method = getattr(app, name)
         given = self._arguments(method)
         self.in_action = is_action(method)
         about = (self.pool, self) if is_action(method) else (self.pool,)
-        result = method(*about[is_static(app, name) :], **given)
-        self.answer = checked_result(result, ANSWERS, method, self)
+        result = self.invoke(self.plan, method, *about[is_static(app, name) :], **given)
+        self.answer = checked_result(self._settled(result), ANSWERS, method, self)
+
+    def _plan_of(self, name: str) -> plan.Plan | None:
+        return plan.of_layout.get(self._layout, {}).get(name)
+
+    def _settled(self, result: object) -> object:
+        return result if self.plan is None else numbers.settled(result)
+
+    def invoke(
+        self, how: plan.Plan | None, function: Callable[..., Any], /, *given: Any, **named: Any
+    ) -> Any:
+        """Call a function of the app. With a plan, its branches merge."""
+        if how is None:
+            return merged.run(None, function, *given, **named)
+        own = [Attributes(self, ("minted", "burned")), Attributes(self.recorder, ("usage",))]
+        own += [Attributes(b, ("_used_at",)) for b in self._brought if hasattr(b, "_used_at")]
+        flow = Flow(
+            existing_circuit(*(each for each in self._known.values() if isinstance(each, Field))),
+            how,
+            lambda: [*own, *self.ever, *self.live, *self.answered],
+            self.merged,
+            merges_tokens=self._layout.open_apps is None,
+        )
+        return merged.run(flow, function, *given, **named)
 
     def _open_apps(self) -> None:
         if self._layout.open_apps is not None:
@@ -314,20 +342,31 @@ class TracedCall(Call):
     # ---- the operations of `Call`
 
     _amount = staticmethod(as_number)
-    _rounded_up = staticmethod(rounded_up)
     _state = staticmethod(state_that)
     _ref = staticmethod(token_ref)
     _units = staticmethod(units_of)
     _carrier = staticmethod(carrier_of)
     _set = staticmethod(set_field)
 
+    @staticmethod
+    def _rounded_up(amount: object) -> Number:
+        return amount.rounded_up() if isinstance(amount, numbers.Mixed) else rounded_up(amount)
+
+    def close(self, coin: Guarded) -> None:
+        """Close a guarded coin. The sender gets everything that the coin still holds."""
+        fork("tx.close")
+        super().close(coin)
+
     def _check_keys(self, holding: Mapping[object, object]) -> None:
+        fork("tx.open")
         self.tokens.check_keys(holding)
 
     def _height(self) -> U64:
         return cast(U64, self._once(Fact(Name.HEIGHT, ()), _height))
 
     def _sender(self) -> Owner:
+        if Name.SIGNER not in self.known and any(isinstance(b, Note) for b in self._brought):
+            fork("tx.sender, in an action that takes a note")  # other calls stay unsigned
         return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
 
     def _require(self, condition: bool, message: str) -> None:
@@ -338,7 +377,8 @@ class TracedCall(Call):
             return
         if found.yes.field.is_constant and not found.yes.field.value:
             raise RefusedHere(message, *location.app_line())
-        state_that(found, message)
+        for each in hooks.conjuncts(found):
+            state_that(each, message)
 
     @staticmethod
     def _quotient(dividend: U64, divisor: U64) -> U64:
@@ -355,10 +395,13 @@ class TracedCall(Call):
     def _moved(
         self, coin: Held, token: TokenRef, sign: int, amount: Number, *, asked: bool = False
     ) -> None:
+        if guard() is not None:
+            return
         self.moves.append(Move((id(coin), token), sign, amount.element, location.app_line(), asked))
 
     def _send(self, coin: Held, token: TokenRef, amount: Number, to: Owner | None) -> None:
         if to is not None:
+            fork("a payment `to=` an owner")
             units = Units()
             units[token] = amount
             self.paid.append((Owner.assigned(to), units))
@@ -371,16 +414,18 @@ class TracedCall(Call):
             self._moved(coin, ref, -1, amount)
 
     def _publish(self, name: str, values: Mapping[str, object]) -> None:
-        self.recorder.emit(name, values)
+        numbers.each_kind(values, partial(self.recorder.emit, name))
 
     def _call(self, action: object) -> object:
         if self.others is None:
             other_apps.not_an_action()
+        fork("tx.call")
         return self.others.carry_out(action)
 
     def _collect(self, ref: TokenRef) -> U64:
         if not isinstance(ref, FieldRef | Sats):
             other_apps.unnamed_collect()
+        fork("tx.collect")
         fact = Fact(Name.RECEIVED, () if isinstance(ref, Sats) else (ref,))
         if fact in self._known:
             return cast(U64, as_number(0))
@@ -469,7 +514,7 @@ class TracedCall(Call):
         return name
 
     def _counted(self, amount: object, ref: TokenRef) -> None:
-        name = as_number(amount).element.name
+        name = "" if isinstance(amount, numbers.Mixed) else as_number(amount).element.name
         if name.isidentifier() and not isinstance(ref, Chosen):
             self.counts[name] = ref
 
@@ -590,17 +635,25 @@ class TracedCall(Call):
         """Return a branch's result on this execution path, and constrain the condition to it."""
         if condition.answer is not None:
             return condition.answer
-        at = len(self.went)
-        if at - self._encoded >= MAX_QUESTIONS:
+        flow = merging.get()
+        if flow is not None and flow.without_source:
             misused(
-                f"too many branches on one execution path, expected at most {MAX_QUESTIONS}",
-                "each `assert` is a branch, and tx.require(..) is none; in a loop, take a fixed "
-                "number of steps, and use where(condition, a, b) in each",
+                f"the branches of {flow.without_source[-1]} cannot be merged without its source",
+                "define it in a file or a notebook's cell; import an edited file again",
             )
+        cause = "" if flow is None else flow.why or "a condition inside a function of Python or the SDK"
+        fork(cause)
+        if condition.answer is not None:
+            return condition.answer
+        at = len(self.went)
+        self.causes.append(cause)
+        self.asked.append(location.app_line())
+        if at - self._encoded >= MAX_QUESTIONS:
+            what = f"more than {MAX_QUESTIONS} branches on one execution path"
+            raise merged.too_many(f"{location.place(*location.app_line())}: {what}", [self])
         answer = self._way[at] if at < len(self._way) else True
         condition.answer = answer
         self.went.append(answer)
-        self.asked.append(location.app_line())
         field = condition.yes.field
         self.questions.append(len(existing_circuit(field).constraints))
         enforce_zero(field - int(answer), ANOTHER_WAY, **condition.compared)

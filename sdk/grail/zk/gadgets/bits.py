@@ -105,7 +105,8 @@ def is_zero(value: Field) -> Bool:
     if value.is_constant:
         return Bool.constant(value.value == 0)
     circuit = existing_circuit(value)
-    with circuit.statement("zero or not: no witness says otherwise", value=value):
+    message = "zero or not: no witness says otherwise"
+    with circuit.guarded(None), circuit.statement(message, value=value):
         answer = circuit.hint(Op.EQ, value, Field.constant(0))
         hint = circuit.hint(Op.DIV, Field.constant(1), value)
         circuit.auxiliary.update(hint.terms)
@@ -128,6 +129,21 @@ def select(condition: Bool, if_true: Field | int, if_false: Field | int) -> Fiel
     """Return `if_true` if the condition holds, else `if_false`. This needs one constraint."""
     a, b = as_field(if_true), as_field(if_false)
     return b + as_bool(condition).field * (a - b)
+
+
+def choose(condition: Bool, if_true: Field, if_false: Field) -> Field:
+    """As `select`, but the result is one wire. So a chain of choices does not grow into a long sum."""
+    yes, step = condition.field, if_true - if_false
+    if yes.is_constant or not step.terms:
+        return if_true if yes.terms else if_false
+    if step.is_constant and len(if_false.terms) < 3:
+        return if_false + yes * step
+    circuit = existing_circuit(yes)
+    register = circuit.compute(Op.SELECT, yes, if_true, if_false)
+    chosen = circuit.allocate(register, secret=yes.secret or step.secret)
+    with circuit.guarded(None), circuit.statement("is not the chosen value"):
+        circuit.enforce(yes, step, chosen - if_false)
+    return chosen
 
 
 class Bits:
@@ -188,6 +204,9 @@ def to_all_bits(value: Field) -> tuple[Bool, ...]:
 
 def decompose_whole(value: Field) -> Bits:
     """Do what `to_all_bits` does, but return `Bits`."""
+    if value.circuit is not None and value.circuit.guard is not None:
+        with value.circuit.guarded(None):  # every value has these bits, and callers keep them
+            return decompose_whole(value)
     bits = _decomposed(value, 254, "the value is not its 254 bits")
     bottom, top = (MODULUS - 1) & ((1 << 127) - 1), (MODULUS - 1) >> 127
     low, high = bits.number(0, 127), bits.number(127)
@@ -219,6 +238,8 @@ def _decomposed(value: Field, n: int, message: str) -> Bits:
         return Bits(value, range(n))
     circuit = existing_circuit(value)
     with circuit.statement(message, value=value):
+        value = value if circuit.guard is None else circuit.guard * value
         bits = Bits(value, circuit.bits(value, n))
-        circuit.enforce(bits.number(), Field.constant(1), value)
+        with circuit.guarded(None):
+            circuit.enforce(bits.number(), Field.constant(1), value)
     return bits

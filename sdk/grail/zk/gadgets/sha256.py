@@ -46,7 +46,7 @@ def sha256(message: Sequence[Field | bytes]) -> tuple[Field, Field]:
     gadget, secret = _gadget(shape), any(part.secret for part in unknown)
     with circuit.statement(WRONG):
         for part in unknown:  # the gadget reads the last wires
-            circuit.multiply(part, Field.constant(1))
+            circuit.multiply(part, Field.constant(1) if circuit.guard is None else circuit.guard)
         shift = circuit.apply(gadget)
     high, low = (Field({wire + shift: 1}, circuit, secret=secret) for [wire] in gadget.outputs)
     return high, low

@@ -72,7 +72,10 @@ class SInt(Provable):
         if self._parts is None:
             negative = self.less(SInt.constant(0))
             size = select(negative, -self.field, self.field)
-            self._parts = negative, UInt(size, max(-self.low, self.high))
+            parts = negative, UInt(size, max(-self.low, self.high))
+            if (circuit := self.unchecked.circuit) is not None and circuit.guard is not None:
+                return parts  # they are right only under this guard
+            self._parts = parts
         return self._parts
 
     def less(self, other: SInt) -> Bool:

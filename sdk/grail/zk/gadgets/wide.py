@@ -144,4 +144,4 @@ def _rest(circuit: Circuit, a: UInt, b: UInt, c: UInt) -> Field:
         more = emit(Op.MUL, small, emit(Op.BIT, factor, program.number(at)))
         rest = emit(Op.IMOD, emit(Op.ADD, emit(Op.ADD, rest, rest), more), divisor)
     secret = any(each.field.secret for each in (a, b, c))
-    return circuit.allocate(rest, secret=secret)
+    return circuit.hinted(rest, secret=secret)
