@@ -12,7 +12,7 @@ from grail.contract.language.running import fork
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import key_number, state_signed, storable_key
 from grail.contract.traced.call import TracedCall
-from grail.contract.values import U64, Number, OracleKey, Seal, Token, mul_div, state_that
+from grail.contract.values import U64, Number, OracleKey, Seal, Token, misused, mul_div, state_that
 from grail.crypto import babyjub
 from grail.crypto.poseidon import poseidon as hashed
 from grail.display.user_input import whole
@@ -44,6 +44,11 @@ class Price:
     PARTS: ClassVar[tuple[str, ...]] = ("value", "at", "x", "y", "rx", "ry", "s")
     """The names of a price's private inputs, in the order in which a `SignedPrice` has them."""
 
+    inputs: Mapping[str, Field] = {}
+    """The private inputs by the names of `PARTS`, for a callee."""
+    _verifier: object = None
+    """The run of the app for which the price is verified."""
+
     def __init__(
         self, call: TracedCall, value: Number, at: Number, signed: Sequence[Field]
     ) -> None:
@@ -52,7 +57,6 @@ class Price:
         self._call = call
         self._signed = signed
         self._used_at: tuple[str, int] | None = None
-        self._is_checked = False
 
     @property
     def value(self) -> U64:
@@ -62,7 +66,7 @@ class Price:
 
     def check_used(self) -> None:
         """Raise `InvalidInput` if the method used the price without verifying its signature."""
-        if self._used_at and not self._is_checked:
+        if self._used_at and self._verifier is None:
             raise InvalidInput(
                 f"{location.place(*self._used_at)}: the method uses a price that nobody has signed",
                 hint="call price.require_signed(self.oracle, within=6) on each branch that uses it",
@@ -71,8 +75,24 @@ class Price:
     @classmethod
     def given(cls, call: TracedCall, private: Callable[[str], Field]) -> Self:
         """Read the price from the caller's private inputs."""
-        value, at, *signed = (private(part) for part in cls.PARTS)
-        return cls(call, Number.read(value), Number(UInt.awaiting(at, 32)), signed)
+        inputs = {part: private(part) for part in cls.PARTS}
+        value, at, *signed = inputs.values()
+        price = cls(call, Number.read(value), Number(UInt.awaiting(at, 32)), signed)
+        price.inputs = inputs
+        return price
+
+    def passed_on(self, to: Price) -> None:
+        """Note what a callee has verified of this price, which was its argument `to`."""
+        if to._verifier is not None:
+            self._verified_for(to._verifier)
+
+    def _verified_for(self, run: object) -> None:
+        if self._verifier not in (None, run):
+            misused(
+                "two apps verify this price, but an oracle signs a price for one app",
+                "take a price for each app; a price that a callee verifies needs no second check",
+            )
+        self._verifier = run
 
     def of(self, amount: U64) -> U64:
         """Return what an amount of the priced token is worth, rounded down."""
@@ -90,7 +110,7 @@ class Price:
         """
         call = self._call
         fork("a signature's check")  # else a check on one side would count for both
-        self._is_checked = True
+        self._verified_for(call)
         # A broken price feed may report 0. At that price anybody could take all collateral.
         state_that(cast(U64, self._value) >= 1, "a price of 0")
         state_that(self.at <= call.height, "a price of the future")
@@ -158,12 +178,13 @@ class MedianPrice(AgreedPrice):
     @classmethod
     def given(cls, call: TracedCall, private: Callable[[str], Field]) -> Self:
         """Read the two prices from the caller's private inputs."""
-        one, other, at, *signed = (private(part) for part in cls.PARTS)
+        inputs = {part: private(part) for part in cls.PARTS}
+        one, other, at, *signed = inputs.values()
         both = Number.read(one), Number.read(other)
         mean, name = ((both[0] + both[1]) // 2).uint, one.name.partition(".")[0]
         value = Number(UInt(mean.field.named(name), mean.bound))
         price = cls(call, value, Number(UInt.awaiting(at, 32)), signed)
-        price._both = both
+        price._both, price.inputs = both, inputs
         return price
 
     @property

@@ -28,6 +28,9 @@ from grail.contract.maps.tree import Tree
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.refusal import Refusal
+from grail.contract.abi.results import leaves
+from grail.contract.abi.scalars import I64
+from grail.contract.values import BIAS
 from grail.errors import AmountTooLarge, InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name
 from grail.zk.r1cs import MODULUS
@@ -192,8 +195,12 @@ def _ending(plain: PlainApp, method: Method, effects: Effects) -> Ending:
 
 
 def _result(text: str, number: int) -> object:
+    """Return the values of a result. One that is signed on any merged side is an `I64` on all."""
     type_ = result_type(text)
-    return type_.numbers(number) if isinstance(type_, Results) else number % MODULUS
+    pairs: Iterable[tuple[object, int]] = [(type_, number)]
+    if isinstance(type_, Results):
+        pairs = zip(leaves(type_.parts), type_.numbers(number), strict=True)
+    return [(n - BIAS * (each is I64)) % MODULUS for each, n in pairs]
 
 
 def _differs(

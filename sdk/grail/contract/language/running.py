@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import traceback
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any
 
-from grail.contract.language.texts import unmarked
-from grail.zk import location
 from grail.zk.circuit import Field
 
 BRANCH = "the call takes one side of this branch"
@@ -43,24 +40,6 @@ def fork(effect: str) -> None:
 def guard() -> Field | None:
     """Return the value that is 1 if the call reaches the running line, or None if all calls do."""
     return None if (flow := merging.get()) is None else flow.circuit.guard
-
-
-class RefusedHere(Exception):
-    """Raised where a method refuses every call on this execution path."""
-
-    def __init__(self, message: str, file: str, line: int) -> None:
-        super().__init__(message)
-        self.message, self.file, self.line = message, file, line
-
-
-def refusal_of(error: Exception) -> RefusedHere | None:
-    """Return the refusal that an error stands for, or None if the error is a mistake."""
-    if isinstance(error, AssertionError):
-        frame, line = [*traceback.walk_tb(error.__traceback__)][-1]
-        return RefusedHere(unmarked(str(error)) or "does not hold", frame.f_code.co_filename, line)
-    if isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
-        return RefusedHere("the value is not in the list", *location.raised_at(error))
-    return error if isinstance(error, RefusedHere) else None
 
 
 def by_kind(*operands: Any) -> Callable[[Callable[..., Any]], Any] | None:

@@ -221,14 +221,6 @@ def fits(runs: Sequence[Recorder], own_fields: int) -> bool:
     return fit and sum(run.levels for run in runs) <= MAX_LEVELS
 
 
-def check_deleted(runs: Sequence[Recorder]) -> None:
-    """Raise `InvalidInput` if an app deletes from a map, and could see that the key stays."""
-    finds = {name: line for run in runs for name, line in run.finds.items()}
-    for name, line in (each for run in runs for each in run.deletes.items()):
-        if name in finds:
-            raise still_found(name, line, finds[name])
-
-
 def still_found(name: str, deleted: tuple[str, int], found: tuple[str, int]) -> InvalidInput:
     """Return the error for a line that would find a key of a map, which another has deleted."""
     return InvalidInput(

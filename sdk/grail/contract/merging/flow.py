@@ -16,7 +16,8 @@ from types import CellType, FrameType
 from typing import Any
 
 from grail.contract.description import OPPOSITE
-from grail.contract.language.running import RefusedHere, answering, refusal_of
+from grail.contract.language.running import answering
+from grail.contract.traced.refusals import RefusedHere, refusal_of
 from grail.contract.merging import guards, states
 from grail.contract.merging.copies import Frozen
 from grail.contract.merging.guards import Guard

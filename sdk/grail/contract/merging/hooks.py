@@ -14,7 +14,8 @@ from grail.contract.debug.recompile import recompiled, text_of_file
 from grail.contract.description import OPPOSITE
 from grail.contract.language import set_order
 from grail.contract.language.reads import OtherMap
-from grail.contract.language.running import RefusedHere, merging
+from grail.contract.language.running import merging
+from grail.contract.traced.refusals import RefusedHere
 from grail.contract.language.text_length import length
 from grail.contract.language.texts import unmarked
 from grail.contract.list_fields import Cells

@@ -54,8 +54,9 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
-from grail.contract.language.running import RefusedHere as RefusedHere  # noqa: PLC0414
-from grail.contract.language.running import any_tokens, fork, guard, merging, refusal_of
+from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
+from grail.contract.language.running import any_tokens, fork, guard, merging
+from grail.contract.traced.refusals import refusal_of
 from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries

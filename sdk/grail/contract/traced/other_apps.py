@@ -55,8 +55,11 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.other_apps import Pending
 from grail.contract.language.reads import Fields, OtherList, OtherMap
+from grail.contract.language.running import fork, guard
 from grail.contract.language.text_length import as_len
 from grail.contract.own_tokens.fields import supply_field
+from grail.contract.merging.numbers import settled
+from grail.contract.merging.plan import Plan
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
 from grail.contract.traced.changes import Changes, elements
 from grail.contract.values import U64, Condition, Number, Token, misused
@@ -167,10 +170,19 @@ class _Inner(TracedCall):
         self.changes = Changes(self.pool, self.ever[known:])
         return given
 
+    def _plan_of(self, name: str) -> Plan | None:
+        # An action must go the way of one of its own circuits. A read has no such circuit.
+        return self._outer.plan if name == STATE else super()._plan_of(name)
+
+    def _settled(self, result: object) -> object:
+        return result
+
     def _height(self) -> U64:
         return self._outer._height()
 
     def _decide(self, condition: Condition) -> bool:
+        if condition.answer is None:
+            fork("a condition inside a function of Python or the SDK")
         if condition.answer is None:
             self.went.append(self._outer._decide(condition))
         return bool(condition.answer)
@@ -252,6 +264,8 @@ class OtherCoin:
         return OtherList(items, look)
 
     def _stored(self, name: str) -> Field:
+        if not self._is_passed:
+            fork("a read of another app's coin")
         if name not in self._seen:
             self._seen[name] = self._private(f"{self._name}.{name}")
         return self._seen[name]
@@ -271,6 +285,7 @@ class _Seen(NamedTuple):
     changed: Changed
     read: Callable[[_Inner], Any]
     elements: list[object]
+    when: Field | None = None
 
 
 @dataclass(eq=False)
@@ -320,6 +335,7 @@ class _Field:
         if self.called is not None:
             return self.called[1]
         if self.read is None:
+            fork("the first read of another app")
             if self.call._deploys:
                 rules.read_in_start()
             bundle, outer = self.other.description.compiled.bundle, self.call._facts
@@ -341,7 +357,7 @@ class _Field:
         value = read(run)
         if self.read is not None and run is self.read[1]:
             what = f"{self.other.description.name}.{what}"
-            self.seen.append(_Seen(what, changed, read, elements(value)))
+            self.seen.append(_Seen(what, changed, read, elements(settled(value)), guard()))
         return value
 
     def value(self, name: str) -> Any:
@@ -364,6 +380,8 @@ class _Field:
             return _foreign(self.look(named, name, changed, now))
 
         def look(use: Callable[[Any], Any]) -> Any:
+            if name in maps_of(app):
+                fork("a read of another app's map")
             later = self.apps.last_call(self, changed)
             if later is None or later is named:
                 return self.look(named, name, changed, lambda run: use(now(run)))
@@ -390,10 +408,12 @@ class _Field:
             with run.entered():
                 return run.pool.holds(wanted)
 
+        fork("a read of what another app holds")
         return self.look(self.newest(changed), "holds(..)", changed, read)
 
     def ask(self, name: str, /, *given: object, **named: object) -> Any:
         """Return the answer to a question."""
+        fork("a question to another app")
         run = self.newest(Changes.of_pool)
         asked = partial(self._answer, name, rules.bound(self.other.layout.app, name, given, named))
         return self.look(run, f"{name}(..)", Changes.of_pool, asked)
@@ -420,7 +440,7 @@ class _Field:
         method = getattr(app, name)
         own_code = traced_code.installed(run._layout)
         with self.span(name), run.entered(), as_len(run._layout), own_code:
-            answer = method(*[pool][is_static(app, name) :], **arguments)
+            answer = run.invoke(self.call.plan, method, *[pool][is_static(app, name) :], **arguments)
         return mapped(checked_result(answer, ANSWERS, method, run), _foreign)
 
     def _rows(self, name: str, of: ListType, value: Any) -> list[list[Any]]:
@@ -436,6 +456,7 @@ class _Field:
 
     def action(self, name: str, /, *given: object, **named: object) -> Pending:
         """Return an action with its arguments, for `tx.call`."""
+        fork("tx.call")
         arguments = rules.bound(self.other.layout.app, name, given, named)
         self.pending.append(Pending(self.name, name, arguments, location.app_line()))
         return self.pending[-1]
@@ -668,13 +689,14 @@ class OtherApps:
     def check_reads(self, callee: str, run: _Inner) -> None:
         """Require that a callee and its callees have read nothing that earlier calls changed."""
         for of in cast(OtherApps, run.others)._all_fields() if run.others else ():
-            for what, changed, read, seen in of.seen:
+            for what, changed, read, seen, when in of.seen:
                 if (earlier := self.last_call(of, changed)) is None:
                     continue
-                message, now = reads.STALE.format(callee=callee, what=what), elements(read(earlier))
+                message = reads.STALE.format(callee=callee, what=what)
+                now = elements(settled(read(earlier)))
                 for got, expected in zip_longest(seen, now):
                     if isinstance(got, Field) and isinstance(expected, Field):
-                        enforce_zero(got - expected, message)
+                        enforce_zero((got - expected) * (1 if when is None else when), message)
                     elif type(got) is not type(expected) or got != expected:
                         raise RefusedHere(message, *location.app_line())
 

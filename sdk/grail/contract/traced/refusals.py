@@ -1,0 +1,26 @@
+"""The errors with which a traced method refuses a call."""
+
+from __future__ import annotations
+
+import traceback
+
+from grail.contract.language.texts import unmarked
+from grail.zk import location
+
+
+class RefusedHere(Exception):
+    """Raised where a method refuses every call on this execution path."""
+
+    def __init__(self, message: str, file: str, line: int) -> None:
+        super().__init__(message)
+        self.message, self.file, self.line = message, file, line
+
+
+def refusal_of(error: Exception) -> RefusedHere | None:
+    """Return the refusal that an error stands for, or None if the error is a mistake."""
+    if isinstance(error, AssertionError):
+        frame, line = [*traceback.walk_tb(error.__traceback__)][-1]
+        return RefusedHere(unmarked(str(error)) or "does not hold", frame.f_code.co_filename, line)
+    if isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
+        return RefusedHere("the value is not in the list", *location.raised_at(error))
+    return error if isinstance(error, RefusedHere) else None
