@@ -139,7 +139,9 @@ def choose(condition: Bool, if_true: Field, if_false: Field) -> Field:
     if step.is_constant and len(if_false.terms) < 3:
         return if_false + yes * step
     circuit = existing_circuit(yes)
-    register = circuit.compute(Op.SELECT, yes, if_true, if_false)
+    # A field keeps its register, and a constant may serve several circuits.
+    sides = (Field(each.terms) if each.circuit is None else each for each in (if_true, if_false))
+    register = circuit.compute(Op.SELECT, yes, *sides)
     chosen = circuit.allocate(register, secret=yes.secret or step.secret)
     with circuit.guarded(None), circuit.statement("is not the chosen value"):
         circuit.enforce(yes, step, chosen - if_false)
