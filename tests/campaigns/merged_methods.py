@@ -164,7 +164,8 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=SEARCHED):
     try:
         merged = Traced(app, merged=True, proven=proven)
     except InvalidInput as error:
-        assert forked is None or len(forked.circuits) > branches.MAX_WAYS, f"only forked: {error}"
+        if forked is not None and len(forked.circuits) <= branches.MAX_WAYS:
+            raise AssertionError(f"only forked: {error}") from None
         counts["methods that do not compile"] += 1
         return None
     plain = PlainApp(app)
@@ -186,7 +187,9 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=SEARCHED):
         if not is_refused and (searched := searched - 1) >= 0:
             counts["witnesses searched"] += 1
             assert not merged.free_wires(last), f"a free wire: {sample}"
-    counts["methods merged, forked and simulated" if forked else "methods merged and simulated"] += 1
+    counts[
+        "methods merged, forked and simulated" if forked else "methods merged and simulated"
+    ] += 1
     return merged
 
 

@@ -377,7 +377,7 @@ class Circuit:
         self._in_typing = False
         self._open: Statement | None = None
         self.guard: Field | None = None
-        """A boolean. Where it is 0, new constraints hold for any values, and new hints must be 0."""
+        """A boolean. Where it is 0, new constraints always hold, and new hints must be 0."""
 
     def guarded(self, guard: Field | None) -> AbstractContextManager[None]:
         """Return a context with another guard. None suits a gadget that refuses no value."""

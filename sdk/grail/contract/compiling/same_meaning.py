@@ -12,7 +12,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from grail.contract.abi.results import Results, result_type
+from grail.contract.abi.results import Results, leaves, result_type
+from grail.contract.abi.scalars import I64
 from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.samples import NoSample, Sample, Samples
@@ -28,8 +29,6 @@ from grail.contract.maps.tree import Tree
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.refusal import Refusal
-from grail.contract.abi.results import leaves
-from grail.contract.abi.scalars import I64
 from grail.contract.values import BIAS
 from grail.errors import AmountTooLarge, InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name

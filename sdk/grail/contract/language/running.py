@@ -43,7 +43,7 @@ def guard() -> Field | None:
 
 
 def by_kind(*operands: Any) -> Callable[[Callable[..., Any]], Any] | None:
-    """If a merged number of several kinds is among these, return what applies a function to them."""
+    """If one of these is a merged number of several kinds, return what applies a function."""
     for each in operands if merging.get() is not None else ():
         if apply := getattr(type(each), "_by_kind", None):
             return lambda function: apply(function, *operands)

@@ -119,7 +119,9 @@ class Entries:
         now = None if flow is None else flow.guard
         is_open = entry is not None and entry.asked == asked
         if entry and is_open and (entry.mask is None or (now and now.implies(entry.mask))):
-            if entry.used is not None and not (now and now.field.terms.keys() <= entry.used.terms.keys()):
+            if entry.used is not None and not (
+                now and now.field.terms.keys() <= entry.used.terms.keys()
+            ):
                 entry.used = None if now is None else entry.used + now.field
             return entry
         mask = None
@@ -315,7 +317,9 @@ def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:
     if isinstance(key, Number):
         if not flow.is_certain(key) or isinstance(key, Signed) != (type_ is Signed):
             return False
-        low, high = (key.sint.low, key.sint.high) if isinstance(key, Signed) else (0, key.uint.bound)
+        low, high = (
+            (key.sint.low, key.sint.high) if isinstance(key, Signed) else (0, key.uint.bound)
+        )
         return low in type_.RANGE and high in type_.RANGE
     return not isinstance(key, Bytes32 | Condition)
 

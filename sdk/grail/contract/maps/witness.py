@@ -131,6 +131,7 @@ def _replay(
 ) -> tuple[dict[str, int], tuple[Write, ...]]:
     inputs: dict[str, int] = {}
     writes: dict[tuple[int, Numbers], Write] = {}
+    in_order: list[Write] = []  # the slots of a map that removes keys depend on every write
     marks = [tree.mark for tree in trees]
     try:
         for at, (access, elements) in enumerate(zip(accesses, numbers, strict=True)):
@@ -147,7 +148,8 @@ def _replay(
             elif access.is_write:
                 earlier = writes.get((access.map, key))
                 old = tree.entries.get(key) if earlier is None else earlier.old
-                writes[access.map, key] = Write(tree.shape, key, old, values)
+                writes[access.map, key] = write = Write(tree.shape, key, old, values)
+                in_order += [write] * tree.shape.removes
                 if proven and paths:
                     found = tree.writing(key, values)
                 else:
@@ -159,4 +161,4 @@ def _replay(
     finally:
         for tree, mark in zip(trees, marks, strict=True):
             tree.rewind(mark)
-    return inputs, tuple(writes.values())
+    return inputs, (*(each for each in writes.values() if not each.shape.removes), *in_order)

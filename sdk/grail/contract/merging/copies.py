@@ -10,9 +10,9 @@ from __future__ import annotations
 import operator
 from collections.abc import Iterable
 from functools import partial
+from typing import Any
 
 from grail.contract.merging.plan import CannotMerge, Site
-from grail.contract.values import Number
 
 
 class _Pair:
@@ -29,7 +29,7 @@ class _Pair:
             raise CannotMerge([self._site], "a quotient that has two names, and is rounded up")
 
 
-def link(original: Number, copy: Number, site: Site) -> None:
+def link(original: Any, copy: Any, site: Site) -> None:
     """Raise `CannotMerge` once both quotients are used, and one of them is rounded up."""
     pair = _Pair(site)
     copy._on_use += (*original._on_use, partial(pair.note, "copy"))

@@ -17,7 +17,6 @@ from typing import Any
 
 from grail.contract.description import OPPOSITE
 from grail.contract.language.running import answering
-from grail.contract.traced.refusals import RefusedHere, refusal_of
 from grail.contract.merging import guards, states
 from grail.contract.merging.copies import Frozen
 from grail.contract.merging.guards import Guard
@@ -25,6 +24,7 @@ from grail.contract.merging.numbers import message_of
 from grail.contract.merging.plan import ITERATORS, Plan, Site
 from grail.contract.merging.selection import Differs, Merger
 from grail.contract.merging.states import Heap, Saved
+from grail.contract.traced.refusals import RefusedHere, refusal_of
 from grail.contract.values import Condition, Number, mark_used
 from grail.errors import Unsatisfied
 from grail.zk import location
@@ -163,7 +163,9 @@ class Flow:
         try:
             saved, why = self._save(), self.plan.forks.get(site, "")
             if saved.elsewhere or (saved.in_variables and ITERATORS in self.plan.forks):
-                why = "a condition beside an iterator, a set or another object that cannot be copied"
+                why = (
+                    "a condition beside an iterator, a set or another object that cannot be copied"
+                )
             if why:
                 return then() if self.decide(test, why) else otherwise()
             if self.guard is None:
@@ -268,7 +270,9 @@ class Flow:
 
     def _merge(self, one: State, into: State, site: Site, dead: set[int]) -> list[list[Any]]:
         yes = Field.constant(1) if one.guard is None else one.guard.field
-        merger = Merger(yes, one.heap, into.heap, site, self.plan, merges_tokens=self._merges_tokens)
+        merger = Merger(
+            yes, one.heap, into.heap, site, self.plan, merges_tokens=self._merges_tokens
+        )
         with self.circuit.guarded(None):
             into.value, into.heap = merger.value(one.value, into.value), merger.heap(dead)
         return merger.lists

@@ -15,7 +15,6 @@ from grail.contract.description import OPPOSITE
 from grail.contract.language import set_order
 from grail.contract.language.reads import OtherMap
 from grail.contract.language.running import merging
-from grail.contract.traced.refusals import RefusedHere
 from grail.contract.language.text_length import length
 from grail.contract.language.texts import unmarked
 from grail.contract.list_fields import Cells
@@ -25,6 +24,7 @@ from grail.contract.merging.flow import Block, Flow
 from grail.contract.merging.numbers import Kind, Mixed, parts_of
 from grail.contract.merging.plan import ITERATORS, CannotMerge, origins_of
 from grail.contract.merging.rewrite import rewrite
+from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import Condition, Id, Number, misused, state_that
 from grail.zk import location
 from grail.zk.circuit import enforce_zero
@@ -91,7 +91,9 @@ def both(first: Any, rest: Block) -> Any:
 
     flow = _flow()
     with flow.keeping(rest):
-        found = branch(first, remembered, partial(_same, not isinstance(first, Condition) and first))
+        found = branch(
+            first, remembered, partial(_same, not isinstance(first, Condition) and first)
+        )
     is_new = isinstance(found, Condition) and second and found is not second[0]
     if is_new and all(isinstance(each, Condition) for each in (first, *second)):
         vars(found)["conjuncts"] = first, *second  # a rule then shows the comparison that fails
@@ -123,7 +125,9 @@ def _contains(item: Any, among: Any) -> Any:
         return boolean(among.has(item))
     if isinstance(among, Cells) and among.items and isinstance(among[0], Id):
         return boolean(reduce(operator.or_, [each == item for each in among]))
-    if isinstance(among, tuple | list | Cells | range) and isinstance(item, Number | Id | int | str):
+    if isinstance(among, tuple | list | Cells | range) and isinstance(
+        item, Number | Id | int | str
+    ):
         if isinstance(among, range) and not isinstance(item, Number):
             return item in among
         return _any(each is item or each == item for each in among)
@@ -155,7 +159,9 @@ def _sorted(given: Iterable[Any], /, *, key: Any = None, reverse: bool = False) 
     for end in range(1, len(items)):
         for at in range(end, 0, -1):
             a, b = items[at - 1 : at + 1]
-            items[at - 1 : at + 1] = _choose(a[0] < b[0] if reverse else b[0] < a[0], (b, a), (a, b))
+            items[at - 1 : at + 1] = _choose(
+                a[0] < b[0] if reverse else b[0] < a[0], (b, a), (a, b)
+            )
     return [item for _, item in items]
 
 
@@ -255,9 +261,9 @@ class Hooks:
 
     show, allowed = staticmethod(printing.Guard.show), staticmethod(printing.Guard.allowed)
     in_order = staticmethod(set_order.in_order)
-    truth, negated, boolean, branch, both, either, compare = map(
-        staticmethod, (truth, negated, boolean, branch, both, either, compare)
-    )
+    truth, negated, boolean = staticmethod(truth), staticmethod(negated), staticmethod(boolean)
+    branch, both, either = staticmethod(branch), staticmethod(both), staticmethod(either)
+    compare = staticmethod(compare)
 
     @staticmethod
     def read(value: Any) -> Any:
@@ -368,7 +374,7 @@ class Hooks:
 
 
 class _BoolType(type):
-    def __call__(cls, value: object = False) -> Any:  # noqa: FBT002 -- as `bool`
+    def __call__(cls, value: object = False) -> Any:
         return boolean(value)
 
     def __instancecheck__(cls, value: object) -> bool:

@@ -102,7 +102,9 @@ def _arithmetic(op: Operator) -> tuple[Operator, Operator]:
 
 def _comparison(op: Operator) -> Operator:
     def compare(left: Mixed, right: Any) -> Condition:
-        a, b = (each._for_comparing() if isinstance(each, Mixed) else each for each in (left, right))
+        a, b = (
+            each._for_comparing() if isinstance(each, Mixed) else each for each in (left, right)
+        )
         found: Condition
         if a is None or b is None:
             found = Mixed._by_kind(lambda x, y: where(op(x, y), 1, 0), left, right) == 1
@@ -195,11 +197,16 @@ class Mixed(Signed, Wide):
         origins = origins_of(*operands)
         if not all(map(is_number, operands)):
             raise TypeError(f"expected numbers, got {[type(each).__name__ for each in operands]}")
-        views, parts = [Mixed(parts_of(n), origins) if not isinstance(n, Mixed) else n for n in operands], {}
+        views, parts = (
+            [Mixed(parts_of(n), origins) if not isinstance(n, Mixed) else n for n in operands],
+            {},
+        )
         for kind, when in _cases(views, keeps_ints=on_ints is not None).items():
             given = [view._as(kind, raw) for view, raw in zip(views, operands, strict=True)]
             with only_if(when):
-                result = (on_ints if on_ints and kind is Kind.INT else function)(*(g() for g in given))
+                result = (on_ints if on_ints and kind is Kind.INT else function)(
+                    *(g() for g in given)
+                )
                 parts[kind] = Part(when, Signed(result) if kind is Kind.INT else result)
         if not parts:
             location.refuse(wide.BY_ZERO, {})
@@ -281,7 +288,10 @@ def _relabelled(value: Any) -> Any:
         other_when, other = parts[Kind.SIGNED]
         a, b = number.sint, other.sint
         field = b.field + when * (a.field - b.field)
-        when, number = when + other_when, Signed(SInt(field, min(a.low, b.low), max(a.high, b.high)))
+        when, number = (
+            when + other_when,
+            Signed(SInt(field, min(a.low, b.low), max(a.high, b.high))),
+        )
     return number_of({**parts, Kind.SIGNED: Part(when, number)}, value.merged_at)
 
 
@@ -341,7 +351,9 @@ def _computed(op: Operator, left: Any, right: Any) -> Any:
     def on_ints(a: Signed, b: Signed) -> Any:
         sizes = [max(-each.sint.low, each.sint.high) for each in (a, b)]
         if (sizes[0] * sizes[1] if op is operator.mul else sum(sizes)) >= LIMIT:
-            raise CannotMerge(origins_of(left, right), "a huge constant that depends on a condition")
+            raise CannotMerge(
+                origins_of(left, right), "a huge constant that depends on a condition"
+            )
         if op is operator.sub or min(a.sint.low, b.sint.low) < 0:
             return checked(a, b)
         return checked(as_number(a), as_number(b))  # the same result, with fewer constraints

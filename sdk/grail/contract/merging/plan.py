@@ -21,7 +21,7 @@ Origins = frozenset[Site]
 NOWHERE: Origins = frozenset()
 
 ITERATORS = "iterators"
-"""The option that a branch forks if a variable has an iterator, or another object without a copy."""
+"""The option that a branch forks if a variable has an object that cannot be saved."""
 
 LISTS = "lists"
 """With a site, the option that two lists in a variable merge there."""
@@ -44,7 +44,7 @@ class Plan:
     constants: set[Site] = field(default_factory=set)
     """The sites that have merged plain Python values."""
     codes: dict[int, tuple[CodeType, CodeType | None]] = field(default_factory=dict)
-    """By its `id`, each function's code with the rewritten code. Sites have the `id` of the last."""
+    """By its `id`, each function's code with the rewritten code. Sites name the latter."""
 
     def amend(self, sites: Iterable[Site], why: str) -> bool:
         """Let these sites fork. Returns whether any of them is new."""

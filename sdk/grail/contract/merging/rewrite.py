@@ -85,13 +85,17 @@ class _Reads(ast.NodeTransformer):
             case ast.Subscript(value, index, ast.Load()) if not _has_slice(index):
                 return hook("item", value, index, at=node)
             case ast.AugAssign(ast.Name(name)):
-                again = ast.Assign([ast.Name(name, ast.Store())], hook("read", _load(name), at=node))
+                again = ast.Assign(
+                    [ast.Name(name, ast.Store())], hook("read", _load(name), at=node)
+                )
                 return [placed(again, node), node]
         return node
 
     def _without_annotations(self, node: ast.arg | ast.AnnAssign | ast.FunctionDef) -> Any:
         if isinstance(node, ast.AnnAssign):
-            return self.visit(placed(ast.Assign([node.target], node.value) if node.value else ast.Pass(), node))
+            return self.visit(
+                placed(ast.Assign([node.target], node.value) if node.value else ast.Pass(), node)
+            )
         if isinstance(node, ast.arg):
             node.annotation = None
             return node

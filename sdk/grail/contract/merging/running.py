@@ -10,10 +10,10 @@ from typing import Any, Protocol
 from grail.contract.language import signs
 from grail.contract.language.outside import ChangedOutside
 from grail.contract.language.running import merging
-from grail.contract.traced.refusals import refusal_of
 from grail.contract.merging import hooks
 from grail.contract.merging.flow import Flow
 from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, origins_of
+from grail.contract.traced.refusals import refusal_of
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
 
@@ -38,9 +38,11 @@ def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
     lines: dict[str, set[tuple[str, int]]] = {}
     for each in runs:
         for line, cause in zip(each.asked, each.causes, strict=True):
-            lines.setdefault(cause or "a branch of another app", set()).add(line)
+            lines.setdefault(cause, set()).add(line)
+    if lines.keys() == {""}:
+        return TooManyWays(what, hint="tx.require(..) and where(condition, a, b) need no branch")
     named = (
-        f"{cause} ({', '.join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])})"
+        f"{cause or 'a branch of another app'} ({', '.join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])})"
         for cause, places in lines.items()
     )
     return TooManyWays(

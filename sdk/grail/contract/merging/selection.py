@@ -154,11 +154,16 @@ class Merger:
         return merged
 
     def _id(self, a: Any, b: Any) -> Id:
-        kinds: set[Any] = {{str: Text, bytes: Bytes32}.get(type(n), type(n)) for n in (a, b)}
+        kinds: set[Any] = {Text if type(each) is str else type(each) for each in (a, b)}
         kinds = {Bytes32 if issubclass(each, bytes) else each for each in kinds}
         kind = kinds.pop()
         is_long = any(isinstance(n, str) and len(n.encode()) > MAX_TEXT for n in (a, b))
-        if kinds or is_long or not issubclass(kind, Id) or (kind is Token and not self._merges_tokens):
+        if (
+            kinds
+            or is_long
+            or not issubclass(kind, Id)
+            or (kind is Token and not self._merges_tokens)
+        ):
             raise Differs("a choice between tokens, long texts, or values of two types")
         try:
             x, y = kind.assigned(a), kind.assigned(b)
@@ -210,7 +215,11 @@ class Merger:
         """Merge without using a quotient: the result keeps the remainder."""
         given = [(n, *self._peek(n, side)) for side, n in enumerate((a, b)) if n is not None]
         (first, x, x_rest), (last, y, y_rest) = given[0], given[-1]
-        if len(given) == 1 and not states.is_fresh(first) and id(first) not in self._heaps[a is None]:
+        if (
+            len(given) == 1
+            and not states.is_fresh(first)
+            and id(first) not in self._heaps[a is None]
+        ):
             return first  # type: ignore[no-any-return]
         kind = type(first) if type(first) is type(last) else Number
         merged: Number = kind(UInt(self._field(x.field, y.field), max(x.bound, y.bound)))

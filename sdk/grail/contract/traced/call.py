@@ -54,9 +54,7 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
-from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
 from grail.contract.language.running import any_tokens, fork, guard, merging
-from grail.contract.traced.refusals import refusal_of
 from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
@@ -64,12 +62,14 @@ from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
+from grail.contract.maps.removing import maps_in
 from grail.contract.merging import hooks, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.flow import Flow
 from grail.contract.merging.guards import Guard
 from grail.contract.merging.states import Attributes
-from grail.contract.maps.removing import maps_in
+from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
+from grail.contract.traced.refusals import refusal_of
 from grail.contract.values import (
     U64,
     Condition,
@@ -642,7 +642,9 @@ class TracedCall(Call):
                 f"the branches of {flow.without_source[-1]} cannot be merged without its source",
                 "define it in a file or a notebook's cell; import an edited file again",
             )
-        cause = "" if flow is None else flow.why or "a condition inside a function of Python or the SDK"
+        cause = (
+            "" if flow is None else flow.why or "a condition inside a function of Python or the SDK"
+        )
         fork(cause)
         if condition.answer is not None:
             return condition.answer
@@ -650,7 +652,7 @@ class TracedCall(Call):
         self.causes.append(cause)
         self.asked.append(location.app_line())
         if at - self._encoded >= MAX_QUESTIONS:
-            what = f"more than {MAX_QUESTIONS} branches on one execution path"
+            what = f"too many branches on one execution path, expected at most {MAX_QUESTIONS}"
             raise merged.too_many(f"{location.place(*location.app_line())}: {what}", [self])
         answer = self._way[at] if at < len(self._way) else True
         condition.answer = answer

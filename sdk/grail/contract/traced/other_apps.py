@@ -57,9 +57,9 @@ from grail.contract.language.other_apps import Pending
 from grail.contract.language.reads import Fields, OtherList, OtherMap
 from grail.contract.language.running import fork, guard
 from grail.contract.language.text_length import as_len
-from grail.contract.own_tokens.fields import supply_field
 from grail.contract.merging.numbers import settled
 from grail.contract.merging.plan import Plan
+from grail.contract.own_tokens.fields import supply_field
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
 from grail.contract.traced.changes import Changes, elements
 from grail.contract.values import U64, Condition, Number, Token, misused
@@ -440,7 +440,9 @@ class _Field:
         method = getattr(app, name)
         own_code = traced_code.installed(run._layout)
         with self.span(name), run.entered(), as_len(run._layout), own_code:
-            answer = run.invoke(self.call.plan, method, *[pool][is_static(app, name) :], **arguments)
+            answer = run.invoke(
+                self.call.plan, method, *[pool][is_static(app, name) :], **arguments
+            )
         return mapped(checked_result(answer, ANSWERS, method, run), _foreign)
 
     def _rows(self, name: str, of: ListType, value: Any) -> list[list[Any]]:

@@ -132,7 +132,7 @@ def select(condition: Bool, if_true: Field | int, if_false: Field | int) -> Fiel
 
 
 def choose(condition: Bool, if_true: Field, if_false: Field) -> Field:
-    """As `select`, but the result is one wire. So a chain of choices does not grow into a long sum."""
+    """As `select`, but the result is one wire. So a chain of choices is no long sum."""
     yes, step = condition.field, if_true - if_false
     if yes.is_constant or not step.terms:
         return if_true if yes.terms else if_false
