@@ -41,10 +41,10 @@ def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
             lines.setdefault(cause, set()).add(line)
     if lines.keys() == {""}:
         return TooManyWays(what, hint="tx.require(..) and where(condition, a, b) need no branch")
-    named = (
-        f"{cause or 'a branch of another app'} ({', '.join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])})"
-        for cause, places in lines.items()
-    )
+    named = []
+    for cause, places in lines.items():
+        shown = ", ".join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])
+        named.append(f"{cause or 'a branch of another app'} ({shown})")
     return TooManyWays(
         f"{what}. Each of these needs a circuit with it and one without: {'; '.join(named)}",
         hint="do it once and outside the `if`, with values that the `if` chooses; or split the "
