@@ -40,7 +40,7 @@ def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
         for line, cause in zip(each.asked, each.causes, strict=True):
             lines.setdefault(cause, set()).add(line)
     if lines.keys() == {""}:
-        return TooManyWays(what, hint="tx.require(..) and where(condition, a, b) need no branch")
+        return TooManyWays(what, hint="in a loop, take a fixed number of steps")
     named = []
     for cause, places in lines.items():
         shown = ", ".join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])
