@@ -24,6 +24,7 @@ from grail.contract.description import Claim, ExecutionPath, FailingPath, Method
 from grail.contract.guarded import PooledApp
 from grail.contract.measure.recording import Circuits, Ending, circuits_of, origin
 from grail.contract.measure.traces import Place, Trace, Tracer
+from grail.contract.merging.guards import Guard
 from grail.contract.pooled_compiler import describe
 from grail.display import Cell, text_table
 from grail.errors import escaped
@@ -207,14 +208,28 @@ def _of_method(
         elif way.file in tracer.files:
             count(way, (way.answers, None))
 
+    def reaching(went: Branches, guards: Iterable[Guard | None]) -> int:
+        """Count a path's calls under the most taken of these guards."""
+        return max(
+            taken[went]
+            if each is None
+            else sum(ended.get((went, ~s.number), 0) for s in each.sides)
+            for each in guards
+        )
+
     def passing(at: Place) -> list[int]:
-        return [taken[went] for went in traces if at in ran[went]]
+        return [
+            reaching(went, (g for n in t.lines if tracer.statement(*n) == at for g in t.guards[n]))
+            for went, t in traces.items()
+            if at in ran[went]
+        ]
 
     # A path may run a rule's line without the rule, as in `if big: tx.require(..)`.
-    checking = defaultdict[tuple[Place, str], set[Branches]](set)
+    checking = defaultdict[tuple[Place, str], dict[Branches, int]](dict)
     for went, trace in traces.items():
         for file, line, message in trace.required:
-            checking[tracer.statement(file, line), message].add(went)
+            calls = reaching(went, trace.guards[file, line, message])
+            checking[tracer.statement(file, line), message][went] = calls
 
     rules = {at for at, _ in refused}
     for went, trace in traces.items():
@@ -222,12 +237,13 @@ def _of_method(
             text = _path_in_words(trace, [*traces])
             branches = "".join("ny"[answer] for answer in went)
             yield head._replace(text=text, branches=branches), Count(taken[went])
+    yield from _sides(head, traces, tracer, ended)
     for (at, message), failed in sorted(refused.items()):
         if not _is_excluded(at):
             text = message.partition("\n")[0]  # pytest adds lines to the message of an `assert`
             if text in {"", "does not hold"}:
                 text = linecache.getline(*at).strip() or message
-            counts = [taken[went] for went in checking[at, message]] or passing(at)
+            counts = [*checking[at, message].values()] or passing(at)
             held = sum(counts) if counts else None
             item = head._replace(kind="rule", file=at[0], line=at[1], text=text)
             yield item, Count(held, failed)
@@ -235,6 +251,26 @@ def _of_method(
         if not _is_excluded(at):
             calls = sum(passing(at)) + sum(n for (place, _), n in refused.items() if place == at)
             yield head._replace(kind="line", file=at[0], line=at[1]), Count(calls)
+
+
+def _sides(
+    head: Item,
+    traces: Mapping[Branches, Trace],
+    tracer: Tracer,
+    ended: Mapping[tuple[Branches, int | None], int],
+) -> Iterator[tuple[Item, Count]]:
+    """Yield each side of a merged branch as a case. A side that always refuses is a rule."""
+    counts = Counter[tuple[object, Place, bool]]()
+    for went, trace in traces.items():
+        for at, (site, line) in enumerate(trace.merged.branches):
+            for number in (2 * at, 2 * at + 1):
+                if number not in trace.merged.refusing:
+                    counts[site, line, number == 2 * at] += ended.get((went, ~number), 0)
+    for nth, ((_, line, holds), count) in enumerate(counts.items()):
+        if line[0] in tracer.files and not _is_excluded(line):
+            text = f"side: {holds} in `{linecache.getline(*line).strip()}`"
+            side = head._replace(file=line[0], line=line[1], text=text, branches=f"side {nth}")
+            yield side, Count(count)
 
 
 def _is_excluded(at: Place) -> bool:

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
-from grail.contract.description import Description, ExecutionPath, Method
+from grail.contract.description import Description, Method, Outcome
+from grail.contract.language.running import BRANCH
 from grail.errors import Unsatisfied
 
 Circuits = tuple[str | bytes, ...]
@@ -19,7 +20,8 @@ is empty for an app that was opened, and not deployed."""
 
 Ending = tuple[Circuits, str, tuple[bool, ...], int | None]
 """How a call ended: the app, the method, the results of its branches, and the first constraint of
-the rule that refused it. The last is None if the call reached the end of its path."""
+the rule that refused it. The last is None if the call reached the end of its path. Such a
+call has one more ending with `~n` for each side n of a merged branch that it took."""
 
 
 @dataclass(eq=False)
@@ -71,10 +73,16 @@ def deployed(app: type, description: Description) -> Description:
     return replace(description, methods=methods)
 
 
-def accepted(description: Description, method: Method, path: ExecutionPath) -> None:
-    """Record a call that the app accepted."""
+def accepted(description: Description, method: Method, outcome: Outcome) -> None:
+    """Record a call that the app accepted, and each side of a merged branch that it took."""
     for each in _active:
-        each.endings.append((circuits_of(description), method.name, path.answers, None))
+        path = outcome.way
+        guards = (
+            side[2] for claim in path.claims if claim.message == BRANCH for side in claim.sides
+        )
+        sides = [~number for number, guard in enumerate(guards) if outcome.value(guard)]
+        called = circuits_of(description), method.name, path.answers
+        each.endings += [(*called, last) for last in (None, *sides)]
 
 
 @contextmanager

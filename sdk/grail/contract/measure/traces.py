@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import sys
+from collections import defaultdict
 from collections.abc import Collection
 from types import CodeType, FrameType
 from typing import Any
@@ -13,6 +14,8 @@ from grail.contract.description import OPPOSITE, Description
 from grail.contract.escrow import Escrow
 from grail.contract.formula_text import as_written
 from grail.contract.held import Layout, Pooled, TokenRef, units_of
+from grail.contract.language.running import merging
+from grail.contract.merging.guards import Guard
 from grail.contract.pooled_compiler import with_other_apps
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import Condition, Number
@@ -27,15 +30,17 @@ class Trace(TracedCall):
 
     - `lines`: the app's lines that it ran.
     - `required`: the place and message of each `tx.require` that the app's own code called.
+    - `guards`: for each of those lines and rules, the guards under which it ran.
     - `conditions`: for each position in `went`, the branch's line and its result in words.
     - `escrowed`: what each escrow held before the run.
     """
 
     def __init__(self, layout: Layout, seen: TracedCall, codes: Collection[CodeType]) -> None:
         super().__init__(layout, branches.Trial(), tuple(seen.went), trial=True, places=seen.places)
-        self._codes = codes
+        self._codes, self._files = codes, {each.co_filename for each in codes}
         self.lines: set[Place] = set()
         self.required: set[tuple[str, int, str]] = set()
+        self.guards: dict[Place | tuple[str, int, str], set[Guard | None]] = defaultdict(set)
         self.conditions: dict[int, tuple[Place, str]] = {}
         self.escrowed: list[dict[TokenRef, Number]] = []
 
@@ -44,8 +49,9 @@ class Trace(TracedCall):
 
         def note(frame: FrameType, event: str, _: object) -> Any:
             if event == "line":
-                self.lines.add((frame.f_code.co_filename, frame.f_lineno))
-            return note if frame.f_code in self._codes else None
+                self.lines.add(at := (frame.f_code.co_filename, frame.f_lineno))
+                self.guards[at].add(_guard())
+            return note if event != "call" or self._is_own(frame.f_code) else None
 
         outer = sys.gettrace()
         sys.settrace(note)
@@ -53,11 +59,21 @@ class Trace(TracedCall):
             super().run(name)
         finally:
             sys.settrace(outer)
+        for at, message, guard in self.merged.rules:
+            self.required.add((*at, message))
+            self.guards[*at, message].add(guard)
+
+    def _is_own(self, code: CodeType) -> bool:
+        if code in self._codes:
+            return True
+        made = self.plan.codes.values() if self.plan and code.co_filename in self._files else ()
+        return any(new and old in self._codes and code in source.codes(new) for old, new in made)
 
     def require(self, condition: bool, message: str = "does not hold") -> None:
         """Add a rule, and note it unless a method of the SDK, such as `tx.mint`, adds it."""
-        if sys._getframe(1).f_code in self._codes:  # noqa: SLF001 -- `inspect.stack()` is slow
-            self.required.add((*location.app_line(), message))
+        if self._is_own(sys._getframe(1).f_code):  # noqa: SLF001 -- `inspect.stack()` is slow
+            self.required.add(rule := (*location.app_line(), message))
+            self.guards[rule].add(_guard())
         super().require(condition, message)
 
     def _answer(self, held: type[Escrow], count: int) -> list[Escrow]:
@@ -70,6 +86,10 @@ class Trace(TracedCall):
         if len(self.went) > at:
             self.conditions[at] = self.asked[-1], _in_words(condition, answer)
         return answer
+
+
+def _guard() -> Guard | None:
+    return None if (flow := merging.get()) is None else flow.guard
 
 
 def _in_words(condition: Condition, answer: bool) -> str:

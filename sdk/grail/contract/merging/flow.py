@@ -11,7 +11,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import CellType, FrameType
 from typing import Any
 
@@ -47,11 +47,24 @@ class State:
     value: Any
 
 
+@dataclass
+class Log:
+    """What the flows of one run have met, for the coverage of tests.
+
+    - `branches`: the site and the line of each merged branch, in the order of their claims.
+    - `rules`: the line, the message and the guard of each `assert`, and of each side that refuses.
+    - `refusing`: the numbers of those sides.
+    """
+
+    branches: list[tuple[Site, tuple[str, int]]] = field(default_factory=list)
+    rules: list[tuple[tuple[str, int], str, Guard | None]] = field(default_factory=list)
+    refusing: set[int] = field(default_factory=set)
+
+
 class Flow:
     """One call of a function of the app, with all that it calls.
 
     `roots` returns the coins and the other objects of the call that a method can change.
-    `branches` is the run's list of merged branches, with the guard of each one's True side.
     """
 
     def __init__(
@@ -59,11 +72,11 @@ class Flow:
         circuit: Circuit,
         plan: Plan,
         roots: Callable[[], Collection[object]],
-        branches: list[Guard],
+        log: Log,
         *,
         merges_tokens: bool,
     ) -> None:
-        self.circuit, self.plan, self.branches = circuit, plan, branches
+        self.circuit, self.plan, self.log = circuit, plan, log
         self.guard: Guard | None = None
         self.frozen = Frozen()
         self.why = ""
@@ -171,8 +184,8 @@ class Flow:
             if self.guard is None:
                 self._certain |= saved.numbers
             mark_used(test.element)
-            sides = guards.split(self.circuit, self.guard, test, len(self.branches))
-            self.branches.append(sides[0])
+            sides = guards.split(self.circuit, self.guard, test, len(self.log.branches))
+            self.log.branches.append((site, location.app_line()))
             arrived, both = list[State](), [self._wait(None, saved.heap, each) for each in sides]
             for state, block in zip(both, (then, otherwise), strict=True):
                 if state in self._waiting:
@@ -234,6 +247,8 @@ class Flow:
         if side.holds:
             compared = {OPPOSITE.get(role, role): value for role, value in compared.items()}
         message = refusal.message if isinstance(refusal, RefusedHere) else message_of(refusal)
+        self.log.rules.append(((refusal.file, refusal.line), message, side.outer))
+        self.log.refusing.update(each.number for each in guard.sides)
         with self.circuit.guarded(None), location.on_behalf_of((refusal.file, refusal.line)):
             enforce_zero(guard.field, message, **compared)
 

@@ -328,8 +328,10 @@ class Hooks:
         elif test is False:
             _refuse(message)
         else:
+            flow, text = _flow(), unmarked(str(message)) or "does not hold"
+            flow.log.rules.append((location.app_line(), text, flow.guard))
             for each in conjuncts(test):
-                state_that(each, unmarked(str(message)) or "does not hold")
+                state_that(each, text)
 
     @staticmethod
     def passes(function: object, test: Block) -> Any:

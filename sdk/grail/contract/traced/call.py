@@ -65,8 +65,7 @@ from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.removing import maps_in
 from grail.contract.merging import hooks, numbers, plan
 from grail.contract.merging import running as merged
-from grail.contract.merging.flow import Flow
-from grail.contract.merging.guards import Guard
+from grail.contract.merging.flow import Flow, Log
 from grail.contract.merging.states import Attributes
 from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
 from grail.contract.traced.refusals import refusal_of
@@ -201,8 +200,7 @@ class TracedCall(Call):
         """For each of these, what has kept it from merging. Empty if the method does not merge."""
         self.plan: plan.Plan | None = None
         """How the method merges, if it does."""
-        self.merged: list[Guard] = []
-        """For each merged branch, the guard of the side on which its condition holds."""
+        self.merged = Log()
         self.moves: list[Move] = []
         """What the sender pays and gets, in the order of the method."""
         self.signs = signs.Notes()

@@ -162,6 +162,7 @@ class _Inner(TracedCall):
     ) -> None:
         super().__init__(layout, facts, trial=outer._trial)
         self._outer, self.lengths = outer, dict(lengths)
+        self.merged = outer.merged
         self.left_out, self.spans, self.proves = outer.left_out, outer.spans, outer.proves
 
     def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
