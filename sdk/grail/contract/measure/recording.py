@@ -77,9 +77,7 @@ def accepted(description: Description, method: Method, outcome: Outcome) -> None
     """Record a call that the app accepted, and each side of a merged branch that it took."""
     for each in _active:
         path = outcome.way
-        guards = (
-            side[2] for claim in path.claims if claim.message == BRANCH for side in claim.sides
-        )
+        guards = (side[2] for c in path.claims if c.message == BRANCH for side in c.sides)
         sides = [~number for number, guard in enumerate(guards) if outcome.value(guard)]
         called = circuits_of(description), method.name, path.answers
         each.endings += [(*called, last) for last in (None, *sides)]
