@@ -17,6 +17,7 @@ from functools import partial
 
 from grail.contract.branch_advice import advise
 from grail.contract.call import DEPLOY
+from grail.contract.compiling.mistakes import explained
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
 from grail.contract.held import Layout, elements_of, parameters, place, stored_types, units_of
@@ -209,11 +210,7 @@ def _ways(
                     hint="a method must work for each length: refuse this one before with "
                     "tx.require(..), or state the lengths with grail.Length",
                 ) from exc
-            raise InvalidInput(
-                f"{at}: {type(exc).__name__}: {exc}",
-                hint="methods run when the app is compiled, with values that are not known yet: "
-                "see docs/apps.md for the Python that works",
-            ) from exc
+            raise explained(exc, at) from exc
         waiting += [(*call.went[:at], False) for at in range(len(way), len(call.went))]
         calls = [each[0] for each in found if not isinstance(each, FailingPath)]
         if len(calls) > MAX_ACTIONS:

@@ -14,6 +14,7 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
+from grail.contract.compiling.public_names import described, mistyped, type_name
 from grail.contract.language import powers, signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
@@ -25,7 +26,6 @@ from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 
 from grail.contract.language.texts import check_fixed, formatted, no_length
 from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
 from grail.runtime.old_names import old_members
@@ -443,9 +443,7 @@ class Id:
     def assigned(cls, value: object) -> Self:
         """Return the value of a new coin's field. Raises `InvalidInput` for another type."""
         if not isinstance(value, cls):
-            misused(
-                f"got {_described(value)}, expected {cls.__name__}", "pass a value of that type"
-            )
+            misused(*mistyped(value, type_name(cls)))
         return value
 
     @property
@@ -462,10 +460,7 @@ class Id:
 
         def __eq__(self, other: object) -> Condition:
             if not isinstance(other, type(self)):
-                misused(
-                    f"{type(self).__name__} is compared with {_described(other)}",
-                    "compare two values of the same type",
-                )
+                misused(*mistyped(other, type_name(type(self))))
             return Condition(equal(self.field, other.field))
 
         def __ne__(self, other: object) -> Condition:
@@ -473,7 +468,7 @@ class Id:
 
         def __bool__(self) -> NoReturn:  # noqa: PLE0304 -- always raises
             misused(
-                f"{type(self).__name__} is not a condition",
+                f"{described(self)} is not a condition",
                 "compare it with another value, using ==",
             )
 
@@ -605,7 +600,7 @@ def as_number(value: object) -> Number:
         name = value.__name__
         misused(f"{name} is a method, expected a number", f"call it: self.{name}(...)")
     if not isinstance(value, int) or isinstance(value, bool):
-        misused(f"got {_described(value)}, expected a number", "pass a U64 or an int")
+        misused(*mistyped(value, "a number"))
     if value < 0:
         misused(f"{value} is negative", "give 0 or more; a field of type I64 can be negative")
     return Number(UInt.constant(value))
@@ -616,7 +611,7 @@ def as_condition(value: object) -> Condition:
     if isinstance(value, Condition):
         return value
     if not isinstance(value, bool):
-        misused(f"got {_described(value)}, expected a condition", "write a comparison")
+        misused(*mistyped(value, "a condition"))
     return Condition(Bool.constant(value))
 
 
@@ -788,9 +783,3 @@ def _name(written: str, *parts: Field) -> str:
     """Put the parts' names into the formula. Returns "" if one has no name, or it gets too long."""
     name = written.format(*(part.name for part in parts))
     return name if all(part.name for part in parts) and len(name) <= MAX_NAME else ""
-
-
-def _described(value: Any) -> str:
-    if isinstance(value, Number | Condition | Id):
-        return {Number: "a number", Condition: "a condition"}.get(type(value), type(value).__name__)
-    return f"{as_given(value, 40)} ({type(value).__name__})"

@@ -72,6 +72,7 @@ def test_a_sweep_over_a_constant_is_checked_once(alice, monkeypatch):
 
 
 @pytest.mark.parametrize("loop", ["while True: pass", "while True: self.fee = self.fee * n % 7"])
+@pytest.mark.filterwarnings("ignore::grail.simulation.compiling.DeployWarning")
 def test_an_endless_method_does_not_stop_the_deploy(alice, loop):
     assert alice.deploy(app_with(loop)).state.fee == 0
 

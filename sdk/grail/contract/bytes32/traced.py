@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
 from grail.contract.bytes32.halves import HexBytes, halves, input_names
+from grail.contract.compiling.public_names import described
 from grail.contract.language.texts import formatted
-from grail.contract.values import Condition, Id, Number, misused
+from grail.contract.values import Condition, Id, misused
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal, select
 from grail.zk.gadgets.integers import UInt
@@ -17,10 +18,9 @@ from grail.zk.gadgets.integers import UInt
 def constant_number(value: object) -> int:
     """Return the number for 32 bytes in an app's code. Raises `InvalidInput` for other values."""
     if not isinstance(value, bytes) or len(value) != 32:
-        kind = getattr(value, "TYPE", "") if not isinstance(value, Id) else ""
-        got = "a number" if isinstance(value, int | Number) else kind or type(value).__name__
+        got = f"{len(value)} bytes" if isinstance(value, bytes) else described(value)
         misused(
-            f"got {f'{len(value)} bytes' if isinstance(value, bytes) else got}, expected Bytes32",
+            f"got {got}, expected Bytes32",
             "pass a Bytes32, or a constant such as bytes(32) or bytes.fromhex(..)",
         )
     return int.from_bytes(value)

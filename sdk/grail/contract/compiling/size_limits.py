@@ -11,11 +11,12 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, cached_property
 from itertools import pairwise
 
 from grail import codec
 from grail.contract import compression, source
+from grail.contract.compiling import endless_loops
 from grail.contract.held import Pooled
 from grail.contract.maps import compact
 from grail.errors import TooLarge
@@ -59,9 +60,13 @@ class Sizes:
         self._bytes = self._constraints = 0
         self._circuits: list[tuple[str, Callable[[], Circuit]]] = []
 
+    @cached_property
+    def _loops(self) -> endless_loops.Loops:
+        return endless_loops.open_loops(source.all_functions(self._app))
+
     @contextmanager
     def watching(self, method: str) -> Iterator[None]:
-        """Raise `TooLarge` as soon as a circuit of this block passes a limit."""
+        """Raise `TooLarge` once a circuit of this block passes a limit, or a loop does not end."""
         growing: list[Circuit] = []
         outer = size_check.get()
 
@@ -78,7 +83,8 @@ class Sizes:
         token = size_check.set(check)
         try:
             try:
-                yield
+                with endless_loops.watching(self._loops):
+                    yield
             finally:
                 size_check.reset(token)
         except TooLarge as exc:

@@ -11,6 +11,7 @@ from grail.contract.abi.composites import NOTE_PART as NOTE_PART  # noqa: PLC041
 from grail.contract.abi.scalars import Digest as Digest  # noqa: PLC0414 -- pickles name it here
 from grail.contract.bytes32.halves import halves
 from grail.contract.bytes32.traced import Bytes32, constant_number
+from grail.contract.compiling.public_names import described
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.values import (
     BIAS,
@@ -183,7 +184,7 @@ def _element(part: Any) -> Field | int:
         return script_fe(part.script)
     if not isinstance(part, int) or not -BIAS <= part < 1 << ID_BITS:
         misused(
-            f"grail.hash got a {type(part).__name__} that it cannot hash",
+            f"grail.hash got {described(part)}, which it cannot hash",
             "give whole numbers, bools, texts, owners, notes or hashes, one by one",
         )
     return int(part)

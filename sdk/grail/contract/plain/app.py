@@ -14,6 +14,8 @@ from grail.contract.abi.results import leaves, packed, type_text
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import DEPLOY, STATE, check_asserts, checked_result
+from grail.contract.compiling import endless_loops
+from grail.contract.compiling.mistakes import explain
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
@@ -52,7 +54,6 @@ from grail.contract.plain.frozen import Constants, Frozen
 from grail.contract.plain.ids import NameOf, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
-from grail.contract.plain.mistakes import explain
 from grail.contract.plain.refusal import TOO_MUCH, Refusal
 from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
@@ -123,6 +124,7 @@ class PlainApp:
         self.escrow = None if left is None else Kind(ESCROW, left, frozen.of(left), self.types)
         maps = maps_in(self.layout).values()
         self.maps = [MapType(of, self.types, frozen.of(of.record)) for of in maps]
+        self._loops = endless_loops.open_loops(frozen.functions)
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
@@ -151,7 +153,8 @@ class PlainApp:
         types = dict(parameters(getattr(app, name), app))
         own = slice(is_static(app, name), 1 + is_action)
         read = [*map(self._reader, types, types.values())]
-        return Method(getattr(self.kinds[0].plain, name), own, is_action, types, read)
+        function = endless_loops.watched(getattr(self.kinds[0].plain, name), self._loops)
+        return Method(function, own, is_action, types, read)
 
     def _reader(self, name: str, hint: Any) -> Callable[[Any], Any]:
         if field := coin_field(self.layout.app, hint):
@@ -267,7 +270,7 @@ class PlainApp:
             if not str(exc).endswith((" not in list", " not in tuple")):
                 raise
             raise _refusal("the value is not in the list", exc) from None
-        except (AttributeError, TypeError) as exc:
+        except (AttributeError, NameError, TypeError) as exc:
             explain(exc)
             raise
         finally:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from grail.contract.compiling.public_names import described
 from grail.contract.maps.hashes import HASHED, NOTE_PART, Digest, Note
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainHash, PlainId, PlainKey, PlainSeal, PlainText, PlainToken
@@ -122,7 +123,7 @@ def _element(part: object) -> int:
         return int(part)
     if not isinstance(part, int) or (type(part) is int and not -BIAS <= part < 1 << ID_BITS):
         misused(
-            f"grail.hash got a {type(part).__name__} that it cannot hash",
+            f"grail.hash got {described(part)}, which it cannot hash",
             "give whole numbers, bools, texts, owners, notes or hashes, one by one",
         )
     return int(used(part)) % MODULUS

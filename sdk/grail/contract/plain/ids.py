@@ -7,6 +7,7 @@ from typing import Any, ClassVar, Self
 
 from grail.contract import values
 from grail.contract.bytes32.traced import constant_number, only_whole
+from grail.contract.compiling.public_names import mistyped, type_name
 from grail.contract.maps.hashes import Digest
 from grail.contract.plain.numbers import NO, YES
 from grail.contract.plain.refusal import is_looking
@@ -39,7 +40,7 @@ class PlainId:
     def assigned(cls, value: object) -> Self:
         """Return a value of this type. Raises `InvalidInput` with the line for another type."""
         if not isinstance(value, cls):
-            misused(f"got {described(value)}, expected {cls.TYPE}", "pass a value of that type")
+            misused(*mistyped(value, type_name(cls)))
         return value
 
     def __eq__(self, other: object) -> Any:
@@ -178,7 +179,7 @@ class PlainText(str):
         if isinstance(value, cls):
             return value
         if not isinstance(value, str):
-            misused(f"got {described(value)}, expected Text", "pass a value of that type")
+            misused(*mistyped(value, "str"))
         text_number(value)
         return cls(value)
 
@@ -196,10 +197,3 @@ class PlainText(str):
         return NO if self == other else YES
 
     __hash__ = str.__hash__
-
-
-def described(value: object) -> str:
-    """Say what kind of value this is, for errors."""
-    if isinstance(value, PlainId):
-        return value.TYPE
-    return "a number" if isinstance(value, int) else f"{value!r:.40} ({type(value).__name__})"

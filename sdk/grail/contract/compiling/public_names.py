@@ -1,0 +1,81 @@
+"""Names a method's values in errors as the app's author knows them, not by the SDK's classes."""
+
+from __future__ import annotations
+
+import re
+
+from grail.contract.language.texts import MARK
+from grail.display.user_input import as_given
+
+_CLASSES = {
+    "U64": "Number Size PlainNumber Unsigned Quotient RoundedUp Member",
+    "I64": "Signed",
+    "bool": "Condition Truth",
+    "str": "Text PlainText",
+    "Owner": "PlainOwner",
+    "Token": "PlainToken AnyToken",
+    "OracleKey": "PlainKey",
+    "PublicKey": "PlainPublicKey",
+    "Seal": "PlainSeal",
+    "Hash": "PlainHash Root",
+    "Bytes32": "PlainBytes",
+    "Price": "PlainPrice",
+    "Secret": "PlainSecret ShownSecret",
+    "Signed": "PlainSigned _Traced",
+    "Map": "Entries PlainEntries Proven",
+    "list": "Cells PlainCells",
+    "tx": "Call PlainCall TracedCall _Inner",
+    "coin": "Held PlainHeld",
+    "app": "Pooled PlainPool OtherApp",
+}
+_PUBLIC = {own: public for public, classes in _CLASSES.items() for own in classes.split()}
+_IN_PYTHONS_ERRORS = re.compile(r"(?<=')\w+(?=')|^\w+(?=\.\w+\()|(?<=iterable )\w+(?= object)")
+
+_KINDS = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a list"}
+
+
+def type_name(kind: type) -> str:
+    """Return the name under which an app's author knows a class, such as `U64` or `Owner`."""
+    is_ours = kind.__module__.startswith("grail.contract.")
+    return _PUBLIC.get(kind.__name__, kind.__name__) if is_ours else kind.__name__
+
+
+def with_public_names(error: Exception) -> str:
+    """Return the text of one of Python's own errors, with `type_name` for each class in it."""
+    return _IN_PYTHONS_ERRORS.sub(lambda found: _PUBLIC.get(found[0], found[0]), str(error))
+
+
+def described(value: object) -> str:
+    """Say what a method has given: the kind of an app's value, or else the constant itself."""
+    kind, name = type(value), type_name(type(value))
+    if name == "tx":
+        return name
+    if kind.__module__.startswith("grail.contract.") or hasattr(kind, "holds"):
+        return _KINDS.get(name, name)
+    return f"{as_given(value, 40).replace(MARK, '')} ({name})"
+
+
+def mistyped(value: object, expected: str) -> tuple[str, str]:
+    """Return the message and the hint for a value that stands where another type belongs."""
+    return f"got {described(value)}, expected {expected}", _how_to_give(expected, value)
+
+
+def _how_to_give(expected: str, value: object) -> str:
+    match expected, type_name(type(value)):
+        case "a number", "bool":
+            return "convert it with where(condition, 1, 0)"
+        case "a number", "Owner" | "Token":
+            return "check the order: tx.mint(n, to=who), tx.pay_out(token, n, to=who)"
+        case "a number", _:
+            return "pass a U64 or an int"
+        case "a condition", "U64" | "I64" | "U128":
+            return "write a comparison, such as `n != 0`"
+        case "a condition", "int":
+            return "write True or False"
+        case "a condition", _:
+            return "write a comparison"
+        case "Owner", "int" | "NoneType":
+            return "for no owner, write grail.NOBODY"
+        case "Owner", _ if hasattr(type(value), "holds"):
+            return "the app is not an owner: to pay its pool, write tx.pay_in(token, n)"
+    return "pass a value of that type"
