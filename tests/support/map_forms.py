@@ -13,6 +13,8 @@ MAP_HEAD = f"""{HEAD}    owed: Map[U64, U64] = Map(capacity=7)
     used: Set[U64] = Set(capacity=7)
 """
 
+REMOVING_HEAD = MAP_HEAD.replace("Map(capacity=7", "Map(capacity=7, removes=True")
+
 SET = "self.used"
 
 KEYS = ("a % 4", "b % 4", "self.x % 4", "1", "2")
@@ -56,6 +58,25 @@ def maps(writer: Writer) -> Forms:
         forms["in"] = lambda: [
             f"if {writer.ask(f'{i} in {random.choice((one, SET))}')}:",
             f"    {other}[{j}] = {value}",
+        ]
+    return forms
+
+
+def removals(writer: Writer) -> Forms:
+    """`del` on the maps of `REMOVING_HEAD`, and what may see it."""
+    one, other = writer.random.choices(["self.owed", "self.paid"], k=2)
+    i, j = writer.random.choices(KEYS, k=2)
+    gone = f"del {one}[{i}]"
+    forms: Forms = {
+        "del": lambda: [gone],
+        "del, and write": lambda: [gone, f"{one}[{j}] = {small(writer)}"],
+        "write, and del": lambda: [f"{one}[{j}] = {small(writer)}", gone],
+        "del, and look": lambda: [gone, seen([f"{one}.up_to({i}, 77)", f"{one}.after({j}, 77)"])],
+    }
+    if writer.has_paths():
+        forms["del on one side"] = lambda: [
+            *(f"if {writer.ask()}:", f"    {gone}", "else:", f"    {other}[{j}] += 1"),
+            seen([f"{one}.get({i}, 77)", f"{one}.up_to({i}, 77)"]),
         ]
     return forms
 

@@ -295,6 +295,8 @@ class _Entries:
 class Book(_Entries):
     """A map. As in a `Counter`, a missing key reads as 0."""
 
+    removes = False
+
     def __getitem__(self, key: Any) -> Natural:
         return self.get(key, 0)
 
@@ -302,7 +304,10 @@ class Book(_Entries):
         self._put(key, fits(number(value)))
 
     def __delitem__(self, key: Any) -> None:
-        self._put(key, 0)
+        if self.removes:
+            self.entries.pop(fits(number(key)), None)
+        else:
+            self._put(key, 0)
 
     def __contains__(self, key: Any) -> bool:
         return fits(number(key)) in self.entries
@@ -317,6 +322,12 @@ class Book(_Entries):
     def up_to(self, key: Any, default: Any) -> Natural:
         key = fits(number(key))
         return Natural(max((n for n in self.entries if n <= key), default=number(default)))
+
+
+class RemovingBook(Book):
+    """A map whose keys can leave."""
+
+    removes = True
 
 
 class Keys(_Entries):

@@ -6,7 +6,7 @@ from collections import Counter
 from random import Random
 
 import sharing_forms
-from map_forms import MAP_HEAD, maps, some_maps
+from map_forms import MAP_HEAD, REMOVING_HEAD, maps, removals, some_maps
 from method_writer import Writer
 from payment_forms import ORDER_HEAD, OrderWriter, payments, some_orders
 from two_meanings import HEAD, Compiled, Refused, agreed, some_number, some_state
@@ -14,7 +14,7 @@ from wide_forms import WIDE_HEAD, WideWriter, some_more
 
 from grail.errors import InvalidInput
 
-FAMILIES = {**sharing_forms.FAMILIES, "maps": maps, "payments": payments}
+FAMILIES = {**sharing_forms.FAMILIES, "maps": maps, "removals": removals, "payments": payments}
 """All families of statements, for the long run."""
 
 _HEADS = {WideWriter: WIDE_HEAD, OrderWriter: ORDER_HEAD}
@@ -27,6 +27,7 @@ class Written:
         while True:
             source = writer.method()
             self.head = _HEADS.get(type(writer), MAP_HEAD if "maps" in writer.used else HEAD)
+            self.head = REMOVING_HEAD if "removals" in writer.used else self.head
             try:
                 self.method = Compiled(self.head + source)
             except InvalidInput:  # such as a division by nothing, or too many ways
@@ -44,7 +45,7 @@ class Written:
             if self.head is WIDE_HEAD:
                 fields, arguments = some_more(random)
                 state, given = state | fields, given | arguments
-            elif self.head is MAP_HEAD:
+            elif self.head in (MAP_HEAD, REMOVING_HEAD):
                 state["maps"] = some_maps(random)
             elif self.head is ORDER_HEAD:
                 state["orders"] = some_orders(random)

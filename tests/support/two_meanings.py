@@ -22,6 +22,7 @@ from plain_python import (
     Keys,
     Natural,
     Refuses,
+    RemovingBook,
     Signed,
     Word,
     Yes,
@@ -42,6 +43,7 @@ from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import ESCROW, Coin
 from grail.contract.plain.maps import writes_of
 from grail.contract.plain.refusal import Refusal
+from grail.contract.plain.stored import written
 from grail.contract.pooled_compiler import _noted
 from grail.contract.values import text_number
 from grail.errors import InvalidInput, Unsatisfied
@@ -369,8 +371,8 @@ def simulation_says(
             for shape, numbers in tx.events
         ],
         maps={
-            name: entries | {k: n for (k,), (n,) in writes_of(each).items()}
-            for (name, entries), each in zip(before.items(), tx.maps, strict=True)
+            name: {k: n for (k,), (n,) in written(each._content, writes_of(each)).items()}
+            for name, each in zip(before, tx.maps, strict=True)
         },
     )
 
@@ -397,8 +399,9 @@ def python_says(
 
     pool, boxes = holder(state), [*map(holder, _boxes(source, state))]
     orders = [*map(holder, state.get("orders", ()))]
+    books = RemovingBook if "removes=True" in source else Book
     maps = {
-        name: (Keys if f"{name}: Set" in source else Book)(entries)
+        name: (Keys if f"{name}: Set" in source else books)(entries)
         for name, entries in state.get("maps", {}).items()
     }
     vars(pool).update(maps)

@@ -5,7 +5,10 @@ import re
 from random import Random
 
 import pytest
+from map_forms import maps, removals
+from method_writer import Writer
 from page_world import Served
+from random_methods import agree
 from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_state
 
 import grail
@@ -38,6 +41,13 @@ def test_del_is_that_of_python(line):
     method = Compiled(source(line))
     found = [agreed(method, state(), {"a": a, "b": b}) for a in (1, 2, 3) for b in (1, 2)]
     assert not all(isinstance(each, Refused) for each in found)
+
+
+def test_random_methods_remove_keys_as_python_does():
+    random = Random(5)
+    count = agree(random, Writer(random, {"maps": maps, "removals": removals}), 5, calls=6)
+    assert count["removals"] >= 2
+    assert count["allowed"] >= 5
 
 
 def shape_of(app):
