@@ -95,6 +95,23 @@ class Natural:
     def __pow__(self, exponent: int) -> Natural:
         return Natural(self.look() ** exponent, signed=self.signed)
 
+    def __invert__(self) -> Natural:
+        return Natural(~operands(self, -1)[1][0], signed=True)
+
+    def __and__(self, other: Any) -> Natural:
+        _, (a, b) = operands(self, other)
+        return Natural(a & b, signed=is_signed(self) and is_signed(other))
+
+    def __or__(self, other: Any) -> Natural:
+        signed, (a, b) = operands(self, other)
+        return Natural(a | b, signed=signed)
+
+    def __xor__(self, other: Any) -> Natural:
+        signed, (a, b) = operands(self, other)
+        return Natural(a ^ b, signed=signed)
+
+    __rand__, __ror__, __rxor__ = __and__, __or__, __xor__
+
     def __lshift__(self, bits: int | Natural) -> Natural:
         return Natural(self.look() << _shift(bits), signed=self.signed)
 

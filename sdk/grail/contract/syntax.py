@@ -133,7 +133,7 @@ def check(app: type[Pooled]) -> list[Doubt]:
     """Raise `InvalidInput` for the first form that an app may not use. The error names its line.
 
     This also guards the app's prints and breakpoints, which may use any form. Returns a doubt for
-    each function that has no source, and for which that matters.
+    each function that has no source, and for which that matters, and for misleading forms.
     """
     doubts: list[Doubt] = []
     functions = [*source.functions(app)]
@@ -147,7 +147,20 @@ def check(app: type[Pooled]) -> list[Doubt]:
             doubts += _unread(function)
         else:
             _Checked(function, tree, app).all()
+            doubts += _chained_bits(function, tree)
     return doubts
+
+
+def _chained_bits(function: FunctionType, tree: source.Function) -> Iterator[Doubt]:
+    """Find `a > 1 & b > 2`, which Python reads as `a > (1 & b) > 2`."""
+    for node in (each for each in ast.walk(tree) if isinstance(each, ast.Compare)):
+        for side in node.comparators[:-1]:
+            if isinstance(side, ast.BinOp) and isinstance(side.op, ast.BitAnd | ast.BitOr):
+                yield Doubt(
+                    (function.__code__.co_filename, node.lineno),
+                    f"Python computes `{ast.unparse(side)}` first, and then both comparisons",
+                    "put each comparison in parentheses; or give that number a name first",
+                )
 
 
 def _unread(function: FunctionType) -> Iterator[Doubt]:

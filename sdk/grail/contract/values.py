@@ -31,7 +31,7 @@ from grail.protocol.charms.fact_list import FieldRef
 from grail.runtime.old_names import old_members
 from grail.zk import location
 from grail.zk.circuit import MAX_NAME, Field, circuit_of, enforce_zero
-from grail.zk.gadgets import signed, wide
+from grail.zk.gadgets import bitwise, signed, wide
 from grail.zk.gadgets.bits import Bool, equal, is_zero, select
 from grail.zk.gadgets.integers import MAX_BITS, UInt, less, name_of, square_root
 from grail.zk.gadgets.signed import SInt
@@ -74,6 +74,15 @@ def _no_number(*_: object) -> NoReturn:
 def _unsigned_below(value: Any, end: int, message: str) -> Number:
     state_that((number := Number(value)) < end, message)
     return number
+
+
+def _bitwise(sign: str) -> Callable[[object, object], Number]:
+    def apply(*both: object) -> Number:
+        a, b = (as_signed(n) if _any_signed(n) else as_number(n).uint for n in both)
+        found = bitwise.combine(sign, a, b)
+        return Signed(found) if isinstance(found, SInt) else Number(found)
+
+    return apply
 
 
 class Condition:
@@ -264,6 +273,12 @@ class Number:
 
     __pow__, __rpow__ = powers.power, powers.as_exponent
     __lshift__, __rlshift__, __rshift__, __rrshift__ = powers.shifts(_unsigned_below)
+    __and__ = __rand__ = _bitwise("&")
+    __or__ = __ror__ = _bitwise("|")
+    __xor__ = __rxor__ = _bitwise("^")
+
+    def __invert__(self) -> Number:
+        return -1 - self
 
     # ---- comparison
 
@@ -301,14 +316,6 @@ class Number:
         misused("`/` gives a fraction", "write `//` to round down, or ceil_div(a, b) to round up")
 
     __rtruediv__ = __truediv__
-
-    def __and__(self, *_: object) -> NoReturn:
-        misused(
-            "an app cannot operate on the bits of a number",
-            "compare, or use `//` and `%` with a power of two",
-        )
-
-    __rand__ = __or__ = __ror__ = __xor__ = __rxor__ = __invert__ = __and__
 
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
         misused(

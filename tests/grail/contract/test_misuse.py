@@ -82,10 +82,6 @@ def float_of_a_number(self: Any, tx: Any, x: U64) -> None:
     self.a = int(float(x))  # here
 
 
-def bits(self: Any, tx: Any, x: U64) -> None:
-    self.a = x & 7  # here
-
-
 def misspelt_field(self: Any, tx: Any, x: U64) -> None:
     self.aa = x  # here
 
@@ -236,7 +232,6 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (int_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
         (index_of_a_list, "range\\(\\), an index or int\\(\\)", "where()"),
         (float_of_a_number, "float\\(\\)", "whole numbers"),
-        (bits, "the bits of a number", "`%`"),
         (misspelt_field, "App.aa is not a field", "oracle, a"),
         (another_token, "App.coin is fixed when its coin is made", "in a guarded coin"),
         (what_the_sdk_keeps, "App.shares is maintained by the SDK", "field of your own"),

@@ -172,7 +172,7 @@ def _left_out(node: ast.AST, maps: Collection[str]) -> Iterator[LeftOut]:
                 rest = _less(sides, i)
                 others = rest[0] if len(rest) == 1 else ast.BoolOp(ast.And(), rest)
                 yield side, ast.unparse(side), [others]
-        case ast.BinOp(op=ast.BitAnd(), left=left, right=right):
+        case ast.BinOp(op=ast.BitAnd(), left=left, right=right) if not _is_number(node):
             yield left, ast.unparse(left), [right]
             yield right, ast.unparse(right), [left]
         case ast.Compare(left=left, ops=[first, second], comparators=[middle, right]):
@@ -184,6 +184,18 @@ def _left_out(node: ast.AST, maps: Collection[str]) -> Iterator[LeftOut]:
             yield right, ast.unparse(upper), [lower]
         case ast.Call():
             yield from _left_out_of_call(node)
+
+
+def _is_number(node: ast.expr) -> bool:
+    """Return whether the syntax shows that an operand of `&` is a number, and so no rule."""
+    match node:
+        case ast.BinOp(op=ast.BitAnd() | ast.BitOr() | ast.BitXor(), left=left, right=right):
+            return _is_number(left) or _is_number(right)
+        case ast.UnaryOp(op=ast.Invert(), operand=operand):
+            return _is_number(operand)
+        case ast.Name(id=name) | ast.Attribute(attr=name):
+            return name.isupper()
+    return isinstance(node, ast.BinOp) or type(getattr(node, "value", None)) is int
 
 
 def _left_out_of_call(call: ast.Call) -> Iterator[LeftOut]:

@@ -300,7 +300,7 @@ def _computed(op: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
         raise Refusal("the difference is below zero", {"left": a, "right": b})
     if not (-LIMIT <= result < LIMIT if with_sign else result <= MOST):
         raise Refusal(TOO_LARGE, {"left": a, "right": b})
-    if with_sign:
+    if with_sign and (op is not operator.and_ or (is_signed(left) and is_signed(right))):
         return Signed(result)
     return Quotient(result) if op is operator.floordiv and a % b else Unsigned(result)
 
@@ -374,11 +374,12 @@ def _deferring(own: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
 
 
 def _add_operators() -> None:
-    for word in "add sub mul floordiv mod divmod lt le gt ge eq ne".split():  # noqa: SIM905
+    for word in "add sub mul floordiv mod divmod and or xor lt le gt ge eq ne".split():  # noqa: SIM905
         setattr(Member, f"__{word}__", _deferring(getattr(int, f"__{word}__")))
-    for word in ("add", "sub", "mul", "floordiv", "mod"):
-        forward, reflected = _arithmetic(getattr(operator, word))
-        for each in (PlainNumber, Truth):  # with a condition, they work only in a debugger
+    for word in ("add", "sub", "mul", "floordiv", "mod", "and", "or", "xor"):
+        forward, reflected = _arithmetic(getattr(operator, f"__{word}__"))
+        # with a condition, arithmetic works only in a debugger
+        for each in (PlainNumber,) if word in {"and", "or", "xor"} else (PlainNumber, Truth):
             setattr(each, f"__{word}__", forward)
             setattr(each, f"__r{word}__", reflected)
     for name in (
@@ -400,7 +401,7 @@ def _add_operators() -> None:
         "ne": "other than",
     }.items():
         setattr(PlainNumber, f"__{word}__", _comparison(f"__{word}__", expected))
-    for word in ("truediv", "pow", "and", "or", "xor", "lshift", "rshift"):
+    for word in ("truediv", "pow", "lshift", "rshift"):
         for name in (f"__{word}__", f"__r{word}__"):
             setattr(PlainNumber, name, _as_compiled(name))
     setattr(PlainNumber, "__invert__", _as_compiled("__invert__"))  # noqa: B010
