@@ -1,56 +1,12 @@
-"""Suggests which `if` to rewrite when a method has too many execution paths.
+"""Finds a `where` that is written like an `if`, and suggests one whose other side cannot refuse.
 
-An `if` computes one side, and `where` computes both. So a suggestion also changes each subtraction
-and division that could refuse on the side that is not chosen.
+An `if` computes one side, and `where` computes both.
 """
 
 from __future__ import annotations
 
 import ast
-import linecache
-from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
-from typing import TYPE_CHECKING
-
-from grail.zk import location
-
-if TYPE_CHECKING:
-    from grail.contract.traced.call import TracedCall
-
-
-def advise(calls: Sequence[TracedCall]) -> str:
-    """Name the line at which these calls branch most often, and suggest code without a branch."""
-    asked = Counter(at for call in calls for at in call.asked)
-    if not asked:
-        return "each `if`, `and` or `min` doubles the execution paths: use where(condition, a, b)"
-    [((file, line), _)] = asked.most_common(1)
-    linecache.checkcache(file)
-    tree = ast.Module([], [])
-    with suppress(SyntaxError):  # the file may have changed since Python read it
-        tree = ast.parse("".join(linecache.getlines(file)))
-    parts = [node for node in ast.walk(tree) if getattr(node, "lineno", 0) == line]
-    written = next(filter(None, map(_rewritten, parts)), "use where(condition, a, b) instead")
-    return f"{location.place(file, line)} branches most often: {written}"
-
-
-def _rewritten(node: ast.AST) -> str:
-    """Return the node's code without a branch, or an empty string if that is impossible."""
-    match node:
-        case ast.If(test=test, body=[one], orelse=rest) if len(rest) <= 1:
-            target, yes = _assigned(one)
-            same, no = _assigned(rest[0]) if rest else (target, target)
-            if target and target == same:
-                yes_, no_ = _parsed(yes), _parsed(no)
-                return f"write `{target} = {chosen(test, yes_, no_)}`{_caution(test, yes_, no_)}"
-        case ast.IfExp(test=test, body=body, orelse=orelse):
-            return f"write `{chosen(test, body, orelse)}`{_caution(test, body, orelse)}"
-        case ast.Call(func=ast.Name(id="min" | "max" as which), args=[a, b]):
-            x, y = ast.unparse(a), ast.unparse(b)
-            return f"write `where({x} {'<' if which == 'min' else '>'} {y}, {x}, {y})`"
-        case ast.BoolOp():
-            return f"write `{_condition(node)}`{_caution(node)}"
-    return ""
+from collections.abc import Iterator
 
 
 def chosen(test: ast.expr, yes: ast.expr, no: ast.expr) -> str:
@@ -103,14 +59,6 @@ def _guarded(node: ast.expr, condition: str, *, used_if: bool) -> str:
 _DIVIDES = ast.FloorDiv | ast.Mod
 
 
-def _caution(*nodes: ast.expr) -> str:
-    """Return a warning if a call or an index in these expressions could refuse."""
-    for node in (part for each in nodes for part in ast.walk(each)):
-        if isinstance(node, ast.Call | ast.Subscript):
-            return f"; all parts are then computed, so `{ast.unparse(node)}` must never refuse"
-    return ""
-
-
 def _parsed(text: str) -> ast.expr:
     return ast.parse(text, mode="eval").body
 
@@ -158,14 +106,3 @@ def _refusing(side: ast.expr, a: ast.expr, op: ast.cmpop, b: ast.expr, *, holds:
             if refuses:
                 return ast.unparse(part)
     return ""
-
-
-def _assigned(node: ast.stmt) -> tuple[str, str]:
-    """Return the target and value of an assignment, or empty strings for any other statement."""
-    match node:
-        case ast.Assign(targets=[target], value=value):
-            return ast.unparse(target), ast.unparse(value)
-        case ast.AugAssign(target=target, value=value):
-            name = ast.unparse(target)
-            return name, ast.unparse(ast.BinOp(ast.Name(name), node.op, value))
-    return "", ""

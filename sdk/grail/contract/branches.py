@@ -13,9 +13,9 @@ from __future__ import annotations
 import math
 import traceback
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 
-from grail.contract.branch_advice import advise
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.mistakes import explained
 from grail.contract.description import FailingPath, Input
@@ -26,6 +26,10 @@ from grail.contract.language.list_parameters import ListType
 from grail.contract.language.outside import ChangedOutside, Outside
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
+from grail.contract.merging import plan
+from grail.contract.merging.plan import CannotMerge, Plan
+from grail.contract.merging.running import NEEDS_CONSTANT, too_many
+from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: PLC0414
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
@@ -45,10 +49,6 @@ A method with list parameters may have so many for each length.
 LENGTHS = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
 """Each pair has a number of orders, and a number of places for them. The compiler runs a method
 with each pair, to test whether empty places change what the method does."""
-
-
-class TooManyWays(InvalidInput):
-    """A method has more than `MAX_WAYS` execution paths."""
 
 
 class Trial:
@@ -89,7 +89,56 @@ before False."""
 
 
 def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
-    """Find every execution path of a method.
+    """Find every execution path of a method. Raises `InvalidInput` with the line that cannot work.
+
+    Branches merge only if the paths would be too many, so every other method keeps its circuits.
+    """
+    if name not in plan.of_layout.get(layout, {}):
+        try:
+            return _for_all_lengths(layout, name, trial=trial)
+        except TooManyWays:
+            if not Correction.MERGED_BRANCHES.applies:
+                raise
+    how, mistake = merge(layout, name), None
+    while True:
+        try:
+            return _for_all_lengths(layout, name, trial=trial)
+        except CannotMerge as exc:
+            mistake = mistake or exc.error
+            if not how.amend(exc.sites, exc.why):
+                raise InvalidInput(
+                    f"{place(_method(layout, name))}: {name} cannot use {exc.why}",
+                    hint="if another app returns that value, convert it there with U64(..)",
+                ) from None
+        except TooManyWays as exc:
+            if isinstance(mistake, InvalidInput):  # its line tells more
+                raise mistake from None
+            # Merged constants may hide that two effects exclude each other.
+            if how.forks or not how.amend(how.constants, NEEDS_CONSTANT):
+                raise
+            with suppress(TooManyWays, CannotMerge):
+                return _for_all_lengths(layout, name, trial=trial)
+            raise exc from None
+
+
+def of_actions(layout: Layout, find: Callable[[], dict[str, Found]]) -> dict[str, Found]:
+    """Return the paths of all actions. If they are too many together, each that forks merges."""
+    found = find()
+    counts = {name: len(made(each)) for name, each in found.items()}
+    if sum(counts.values()) <= MAX_ACTIONS or not Correction.MERGED_BRANCHES.applies:
+        return found
+    for name in (name for name, count in counts.items() if count > 1):
+        merge(layout, name)
+    return find()
+
+
+def merge(layout: Layout, name: str) -> Plan:
+    """Let the branches of a method merge from now on."""
+    return plan.of_layout.setdefault(layout, {}).setdefault(name, Plan())
+
+
+def _for_all_lengths(layout: Layout, name: str, *, trial: bool) -> Found:
+    """Find the execution paths for all lengths of a method's lists.
 
     A method with a list of orders must act as if the list had no empty places. If empty places have
     no effect on the method, one circuit with 32 places is enough. If they have an effect, each
@@ -217,14 +266,12 @@ def _ways(
             raise TooManyWays(
                 f"{place(_method(layout, name))}: {name} has more than {MAX_ACTIONS} execution "
                 "paths for all lengths of its lists",
-                hint=f"allow fewer lengths with grail.Length; or else: {advise(calls)}",
+                hint="allow fewer lengths with grail.Length",
             )
         calls = [each for each in calls if each.lengths == call.lengths]
         if len(calls) > MAX_WAYS:
-            raise TooManyWays(
-                f"{place(_method(layout, name))}: {name} has more than {MAX_WAYS} execution paths",
-                hint=advise(calls),
-            )
+            at = place(_method(layout, name))
+            raise too_many(f"{at}: {name} has more than {MAX_WAYS} execution paths", calls)
     return found
 
 

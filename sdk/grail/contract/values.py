@@ -14,11 +14,12 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
+from grail.contract.compiling.formulas import formula, named
 from grail.contract.compiling.public_names import described, mistyped, type_name
 from grail.contract.language import powers, signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
-from grail.contract.language.running import any_tokens
+from grail.contract.language.running import any_tokens, by_kind, guard
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
 from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
 from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
@@ -30,7 +31,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
 from grail.runtime.old_names import old_members
 from grail.zk import location
-from grail.zk.circuit import MAX_NAME, Field, circuit_of, enforce_zero
+from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets import bitwise, signed, wide
 from grail.zk.gadgets.bits import Bool, equal, is_zero, select
 from grail.zk.gadgets.integers import MAX_BITS, UInt, less, name_of, square_root
@@ -126,20 +127,20 @@ class Condition:
 
     def __and__(self, other: object) -> Condition:
         right = as_condition(other).yes
-        return Condition(_called(self.yes & right, "({} & {})", self.yes, right))
+        return Condition(named(self.yes & right, "({} & {})", self.yes, right))
 
     def __or__(self, other: object) -> Condition:
         right = as_condition(other).yes
-        return Condition(_called(self.yes | right, "({} | {})", self.yes, right))
+        return Condition(named(self.yes | right, "({} | {})", self.yes, right))
 
     def __invert__(self) -> Condition:
-        return Condition(_called(~self.yes, "~{}", self.yes))
+        return Condition(named(~self.yes, "~{}", self.yes))
 
     __rand__, __ror__ = __and__, __or__
 
     def __eq__(self, other: object) -> Condition:  # type: ignore[override]
         right = as_condition(other).yes
-        return Condition(_called(self.yes.equal(right), "({} == {})", self.yes, right))
+        return Condition(named(self.yes.equal(right), "({} == {})", self.yes, right))
 
     def __ne__(self, other: object) -> Condition:  # type: ignore[override]
         return ~(self == other)
@@ -166,6 +167,8 @@ class Number:
     RANGE: ClassVar[range] = range(1 << 64)
     """The values that a field or a parameter of this type can have."""
 
+    _on_use: tuple[Callable[[bool], None], ...] = ()  # see `merging.copies`
+
     def __new__(cls, value: object = None, *_: object, **__: object) -> Self:
         """In a method that runs as plain Python, `U64(x)` gives a plain number."""
         plain = in_python.get()
@@ -191,6 +194,8 @@ class Number:
         """
         if not Correction.ONE_ROUNDING.applies:
             return self._uint
+        for note in self._on_use if self._left_over is not None else ():
+            note(False)
         if self._paid is not None:
             self._uint = self._paid
         self._left_over = self._paid = None
@@ -200,6 +205,8 @@ class Number:
         """Round the result of a division up, unless an earlier use has rounded it down."""
         if self._left_over is None:
             return self
+        for note in self._on_use:
+            note(True)
         paid = wide.add(self._uint, UInt((~is_zero(self._left_over)).field, 1))
         self._paid = paid if Correction.ONE_ROUNDING.applies else None
         return Number(paid)
@@ -388,9 +395,10 @@ class Signed(Number):
     @property
     def uint(self) -> UInt:
         """The integer. Reading it refuses the transaction if the number is negative."""
-        if self._unsigned is None:
-            self._unsigned = self.sint.unsigned("the number must not be negative here")
-        return self._unsigned
+        if (found := self._unsigned) is None:
+            found = self.sint.unsigned("the number must not be negative here")
+        self._unsigned = found if guard() is None else self._unsigned  # a side proves it for itself
+        return found
 
     @classmethod
     def read(cls, field: Field) -> Self:
@@ -697,6 +705,8 @@ def ceil_div(left: U64, right: U64) -> U64:
     """Return `left / right`, rounded up. The operator `//` rounds down."""
     if plain := in_python.get():
         return cast(U64, plain.ceil_div(left, right))
+    if mixed := by_kind(left, right):
+        return cast(U64, mixed(ceil_div))
     if _any_signed(left, right):
         return cast(U64, -(-any_number(left) // right))
     return cast(U64, rounded_up(divide(left, right)[0]))
@@ -710,6 +720,8 @@ def mul_div(a: U64, b: U64, c: U64, *, round_up: bool = False) -> U64:
     """
     if plain := in_python.get():
         return cast(U64, plain.mul_div(a, b, c, round_up=round_up))
+    if mixed := by_kind(a, b, c):
+        return cast(U64, mixed(lambda *given: mul_div(*given, round_up=round_up)))
     is_signed = _any_signed(a, b, c)
     if round_up and is_signed:
         return -mul_div(cast(U64, -any_number(a)), b, c)
@@ -746,6 +758,8 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     mark_used(as_condition(condition).element)  # even if both sides are the same constant
     if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
         return either(as_condition(condition), if_true, if_false)
+    if mixed := by_kind(if_true, if_false):
+        return mixed(lambda *sides: where(condition, *sides))
     if _any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)
         return cast(U64, Signed(signed.choose(as_condition(condition).yes, *sides)))
@@ -753,7 +767,7 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     yes = as_condition(condition).yes
     chosen = select(yes, a.field, b.field)
     if not yes.field.is_constant:
-        chosen = chosen.named(_name("where({}, {}, {})", yes.field, a.field, b.field))
+        chosen = chosen.named(formula("where({}, {}, {})", yes.field, a.field, b.field))
     return cast(U64, Number(UInt(chosen, max(a.bound, b.bound))))
 
 
@@ -775,18 +789,5 @@ def _compared(left: Number, expected: str, right: object) -> Condition:
     with_sign = _any_signed(left, right)
     a, b = (as_signed(each) if with_sign else as_number(each).uint for each in (left, right))
     written, holds = _HOLDS[expected]
-    yes = _called(holds(a, b), written, a, b)
+    yes = named(holds(a, b), written, a, b)
     return signs.compared(Condition(yes, {"got": a.field, expected or "just": b.field}))
-
-
-def _called(answer: Bool, written: str, *parts: Bool | UInt | SInt) -> Bool:
-    """Give a condition a name for errors, unless it is a constant."""
-    if answer.field.is_constant:
-        return answer
-    return Bool(answer.field.named(_name(written, *(part.field for part in parts))))
-
-
-def _name(written: str, *parts: Field) -> str:
-    """Put the parts' names into the formula. Returns "" if one has no name, or it gets too long."""
-    name = written.format(*(part.name for part in parts))
-    return name if all(part.name for part in parts) and len(name) <= MAX_NAME else ""

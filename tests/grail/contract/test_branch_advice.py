@@ -11,6 +11,11 @@ from plain_python import FUNCTIONS, Natural, Refuses, Yes, plain
 from grail.contract import branch_advice
 
 
+def advice(written: str) -> str:
+    node = ast.parse(written, mode="eval").body
+    return branch_advice.chosen(node.test, node.body, node.orelse)
+
+
 def value(code: str, **names: object) -> object:
     try:
         return plain(eval(code, {**FUNCTIONS, **names}))
@@ -32,7 +37,7 @@ def value(code: str, **names: object) -> object:
     ],
 )
 def test_the_advised_where_gives_the_same_and_refuses_the_same(written: str) -> None:
-    advised = branch_advice._rewritten(ast.parse(written, mode="eval").body).split("`")[1]
+    advised = advice(written)
     assert not {"if", "and", "or", "not"} & set(advised.split())
     for a, b, f in product(range(7), range(5), (True, False)):
         names = {"a": Natural(a), "b": Natural(b), "f": Yes(f)}
@@ -41,10 +46,4 @@ def test_the_advised_where_gives_the_same_and_refuses_the_same(written: str) -> 
 
 
 def test_the_advice_for_a_free_amount_is_the_short_one() -> None:
-    node = ast.parse("n - 10 if n > 10 else 0", mode="eval").body
-    assert "`where(n > 10, n, 10) - 10`" in branch_advice._rewritten(node)
-
-
-def test_the_advice_names_a_call_that_could_refuse() -> None:
-    [node] = ast.parse("if n > 10:\n    x = self.cost(n)").body
-    assert "`self.cost(n)`" in branch_advice._rewritten(node)
+    assert advice("n - 10 if n > 10 else 0") == "where(n > 10, n, 10) - 10"

@@ -201,7 +201,7 @@ def a_coin_returned(self: Any, tx: Any, x: U64) -> object:  # here
 def too_many_ways(self: Any, tx: Any, x: U64) -> None:  # here
     for limit in range(5):
         if x > limit * 10:
-            self.a += limit
+            tx.pay_out(SATS, 1, to=tx.sender)
 
 
 def no_type(self: Any, tx: Any, x) -> None:  # here
@@ -223,7 +223,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
 @pytest.mark.parametrize(
     ("method", "said", "instead"),
     [
-        (while_over_data, "expected at most 24", "fixed number of steps"),
+        (while_over_data, "more than 256 rounds", "break"),
         (range_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
         (true_division, "`/` gives a fraction", "ceil_div(a, b)"),
         (power, "an exponent", "where("),
@@ -269,7 +269,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (
             too_many_ways,
             "more than 8 execution paths",
-            "self.a = where(x > limit * 10, self.a + limit, self.a)",
+            "outside the `if`",
         ),
         (no_type, "x has no type", "x: U64"),
         (float_parameter, "parameter x is a float: there are no fractions", "U64"),

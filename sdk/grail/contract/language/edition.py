@@ -48,6 +48,7 @@ class Correction(Enum):
     FRESH_READS = Edition.CURRENT, "a read of another app sees the earlier calls, or is refused"
     TOKEN_FIELD = Edition.CURRENT, "another app's field `token` is not taken for its shares"
     SAME_EVERYWHERE = Edition.CURRENT, "a class has the id that it has in a plain file"
+    MERGED_BRANCHES = Edition.CURRENT, "branches merge if a method has too many execution paths"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

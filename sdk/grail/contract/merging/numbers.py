@@ -22,7 +22,7 @@ from grail.errors import Unsatisfied
 from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets import wide
-from grail.zk.gadgets.integers import UInt
+from grail.zk.gadgets.integers import MAX_BITS, UInt
 from grail.zk.gadgets.signed import LIMIT, SInt
 
 ZERO, ONE = Field.constant(0), Field.constant(1)
@@ -116,7 +116,7 @@ def _comparison(op: Operator) -> Operator:
     return compare
 
 
-class Mixed(Signed, Wide):
+class Mixed(Signed, Wide):  # type: ignore[misc]
     """A number of several kinds, or an `int` that is unknown when the app is compiled.
 
     As a subclass of all other numbers, it computes the result even as the right operand.
@@ -150,7 +150,7 @@ class Mixed(Signed, Wide):
     def sint(self) -> SInt:  # type: ignore[override]
         """The number as a signed one."""
         if Kind.UNSIGNED in self._parts:
-            _ = self._masked(Kind.UNSIGNED).narrowed(wide.MAX_BITS, wide.TOO_LARGE)
+            _ = self._masked(Kind.UNSIGNED).narrowed(MAX_BITS, wide.TOO_LARGE)
         found = self._unchecked()
         return SInt(found.field, found.low, min(found.high, LIMIT - 1))
 
@@ -231,10 +231,10 @@ class Mixed(Signed, Wide):
     __and__, __rand__ = _arithmetic(operator.and_)
     __or__, __ror__ = _arithmetic(operator.or_)
     __xor__, __rxor__ = _arithmetic(operator.xor)
-    __lt__, __le__, __gt__, __ge__, __eq__, __ne__ = map(  # type: ignore[assignment]
+    __lt__, __le__, __gt__, __ge__, __eq__, __ne__ = map(
         _comparison, (operator.lt, operator.le, operator.gt, operator.ge, operator.eq, operator.ne)
     )
-    __hash__ = Number.__hash__
+    __hash__: Any = Number.__hash__
 
     def __divmod__(self, other: object) -> tuple[Number, Number]:
         return self // other, self % other
@@ -243,8 +243,8 @@ class Mixed(Signed, Wide):
         return other // self, other % self
 
     def __neg__(self) -> Number:
-        found: Number = self._by_kind(operator.neg, self, on_ints=operator.neg)
-        return _relabelled(found)
+        found: Number = _relabelled(self._by_kind(operator.neg, self, on_ints=operator.neg))
+        return found
 
     def __abs__(self) -> Number:
         found: Number = self._by_kind(abs, self, on_ints=abs)

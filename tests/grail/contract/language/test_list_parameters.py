@@ -201,7 +201,6 @@ def test_the_audit_finds_a_fault_that_only_the_longest_list_shows():
         ("a: Annotated[list[U64], Length(0, 16)]", "sum(a)", "17"),
         ("a: list[U64], b: list[U64], c: list[U64]", "sum(a + b + c)", "512"),
         ("a: list[U64]", "a[1]", r"len\(a\) is 1"),
-        ("a: list[U64]", "min(a)", "more than 8 execution paths"),
         ("a: list[U64] = 0", "sum(a)", "default"),
     ],
 )

@@ -1,0 +1,117 @@
+"""A method means the same merged, forked and simulated, and only effects add circuits."""
+
+import inspect
+from collections import Counter
+
+import pytest
+from merged_methods import campaign, class_of, compare
+
+import grail
+from grail import U64, PooledApp, action
+from grail.contract import branches
+from grail.contract.measure.coverage import items_of
+from grail.contract.measure.recording import recording
+
+HEAD = """import grail
+from grail import I64, U64, Guarded, Map, Note, Owner, PooledApp, Token, action
+class App(PooledApp):
+    t: Token
+    f: U64 = 0
+    v: list[U64] = [0] * 2
+    m: Map[U64, U64] = Map(capacity=7{})
+    @property
+    def capped(self):
+        return min(self.f, 5)
+    @action
+    def run(self, tx, a: U64, b: U64, c: I64):
+"""
+
+
+def app(body, options=""):
+    return class_of(HEAD.format(options) + "".join(f"        {n}\n" for n in body.split("\n")))
+
+
+BODIES = {
+    "an int or an unsigned number": (1, "s = 0 if a > b else a\nreturn s - 1"),
+    "a signed or an unsigned number": (1, "return max(c, 0) - b"),
+    "a sign that one side has checked": (1, "if a > 5:\n    self.f = c\nreturn U64(c) + 1"),
+    "a hash that one side has made": (
+        1,
+        "if a > 5:\n    h = grail.hash(b)\nreturn grail.hash(b) == grail.hash(a)",
+    ),
+    "a variable of one side": (1, "if a > 2:\n    y = a - 3\nif a > 5:\n    self.f = y"),
+    "a constant as an index": (1, "k = 1 if a > b else 0\nreturn (3, 4)[k]"),
+    "a constant as a count": (2, "for _ in range(1 if a > b else 2):\n    self.f += 1"),
+    "a rounded quotient": (1, "q = 0\nif a > b:\n    q = a // 3\ntx.pay_in(self.t, q)\nreturn q"),
+    "a quotient of two names": (
+        2,
+        "q = a // 3\nx = q if a > b else b\ntx.pay_in(self.t, x)\nreturn q",
+    ),
+    "a list that is replaced": (1, "if a > b:\n    self.v = [a, b]"),
+    "a list of two names": (2, "x, y = [a], [b]\nz = x if a > b else y\nz[0] = 7\nreturn x[0]"),
+    "an iterator": (2, "it = iter((1, 2))\nif a > b:\n    next(it)\nreturn next(it)"),
+    "a property": (1, "return self.capped"),
+    "match": (1, "match a:\n    case 0 | 1:\n        self.f = 1\n    case _:\n        self.f = b"),
+    "exclusive events": (1, "for i in range(20):\n    if a == i:\n        tx.emit('E', n=b)\n        return"),
+    "a payee": (2, "if a > b:\n    tx.pay_out(self.t, 1, to=tx.sender)"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", BODIES)
+def test_only_what_cannot_merge_adds_a_circuit(name):
+    circuits, body = BODIES[name]
+    counts = Counter()
+    assert len(compare(app(body), counts, calls=40).circuits) == circuits
+    assert counts["calls accepted"]
+
+
+@pytest.mark.parametrize(("options", "last"), [("", "+= 1"), (", removes=True", "")])
+def test_a_proven_write_that_is_not_taken_changes_nothing(options, last):
+    second = f"self.m[b] {last}" if last else "self.m.pop(b, 0)"
+    body = f"if a > b:\n    self.m[a - b] = 1\nif b > 2:\n    {second}"
+    counts = Counter()
+    compare(app(body, options), counts, proven=True, calls=8, searched=3)
+    assert counts["witnesses searched"] == 3
+
+
+def test_too_many_forks_name_their_effect():
+    body = "for i in range(4):\n    if a > i:\n        tx.pay_out(self.t, 1, to=tx.sender)"
+    with pytest.raises(branches.TooManyWays, match="a payment `to=` an owner"):
+        grail.costs(app(body + "\nreturn c + b"), timed=False, progress=False)
+
+
+def test_random_methods():
+    counts, differing = campaign(range(5))
+    assert not differing
+    assert counts["witnesses searched"]
+
+
+@pytest.mark.nightly
+def test_many_random_methods():
+    assert not campaign(range(5, 3_000))[1]
+
+
+class Five(PooledApp):
+    total: U64 = 0
+
+    @action
+    def run(self, tx, a: U64):
+        for i in range(5):
+            if a > i:
+                tx.require(a != 77, "unlucky")
+                self.total += 1
+
+
+@pytest.mark.devnet
+def test_coverage_counts_each_side():
+    with grail.local(1, 1, automine=True, proofs=False) as net, recording() as recorded:
+        alice = net.wallet("alice")
+        alice.use(alice.deploy(Five(), name="FIVE").run(0))
+    items = items_of(Five, inspect.getfile(Five), recorded.endings)
+    found = {i.text: n.passed for i, n in items if i.method == "run" and i.kind != "line"}
+    assert found == {
+        "the only path": 1,
+        "side: True in `if a > i:`": 0,
+        "side: False in `if a > i:`": 5,
+        "unlucky": 0,
+    }
