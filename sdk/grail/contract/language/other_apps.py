@@ -10,7 +10,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from grail.contract.held import FIELD_CLASSES, Pooled, apps_of, coins_in, coins_of, parameters
+from grail.contract.held import (
+    FIELD_CLASSES,
+    Pooled,
+    apps_of,
+    coins_in,
+    coins_of,
+    is_action,
+    parameters,
+)
 from grail.contract.language.list_parameters import ListType
 from grail.contract.values import misused
 from grail.errors import InvalidInput
@@ -69,10 +77,12 @@ def bound(
     for each, hint in hints.items():
         coins = coins_of(hint)
         is_value = isinstance(hint, ListType) or hint in FIELD_CLASSES
+        is_value = is_value or (takes_price(hint) and is_action(method))
         if not is_value and not (coins and {*coins} <= {*coins_in(app)}):
             misused(
                 f"{app.__name__}.{name} takes {each}, which one app cannot pass to another",
-                "use a method that takes values, lists of values, and coins of its own app",
+                "use a method that takes values and lists of them; an action may also take prices, "
+                "and coins of its own app",
             )
     listed = inspect.signature(method).parameters
     try:
@@ -81,6 +91,20 @@ def bound(
         misused(f"{app.__name__}.{name}: {exc}", f"give {', '.join(hints) or 'nothing'}")
     found.apply_defaults()
     return {each: (hints[each], value) for each, value in found.arguments.items()}
+
+
+def takes_price(hint: object) -> bool:
+    """Return whether a parameter's type is `Price`, or one of its subclasses."""
+    return isinstance(hint, type) and hasattr(hint, "passed_on")
+
+
+def check_price(field: str, name: str, hint: Any, value: object) -> None:
+    """Raise `InvalidInput` unless an argument is a price with the parts that the callee needs."""
+    if not takes_price(type(value)) or getattr(value, "PARTS", None) != hint.PARTS:
+        misused(
+            f"{field}: {name} is not a {hint.__name__}",
+            f"take the price as a parameter, and pass it on: {name}: {hint.__name__}",
+        )
 
 
 def not_an_action() -> NoReturn:

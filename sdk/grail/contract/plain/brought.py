@@ -23,12 +23,13 @@ from grail.zk.r1cs import MODULUS
 class PlainPrice(Price):
     """A price. `parts` has its numbers by the names of `PARTS`.
 
-    After `require_signed`, `signed_for` has the numbers of the oracle's key and of the token.
+    After `require_signed`, `signed_for` has the numbers of the oracle's key and of the token; if
+    a callee has verified the price, then also of that app's own token.
     """
 
     def __init__(self, parts: Mapping[str, int]) -> None:
         self.parts, self._call, self._used_at = parts, in_python.get(), None
-        self.signed_for: tuple[int, int] | None = None
+        self.signed_for: tuple[int, ...] | None = None
         self.at = Unsigned(parts["at"])
         self.values_signed = [parts[name] for name in self.PARTS[: self.PARTS.index("at")]]
         self._both: Any = [u64(Unsigned(each)) for each in self.values_signed]

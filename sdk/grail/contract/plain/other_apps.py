@@ -22,6 +22,7 @@ from grail.contract.language.other_apps import Pending
 from grail.contract.language.reads import Fields, OtherList, OtherMap
 from grail.contract.own_tokens.fields import supply_field
 from grail.contract.plain.around import Called, Found, Seen, callees
+from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import ANSWERS, PlainCall
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.ids import PlainId, PlainToken
@@ -180,6 +181,9 @@ class OtherApp:
                     rules.wrong_coin(self._field, each, kinds[0].__name__)
                 coins = [*map(partial(self._coin, each), kinds, values)]
                 found[each] = coins[0] if hint in kinds else coins
+            elif rules.takes_price(hint):
+                rules.check_price(self._field, each, hint, value)
+                found[each] = value
             else:
                 found[each] = stored(FIELD_CLASSES[hint], value)
         return found
@@ -234,7 +238,7 @@ class OtherApp:
             if isinstance(value, list):
                 return [taken(name, each) for each in value]
             if not isinstance(value, OtherCoin):
-                return value
+                return value.parts if isinstance(value, PlainPrice) else value
             if value._coin in [each._coin for each in passed]:
                 rules.wrong_coin(self._field, name, value._kind.held.__name__)
             passed.append(value)
@@ -244,6 +248,10 @@ class OtherApp:
         if any(each.field == self._field for each in caller.called):
             rules.called_twice(self._field)
         run = self._inner(found, pending.name, [taken(*each) for each in pending.given.items()])
+        for name, value in pending.given.items():
+            if isinstance(value, PlainPrice) and (signed_for := run.arguments[name].signed_for):
+                value.passed_on(run.arguments[name])
+                value.signed_for = (*signed_for, found.around.token)[:3]
         earlier = {each.found.around.token: each.tx for each in callees(caller)}
         caller.called = [*caller.called, Called(self._field, found, run)]
         check_one_action([each.found for each in callees(caller)])

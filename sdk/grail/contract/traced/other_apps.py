@@ -62,7 +62,7 @@ from grail.contract.merging.plan import Plan
 from grail.contract.own_tokens.fields import supply_field
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
 from grail.contract.traced.changes import Changes, elements
-from grail.contract.values import U64, Condition, Number, Token, misused
+from grail.contract.values import U64, Condition, Id, Number, Token, misused
 from grail.protocol.charms.app import TOKEN
 from grail.protocol.charms.fact_list import (
     IN,
@@ -156,6 +156,7 @@ class _Inner(TracedCall):
 
     changes: Changes
     """What the action does to the pool and to the coins that it takes."""
+    given: Mapping[str, object]
 
     def __init__(
         self, outer: TracedCall, layout: Layout, facts: Facts, lengths: Mapping[str, int]
@@ -167,7 +168,7 @@ class _Inner(TracedCall):
 
     def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
         known = len(self.ever)
-        given = super()._arguments(method)
+        given = self.given = super()._arguments(method)
         self.changes = Changes(self.pool, self.ever[known:])
         return given
 
@@ -479,6 +480,9 @@ class _Field:
         run = _Inner(self.call, self.other.layout, facts, lengths)
         with self.span(name):
             run.run(name)
+        for each, (hint, price) in pending.given.items():
+            if rules.takes_price(hint):
+                price.passed_on(run.given[each])
         [way] = [each for each in described.method(name).ways if each.answers == tuple(run.went)]
         bundle = described.compiled.bundle
         action = bundle.action(cast(ExecutionPath, way).action)
@@ -515,6 +519,9 @@ class _Field:
                     rules.wrong_coin(self.name, name, classes[0].__name__)
                 for coin, held in zip(coins, classes, strict=True):
                     self._pass(name, coin, held)
+            elif rules.takes_price(hint):
+                rules.check_price(self.name, name, hint, value)
+                values |= {f"{name}.{part}": Id(each) for part, each in value.inputs.items()}
             else:
                 values[name] = FIELD_CLASSES[hint].assigned(_foreign(value))
         return values, lengths
