@@ -224,9 +224,20 @@ def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tup
     """An entry for each exchange, and the names of the priced token and of the other one."""
     entries: dict[str, Entry] = {}
     names, market = None, None
+    sims = {name: app._simulation for name, app in apps.items()}  # noqa: SLF001 -- an app's public names are its methods
+    pools = {n: market_of(s.world, state_of(s.world, apps[n].contract)) for n, s in sims.items()}
+    common = set.intersection(*({*pool.tokens.values()} for pool in pools.values()))
     for name, app in apps.items():
-        sim = app._simulation  # noqa: SLF001 -- an app's public names are its methods
-        pool = market_of(sim.world, state_of(sim.world, app.contract))
+        sim = sims[name]
+        fitting = [p for p in pools[name].each_pair() if {*p.names} <= {*(names or common)}]
+        if names is None and token is not None:
+            fitting = [each for each in fitting if sim.token(token) in each.pair]
+        pool = next(iter(fitting), pools[name])
+        if pool.mints:
+            raise InvalidInput(
+                f"{name} mints what it sells, so it has no reserves to compare with holding them",
+                hint="compare exchanges that hold both tokens",
+            )
         if names is None:
             if token is not None and sim.token(token) not in pool.pair:
                 raise InvalidInput(
@@ -257,6 +268,8 @@ def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tup
             )
         base = pool.names.index(names[0])
         value = pool.reserves[base] * market + pool.reserves[1 - base]
-        entries[name] = Entry(without_history(sim.world), app.contract, base, market, value)
+        entries[name] = Entry(
+            without_history(sim.world), app.contract, base, market, value, pool.index
+        )
     assert names is not None
     return entries, names

@@ -89,7 +89,8 @@ class StatedFee:
             word = str(getattr(hint, "__name__", hint)).rpartition(".")[2]
             role = "Call" if each.name == "tx" else word
             if each.default is each.empty:
-                roles[each.name] = role if role in {"Call", "Token", "bool"} else "amount"
+                role = role if role in {"Call", "Token", "bool"} else "amount"
+                roles[each.name] = "bought" if role == "Token" and role in roles.values() else role
         if [*roles.values()].count("amount") > 1:
             raise InvalidInput(
                 f"{self._name} states its fee with {name}({', '.join(roles)}), expected one amount",
@@ -120,6 +121,7 @@ class StatedFee:
         given = {
             "Call": tx,
             "Token": tx.types[values.Token].read(venue.tokens[side]),
+            "bought": tx.types[values.Token].read(venue.tokens[1 - side]),
             "bool": NO if side else YES,
             "amount": Unsigned(paid),
         }

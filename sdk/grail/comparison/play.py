@@ -36,7 +36,8 @@ Columns = dict[str, list[float | None]]
 class Entry:
     """An exchange to compare. `base` is the side of the priced token.
 
-    `market` is the first price in the market, and `value` that of the reserves then.
+    `market` is the first price in the market, and `value` that of the reserves then. `index` is
+    that of the exchange's `Market`.
     """
 
     world: World
@@ -44,6 +45,7 @@ class Entry:
     base: int
     market: float
     value: float
+    index: int = 0
 
 
 class Played(NamedTuple):
@@ -58,7 +60,7 @@ class Play:
     """An exchange in a market. Prices and values are in units of the token that is not `base`."""
 
     def __init__(self, entry: Entry) -> None:
-        self.venue = venue = Venue(without_history(entry.world), entry.contract)
+        self.venue = venue = Venue(without_history(entry.world), entry.contract, entry.index)
         self.base, self.market, self.first = entry.base, entry.market, venue.market.reserves
         self.arbitrageur = Arbitrageur(venue, self._turned(self.market))
         self.growth = 1.0  # the factor by which fees have grown the reserves

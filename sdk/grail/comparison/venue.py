@@ -56,23 +56,23 @@ def _drop_logs(world: World) -> None:
 class Venue:
     """An exchange that changes `world`. `market` quotes it, and holds until the next change."""
 
-    def __init__(self, world: World, contract: Contract) -> None:
+    def __init__(self, world: World, contract: Contract, index: int = 0) -> None:
         self.world, self.state = world, state_of(world, contract)
-        self.market = market_of(world, self.state)
+        self.market, self._index = market_of(world, self.state, index=index), index
         self.name, fields = self.market.name, self.state.pool.fields
-        self.sales = sales_of(self.state.app.outline, self.name)
+        self.sales = sales_of(self.state.app.outline, self.name, index)
         self.tokens = [fields[sale.field] for sale in self.sales]
         self._places = [self.state.tokens.index(token, 1) for token in self.tokens]
         self._calls = []
-        for sale, token in zip(self.sales, self.tokens, strict=True):
-            given, names = sale.arguments(token, 0), [*sale.method.parameters]
+        for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
+            given, names = sale.arguments(token, 0, other), [*sale.method.parameters]
             arguments = [given[name] for name in names]
             self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
         self._renew()
 
     def copy(self) -> Venue:
         """Return a venue for trades that must leave no trace."""
-        return Venue(without_history(self.world), self.market.contract)
+        return Venue(without_history(self.world), self.market.contract, self._index)
 
     def mine(self) -> None:
         """Let a block pass. Quotes that have not read the height stay valid."""

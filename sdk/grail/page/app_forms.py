@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
+from itertools import permutations
 from urllib.parse import quote
 
 from grail.client.app_escrows import LIMIT
@@ -71,11 +72,11 @@ def question_forms(about: App, coins: Sequence[Coin]) -> Iterator[Html]:
         yield section("questions", free, *found, title="Questions")
 
 
-def swap_form(pool: str, names: tuple[str, str]) -> Html:
+def swap_form(pool: str, names: tuple[str, ...]) -> Html:
     """A form that swaps in one pool, after a quote."""
     ways = [
         (json.dumps({"give": give, "get": get}), f"{short(give)} for {short(get)}")
-        for give, get in (names, names[::-1])
+        for give, get in permutations(names, 2)
     ]
     fields = (
         choice("way", "Give", ways, data_fields=""),

@@ -29,7 +29,7 @@ KEPT = 32
 class Exchange:
     """An exchange in one state: its tokens' names, its price and fee as rows, and its curve."""
 
-    names: tuple[str, str]
+    names: tuple[str, ...]
     rows: tuple[tuple[str, str], ...]
     curve: Html
 
@@ -45,13 +45,20 @@ async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
             return None
 
         def measure() -> Exchange:
-            rows = ("price", _price(market.names, market.price)), ("fee", _fee(market.fee))
+            first, *others = market.tokens
+            pairs = (market.between(first, other) for other in others)
+            prices = Html("".join(_price(each.names, each.price) for each in pairs))
+            rows = ("price", prices), ("fee", _fee(market.fee))
             drawn = "" if market.price is None else pool_curve.drawing(market)
             curve = section("curve", drawn, title="The curve") if drawn else Html("")
-            return Exchange(market.names, rows, curve)
+            return Exchange((*market.tokens.values(),), rows, curve)
 
         known = _SHOWN.setdefault(app.session, Bounded(KEPT))
-        key = chain.pool.outpoint, chain.height, market.names  # a price may depend on the height
+        key = (
+            chain.pool.outpoint,
+            chain.height,
+            *market.tokens.values(),
+        )  # prices may vary by height
         with budget_of([app]).measuring([market]):
             return known.get(key) or known.setdefault(key, await anyio.to_thread.run_sync(measure))
     return None
@@ -61,7 +68,7 @@ async def price_series(
     app: AsyncDeployedApp, exchange: Exchange, most: int
 ) -> dict[str, list[Point]]:
     """The prices after the newest actions, for the chart."""
-    first, second = map(short, exchange.names)
+    first, second = map(short, exchange.names[:2])
     with suppress(InvalidInput), budget_of([app]).measuring([market_of(app)]):
         prices = await price_history(app, most)
         points: list[Point] = [(each.height, Fraction(each.price)) for each in prices if each.price]
@@ -72,7 +79,7 @@ async def price_series(
 def _price(names: tuple[str, str], price: float | None) -> str:
     """A price in both directions."""
     if not price:
-        return "none: it trades nothing now"
+        return tag("div", "none: it trades nothing now")
     first, second = map(short, names)
 
     def one(give: str, get: str, ratio: Fraction) -> Html:

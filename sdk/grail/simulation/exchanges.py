@@ -10,12 +10,13 @@ from typing import Any
 
 from grail.apps.pool.quotes import PoolPort, PoolState
 from grail.apps.pool.rules import LOCKED, Pool
-from grail.client.exchanges.market import Fill, Market, Run, not_an_exchange, sales_of
+from grail.client.exchanges.market import Fill, Market, Run, Siblings, not_an_exchange, pairs_of
 from grail.client.exchanges.prices import PricePoint, Prices
 from grail.client.together.receipts import SwapReceipt
 from grail.contract.call import DEPLOY
 from grail.contract.held import CARRIER
-from grail.contract.language.sales import Sale, is_declared
+from grail.contract.language.sales import OWN_TOKEN, Sale, is_declared
+from grail.contract.own_tokens.fields import own_tokens_in
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.around import without_collected
 from grail.contract.plain.maps import Content, Stored, writes_of
@@ -38,13 +39,15 @@ _NO_LOG = Log()
 class _Trial(Trial):
     """A trade that is quoted. It is also the `then` of its `Run`."""
 
+    index = 0
+
     def __call__(self) -> Market:
         """Return the exchange after this call."""
         state, tx = self.state, self.tx
         maps = [*map(_with, state.maps, map(writes_of, tx.maps))]
         waiting = without_collected(state.waiting, tx.collected)
         state = replace(state, pool=tx.after[0], maps=maps, waiting=waiting)
-        return market_of(self.world, state, self.sender)
+        return market_of(self.world, state, self.sender, self.index)
 
 
 def plan_of(world: World, state: AppState, fill: Fill) -> Plan:
@@ -89,25 +92,42 @@ def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
 
 
 @lru_cache(maxsize=1024)
-def _sales(app: Deployed) -> tuple[tuple[Sale, Sale], bool]:
-    return sales_of(app.outline, app.outline.name), is_declared(app.outline, app.plain.rules.app)
+def _sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
+    """Return an exchange's pairs, a sale of each token, the fields it mints, and `is_declared`."""
+    pairs, names = pairs_of(app.outline, app.outline.name), app.plain.kinds[0].names
+    each = [*{way.field: way for ways in pairs for way in ways}.values()]
+    minted = {OWN_TOKEN, *map(names.index, own_tokens_in(app.outline.apps))}
+    return pairs, each, minted, is_declared(app.outline, app.plain.rules.app)
 
 
-def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
-    """An exchange as it is now, and as it treats this sender. Later calls do not change it."""
-    app, name, pool = state.app, world.app_name(state.app), state.pool
-    if app.outline.trades is None:
-        raise not_an_exchange(name)
-    ways, declared = _sales(app)
-    one, other = pool.fields[ways[0].field], pool.fields[ways[1].field]
-    if one == other:
-        raise InvalidInput(f"{name} does not name two different tokens")
-    places, then = (
-        (state.tokens.index(one, 1), state.tokens.index(other, 1)),
-        world.at(world.height),
-    )
+def market_of(world: World, state: AppState, sender: int = NO_SENDER, index: int = 0) -> Market:
+    """An exchange as it is now, and as it treats this sender. Later calls do not change it.
+
+    `index` chooses among the pairs of its tokens.
+    """
+    if state.app.outline.trades is None:
+        raise not_an_exchange(world.app_name(state.app))
+    then = world.at(world.height)
     if named := _named_by(world, state):
         then.apps = world.apps | {key: _kept(each) for key, each in named.items()}
+    uses = frozenset(each.app.contract for each in named.values())
+    return _market(then, _kept(state), sender, uses, index)
+
+
+def _market(
+    world: World, state: AppState, sender: int, uses: frozenset[Contract], index: int
+) -> Market:
+    app, name, pool = state.app, world.app_name(state.app), state.pool
+    pairs, each, minted, declared = _sales(app)
+    ways, own, siblings = pairs[index], state.tokens[0], None
+    one, other = ways[0].token(pool.fields, own), ways[1].token(pool.fields, own)
+    if one == other:
+        raise InvalidInput(f"{name} does not name two different tokens")
+    places = state.tokens.index(one), state.tokens.index(other)
+    if len(pairs) > 1:
+        tokens = (pool.fields[way.field] for way in each)
+        names = {world.directory.tokens[token]: world.shown(token) for token in tokens}
+        siblings = Siblings(names, partial(_market, world, state, sender, uses))
     return Market(
         app.contract,
         name,
@@ -115,9 +135,12 @@ def market_of(world: World, state: AppState, sender: int = NO_SENDER) -> Market:
         (world.shown(one), world.shown(other)),
         (pool.holds[places[0]], pool.holds[places[1]]),
         pool.fields[app.plain.kinds[0].names.index("shares")],
-        partial(_run, then, _kept(state), sender, ways, places),
-        uses=frozenset(each.app.contract for each in named.values()),
+        partial(_run, world, state, sender, index, places),
+        uses=uses,
         is_declared=declared,
+        index=index,
+        siblings=siblings,
+        mints=ways[0].field in minted or ways[1].field in minted,
     )
 
 
@@ -135,28 +158,26 @@ def port_of(world: World, state: AppState) -> PoolPort | None:
 
 
 def markets(world: World) -> Iterator[Market]:
-    """Yield all exchanges."""
+    """Yield each pair of each exchange."""
     for state in world.apps.values():
         with suppress(InvalidInput):
-            yield market_of(world, state)
-
-
-def _arguments(state: AppState, way: Sale, units: int) -> list[int]:
-    given = way.arguments(state.pool.fields[way.field], units)
-    return [given[name] for name in way.method.parameters]
+            yield from market_of(world, state).each_pair()
 
 
 def _run(  # noqa: PLR0917 -- all but the last two are bound
     world: World,
     state: AppState,
     sender: int,
-    ways: tuple[Sale, Sale],
+    index: int,
     places: tuple[int, int],
     side: int,
     units: int,
 ) -> Run:
-    way, (one, other) = ways[side], places
-    plan = _Trial(world, state, way.method.name, _arguments(state, way, units), sender, shows=False)
+    way, (one, other) = _sales(state.app)[0][index][side], places
+    given = way.arguments(state.tokens[places[side]], units, state.tokens[places[1 - side]])
+    arguments = [given[name] for name in way.method.parameters]
+    plan = _Trial(world, state, way.method.name, arguments, sender, shows=False)
+    plan.index = index
     gets, pool = plan.gets, plan.tx.after[0]
     rest = [n for at, n in enumerate(gets[:-1]) if n < 0 and at not in places]
     run = Run(

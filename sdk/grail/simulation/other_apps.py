@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from grail.contract.own_tokens.fields import MINTER
+from grail.contract.description import Description
+from grail.contract.own_tokens.fields import MINTER, own_tokens_in
 from grail.contract.plain.around import Around, Found
 from grail.errors import InvalidInput
 from grail.simulation.compiling import is_edited
@@ -25,6 +26,12 @@ def around_of(world: World, state: AppState) -> Around:
         app, around = other.app, around_of(world, other)
         apps[field] = Found(app.plain, other.pool, other.maps, app.scope, around)
     return Around(state.tokens[0], state.app.owner, state.waiting, apps)
+
+
+def blocks_before(app: Description, world: World) -> int:
+    """Return how many blocks `automine` adds before a deploy: for each own token, and one more."""
+    own = len(own_tokens_in(app.apps))
+    return own + 1 if own and world.automine else 0
 
 
 def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:

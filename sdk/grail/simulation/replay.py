@@ -50,6 +50,7 @@ from grail.protocol.charms.app import fe, script_fe
 from grail.simulation.compiling import is_edited, is_replaced, refusal
 from grail.simulation.history import Logged, LoggedRows, logged
 from grail.simulation.log import Row
+from grail.simulation.other_apps import blocks_before
 from grail.simulation.signers import signers
 from grail.simulation.views import Views
 from grail.simulation.world import SATS_NUMBER, ZKBTC, AppState, Deployed, World
@@ -396,9 +397,11 @@ class _Sender:
         return found
 
     def _price(
-        self, state: AppState, values: Sequence[int], at: int, signed_for: tuple[int, int] | None
+        self, state: AppState, values: Sequence[int], at: int, signed_for: Sequence[int] | None
     ) -> SignedPrice:
-        key, token = signed_for or (0, 0)
+        key, token, *callee = signed_for or (0, 0)
+        if callee:
+            state = self._world.apps[self._world.directory.tokens[callee[0]].contract.identity]
         app, oracle = self._apps.get(state.app.key), self._oracle(state, key)
         contract, network = (app.contract.fe, app.network) if app else (0, fe(b""))
         scope, at = (token and self._tokens[token].fe, contract, network), at + self._ahead[-1]
@@ -424,7 +427,7 @@ class _Sender:
         self, state: AppState, name: str | None, fields: Sequence[int], first: Mapping[str, Any]
     ) -> None:
         row, plain = logged(state, 0), state.app.plain
-        self._reach(row.height)
+        self._reach(row.height - blocks_before(state.app.outline, self._world))
         wanted, pool = state.app.outline.method(DEPLOY).parameters, plain.kinds[0]
         given = {
             field: self._value(state, type_.__name__, number)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping, Sequence
-from copy import copy, deepcopy
+from copy import deepcopy
 from dataclasses import replace
 from functools import wraps
 from hashlib import sha256
@@ -52,7 +52,7 @@ from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
 from grail.simulation.once import call_identity, paid_once
 from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
-from grail.simulation.other_apps import check_apps
+from grail.simulation.other_apps import blocks_before, check_apps
 from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan, effects_of, step_of
 from grail.simulation.receipts import (
@@ -352,14 +352,14 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             called = token_names(name, own_tokens_in(outline.apps))
             minters = {f: self._minter(deployed, f, n) for f, n in called.items()}
             own = {field: each.tokens[0] for field, each in minters.items()}
-            pool = plain.first_pool({**fields, **own}, world.height)
+            then = world.at(world.height + blocks_before(outline, world))
+            pool = plain.first_pool({**fields, **own}, then.height)
             tokens = (token.fe, *(pool.fields[at] for at in plain.token_fields), SATS_NUMBER)
             maps = [Stored(first.get(each.name, ())) for each in plain.maps]
             state = AppState(deployed, tokens, pool, maps)
             new = {each.app.key: each for each in minters.values()}
-            with_minters = copy(world)
-            with_minters.apps = world.apps | new
-            plan = Plan(with_minters if new else world, state, DEPLOY, arguments, self.number)
+            then.apps = world.apps | new
+            plan = Plan(then if new else world, state, DEPLOY, arguments, self.number)
             plan.world = world
             plans = [plan, *(Plan(world, each, DEPLOY, (), self.number) for each in new.values())]
             pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < -CARRIER
@@ -372,7 +372,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             flows = [flow for each in plans for flow in each.flows()]
             balances = balances_after(world, flows, plan.what)
             step = (DEPLOY, deployed.key, name, pool.fields, first)
-            commit(world, step, balances, [*effects, (self._enter, (token, name))])
+            blocks = then.height - world.height + world.automine
+            commit(world, step, balances, [*effects, (self._enter, (token, name))], blocks)
             old_handles.check_again()
             return deployed
 

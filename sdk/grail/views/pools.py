@@ -94,6 +94,11 @@ class PoolView(Table):
         """The fee of a tiny trade, such as 0.003; None unless both directions show it."""
         return self._market.fee if self.port is None else self.port.state.fee / SCALE
 
+    def between(self, one: Token, other: Token) -> PoolView:
+        """The view for two tokens of an exchange that has more. Raises `InvalidInput`."""
+        market = self._market.between(self.tokens.token(one), self.tokens.token(other))
+        return self if market is self._market else PoolView.of(market, self.tokens)
+
     def rate(self, give: Token) -> float:
         """The units that one unit of `give` buys in a tiny trade, after the fee; 0 if none."""
         return float(self._market.rate(self._market.side(self.tokens.token(give))))
@@ -145,6 +150,8 @@ class PoolView(Table):
     def _title(self) -> str:
         name = self.labels[self.contract.token] if self._id() else self.contract
         fee = "" if self.fee is None else f", fee {100 * self.fee:.2f} %"
+        if others := [n for token, n in self._market.tokens.items() if token not in self.pair]:
+            fee += f"; it also trades {', '.join(others)}: see .between(one, other)"
         return f"pool {name}{fee}\n{'' if self.port else self._market.refusal}".rstrip()
 
     def _id(self) -> str:

@@ -227,7 +227,7 @@ async function look(form, fields, attempt, output, above = []) {
   if (path === "quote") {
     const { wallet, ...asked } = fields;
     const said = await call(`quote?${new URLSearchParams(asked)}`);
-    attempt.shown = { wallet, give: fields.give, amount: said.amount, pools: said.pools, least: said.least };
+    attempt.shown = { wallet, give: fields.give, amount: said.amount, pools: said.pools, tokens: said.tokens, least: said.least };
     show(output, "offer", [...above, ...quote(said), confirm]);
   } else {
     const said = await call(path, fields);

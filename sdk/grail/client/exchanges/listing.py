@@ -16,7 +16,7 @@ from grail.draft.app_call import AppOnChain
 from grail.errors import GrailError
 from grail.payments.keys.acceptance import accepts_single_party, check_app, hides_public_seed
 from grail.payments.session import Session
-from grail.protocol.charms.app import Contract
+from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.runtime.lru import Bounded
 
@@ -58,7 +58,9 @@ def _names_two_tokens(session: Session, contract: Contract) -> bool:
     ledger = session.ledger
     states = (coin.charms[contract.nft] for coin in ledger.holders(contract.nft, 0))
     ids = {int.from_bytes(each) for state in states for each in state if isinstance(each, bytes)}
-    return sum(ledger.token(each) is not None for each in ids) >= 2
+    bundle = ledger.bundles.get(contract.vk)
+    mints = bundle is not None and any(TOKEN in each.changes for each in bundle.actions.values())
+    return sum(ledger.token(each) is not None for each in ids) + mints >= 2
 
 
 async def _look_for(session: Session, contracts: Iterable[Contract]) -> None:

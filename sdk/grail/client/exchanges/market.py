@@ -9,6 +9,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
+from itertools import combinations
 from math import ceil, gcd, inf, sqrt
 from typing import Any, NamedTuple, NoReturn
 
@@ -16,7 +17,7 @@ from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
 from grail.contract.description import Description
 from grail.contract.held import CARRIER
-from grail.contract.language.sales import Sale, sales
+from grail.contract.language.sales import Sale, pairs
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
 from grail.errors import GrailError, InvalidInput, Unsatisfied
@@ -77,11 +78,23 @@ class Rate(NamedTuple):
     is_coarse: bool = False
 
 
-def sales_of(description: Description, name: str) -> tuple[Sale, Sale]:
-    """Return how to sell each token of the app `name`. Raises `InvalidInput` for no exchange."""
+def sales_of(description: Description, name: str, index: int = 0) -> tuple[Sale, Sale]:
+    """Return how to sell each token of one pair of the app `name`. Raises as `pairs_of` does."""
+    return pairs_of(description, name)[index]
+
+
+def pairs_of(description: Description, name: str) -> list[tuple[Sale, Sale]]:
+    """Return the sales of each pair of an app's tokens. Raises `InvalidInput` for no exchange."""
     if description.trades is None:
         raise not_an_exchange(name)
-    return sales(description, description.trades)
+    return pairs(description, description.trades)
+
+
+class Siblings(NamedTuple):
+    """All tokens of an exchange of more than two, with their names, and the market of each pair."""
+
+    names: dict[App, str]
+    market: Callable[[int], Market]
 
 
 def not_an_exchange(name: str) -> InvalidInput:
@@ -97,6 +110,7 @@ class Market:
     """An exchange in one state. A *side* is the place in `pair` of the token that is paid.
 
     `run` runs the action for a side and an amount, and raises a `GrailError` if the app refuses.
+    An exchange of more than two tokens has a market for each pair. `index` numbers these.
     """
 
     contract: Contract
@@ -110,6 +124,10 @@ class Market:
     """The other apps that a trade may call or read."""
     is_declared: bool = field(default=True, compare=False, repr=False, kw_only=True)
     """False if the class only has the names of a pool, and no `Trades`."""
+    index: int = field(default=0, repr=False, kw_only=True)
+    siblings: Siblings | None = field(default=None, compare=False, repr=False, kw_only=True)
+    mints: bool = field(default=False, compare=False, repr=False, kw_only=True)
+    """Whether one of the two tokens is the app's own, of which it needs no reserve."""
     _fills: dict[tuple[int, int], Fill] = field(
         default_factory=dict, init=False, compare=False, repr=False
     )
@@ -118,13 +136,43 @@ class Market:
     def __getstate__(self) -> dict[str, Any]:
         """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
         rates = {side: self._measured(side) for side in (0, 1)}
-        return {**vars(self), "run": _unpickled, "_fills": {}, "_rates": rates}
+        return {**vars(self), "run": _unpickled, "siblings": None, "_fills": {}, "_rates": rates}
 
     def __deepcopy__(self, _memo: object) -> Market:
         return replace(self)
 
+    @property
+    def tokens(self) -> dict[App, str]:
+        """All tokens of the exchange, with their names."""
+        if self.siblings is not None:
+            return self.siblings.names
+        return dict(zip(self.pair, self.names, strict=True))
+
+    def each_pair(self) -> list[Market]:
+        """The markets of all pairs of the exchange."""
+        if self.siblings is None:
+            return [self]
+        return [self.siblings.market(at) for at, _ in enumerate(combinations(self.tokens, 2))]
+
+    def between(self, one: App, other: App) -> Market:
+        """The exchange's market for two tokens. Raises `InvalidInput` if it has none."""
+        if {one, other} == {*self.pair}:
+            return self
+        for at, pair in enumerate(combinations(self.tokens, 2)):
+            if self.siblings and {one, other} == {*pair}:
+                return self.siblings.market(at)
+        raise InvalidInput(
+            f"{self.name} does not trade {one.name or one} for {other.name or other}: its tokens "
+            f"are {', '.join(self.tokens.values())}"
+        )
+
     def side(self, give: App) -> int:
         """The side of a token. Raises `InvalidInput` for any other token."""
+        if give not in self.pair and give in self.tokens:
+            raise InvalidInput(
+                f"got {self.tokens[give]}, but this is {self.name} for {' and '.join(self.names)}",
+                hint="choose the two tokens first: net.pool(app).between(one, other)",
+            )
         if give not in self.pair:
             raise InvalidInput(
                 f"{self.name} does not hold {give.name or give}: it trades {self.names[0]} for "

@@ -11,15 +11,17 @@ from functools import partial
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
 from grail.client.app_arguments import Arguments
 from grail.client.apps.known_here import is_declared, is_trusted
+from grail.client.apps.lookalikes import foreign_tokens
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.budget import Budget
 from grail.client.exchanges.listing import exchanges as exchanges  # noqa: PLC0414 -- exports it
-from grail.client.exchanges.market import Market, Run, not_an_exchange, sales_of
+from grail.client.exchanges.market import Market, Run, Siblings, not_an_exchange, pairs_of, sales_of
 from grail.client.find_app import find_app
 from grail.contract.compiling.work import OverBudget
 from grail.contract.description import Method, Outcome
-from grail.contract.language.sales import Sale
+from grail.contract.language.sales import OWN_TOKEN, Sale
 from grail.contract.maps.tree import Tree
+from grail.contract.own_tokens.fields import own_tokens_in
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
 from grail.draft.other_apps import at_route
@@ -41,12 +43,12 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
 
 
 async def markets(session: Session) -> list[Market]:
-    """The present state of each of `exchanges`. Together they have one budget."""
+    """The present state of each pair of each of `exchanges`. Together they have one budget."""
     apps, found = await exchanges(session), []
     budget = budget_of(apps)
     for app in apps:
         with suppress(GrailError):
-            found.append(budget.limited(market_of(app)))
+            found += map(budget.limited, market_of(app).each_pair())
     return found
 
 
@@ -74,27 +76,43 @@ def detached(app: AsyncDeployedApp) -> Market:
 
 
 def market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"") -> Market:
-    """An exchange in the state `chain`. Raises `InvalidInput`."""
-    ways, pool = sales_of(app.description, app.name), chain.pool
+    """An exchange in the state `chain`, for its first two tokens. Raises `InvalidInput`."""
+    pairs, pool = pairs_of(app.description, app.name), chain.pool
     assert pool is not None
-    first, second = (chain.tokens.get(chain.pool_fields[way.field]) for way in ways)
-    if first is None or second is None or first == second:
+    tokens = {
+        at: app.contract.token if at == OWN_TOKEN else chain.tokens.get(chain.pool_fields[at])
+        for at in dict.fromkeys(way.field for ways in pairs for way in ways)
+    }
+    known = {at: token for at, token in tokens.items() if token is not None}
+    names = {token: chain.shown(token) for token in known.values()}
+    if len(names) < len(tokens):
         raise InvalidInput(f"{app.name} does not name two different tokens of this network")
-    pair, names = (first, second), (chain.shown(first), chain.shown(second))
+    if foreign := next(foreign_tokens(app.name, chain), None):
+        raise InvalidInput(foreign, hint="do not use this app")
     fields = [name for name, _ in app.description.coins[0].fields]
     shares = chain.pool_fields[fields.index("shares")] if "shares" in fields else 0
-    reserves = pool.units(first), pool.units(second)
-    return Market(
-        app.contract,
-        app.name,
-        pair,
-        names,
-        reserves,
-        shares,
-        partial(_contained, partial(_run, app, chain, sender, ways, pair)),
-        uses=_named(chain),
-        is_declared=is_declared(app.session, app.contract),
-    )
+    minted = {OWN_TOKEN, *map(fields.index, own_tokens_in(app.description.apps))}
+    name, uses, declared = app.name, _named(chain), is_declared(app.session, app.contract)
+
+    def market(index: int) -> Market:
+        ways = pairs[index]
+        pair = first, second = known[ways[0].field], known[ways[1].field]
+        return Market(
+            app.contract,
+            name,
+            pair,
+            (names[first], names[second]),
+            (pool.units(first), pool.units(second)),
+            shares,
+            partial(_contained, partial(_run, app, chain, sender, ways, pair)),
+            uses=uses,
+            is_declared=declared,
+            index=index,
+            siblings=Siblings(names, market) if len(pairs) > 1 else None,
+            mints=any(way.field in minted for way in ways),
+        )
+
+    return market(0)
 
 
 def _named(app: AppOnChain) -> frozenset[Contract]:
@@ -111,10 +129,16 @@ def _contained(run: Callable[[int, int], Run], side: int, units: int) -> Run:
         raise InvalidInput(f"its description contradicts itself ({type(exc).__name__})") from exc
 
 
-def call_of(app: AsyncDeployedApp, side: int, give: App, units: int) -> tuple[Method, Arguments]:
-    """The action and the arguments that offer units of a token to an exchange."""
-    way = sales_of(app.description, app.name)[side]
-    return way.method, Arguments((), way.arguments(give.fe, units))
+def call_of(
+    app: AsyncDeployedApp, side: int, give: App, units: int, market: Market | None = None
+) -> tuple[Method, Arguments]:
+    """The action and the arguments that offer units of a token to an exchange.
+
+    An exchange of more than two tokens needs the `market` of the pair.
+    """
+    way = sales_of(app.description, app.name)[side]  # all pairs have the same parameters
+    other = 0 if market is None else market.other(give).fe
+    return way.method, Arguments((), way.arguments(give.fe, units, other))
 
 
 def _run(  # noqa: PLR0917 -- all but the last two are bound
@@ -128,7 +152,7 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
 ) -> Run:
     way, pool = ways[side], chain.pool
     assert pool is not None
-    asked = Asked(way.method, private=way.arguments(pair[side].fe, units))
+    asked = Asked(way.method, private=way.arguments(pair[side].fe, units, pair[1 - side].fe))
     outcome = chain.ask(asked, sender)
     coins, own = outcome.way.coins, script_fe(sender)
     others = [each for each in outcome.way.payments if outcome.value(each.to) != own]
@@ -151,7 +175,7 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
     return Run(
         (gets[pair[0]], gets[pair[1]]),
         (held[0].get(pair[0], 0), held[0].get(pair[1], 0)),
-        lambda: market_at(app, _after(chain, outcome, held[0]), sender),
+        lambda: market_at(app, _after(chain, outcome, held[0]), sender).between(*pair),
         sats=max(sats, 0),
         carriers=CARRIER * outputs,
         takes_more=any(n < 0 for token, n in gets.items() if token not in pair),

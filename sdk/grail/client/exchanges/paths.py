@@ -57,20 +57,43 @@ class Hop(NamedTuple):
         return self.market.pair[1 - self.side]
 
 
-def hops_of(markets: Sequence[Market], give: App) -> list[Hop]:
-    """The path through these markets. Raises `InvalidInput` if one lacks the token it is given."""
-    hops = list[Hop]()
-    for market in markets:
-        if hops and give not in market.pair:
+def hops_of(markets: Sequence[Market], give: App, gets: Sequence[App] = ()) -> list[Hop]:
+    """The path through these exchanges. `gets` has the tokens that the last ones must give.
+
+    Raises `InvalidInput` if one lacks its tokens, or if several tokens would fit.
+    """
+    if len(gets) > len(markets):
+        raise InvalidInput(f"get: got {len(gets)} tokens, expected at most one for each pool")
+    hops, stated = list[Hop](), [*[None] * (len(markets) - len(gets)), *gets]
+    for at, exchange in enumerate(markets):
+        if hops and give not in exchange.tokens:
             last = hops[-1].market
             raise InvalidInput(
-                f"{market.name} trades {' and '.join(market.names)}, and not "
+                f"{exchange.name} trades {' and '.join(exchange.tokens.values())}, and not "
                 f"{last.names[last.side(give)]}, which {last.name} gives",
                 hint="list the pools in the order of the path; net.route(..) finds one",
             )
+        take = stated[at] or (exchange.siblings and _only_output(markets[at:], stated[at:], give))
+        market = exchange.between(give, take) if take else exchange
         hops.append(Hop(market, market.side(give)))
         give = hops[-1].take
     return hops
+
+
+def _only_output(markets: Sequence[Market], stated: Sequence[App | None], give: App) -> App:
+    """The one token that the first exchange can give, such that the path goes on as stated."""
+    first, usable = markets[0], None
+    for market, take in reversed([*zip(markets, stated, strict=True)]):
+        outputs = {*market.tokens} if usable is None else usable & {*market.tokens}
+        outputs &= {take} if take else outputs
+        usable = {token for token in market.tokens if outputs - {token}}
+    if len(found := outputs - {give}) != 1 or give not in first.tokens:
+        raise InvalidInput(
+            f"{first.name} trades {', '.join(first.tokens.values())}: it is not clear what it "
+            f"should give for {give.name or give}",
+            hint="name the token with get= or --get, or swap what net.route(..) finds",
+        )
+    return found.pop()
 
 
 @dataclass(frozen=True)
@@ -267,6 +290,7 @@ class _Search:
         for here, hops in leaving.items():  # the budget goes first to those with money at stake
             hops.sort(key=lambda each: -each[0].market.reserves[each[0].market.side(here)])
         shared = frozenset[Contract]().union(*(market.uses for market in self.markets))
+        shared |= {market.contract for market in self.markets if market.siblings}
         reached, found = {start: [_Way(units)]}, list[_Way]()
         for left in reversed(range(MAX_POOLS)):
             further = defaultdict[App, list[_Way]](list)

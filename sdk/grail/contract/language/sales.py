@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import combinations, count, takewhile
 from typing import NamedTuple
 
 from grail.contract.abi.scalars import BOOL, TOKEN, U64, U128
@@ -18,10 +20,15 @@ AMOUNTS = frozenset({U64, U128})
 _DIRECTIONS = frozenset({TOKEN, BOOL})
 
 
-class Sale(NamedTuple):
-    """How to sell one of an exchange's tokens.
+OWN_TOKEN = -1
+"""Stands for the app's own token where a `Sale` has the place of a field."""
 
-    `field` is the token's place among the pool's fields. `amount` and `direction` name parameters.
+
+class Sale(NamedTuple):
+    """How to sell one of an exchange's tokens for another one.
+
+    `field` is the token's place among the pool's fields. `amount` and `direction` name parameters,
+    and so does `wanted` if the action also takes the token to get.
     """
 
     field: int
@@ -29,14 +36,21 @@ class Sale(NamedTuple):
     amount: str
     direction: str | None
     is_first: bool
+    wanted: str | None = None
 
-    def arguments(self, token: int, units: int) -> dict[str, int]:
-        """Return the call's arguments as numbers. `token` is the number of the token to pay."""
+    def arguments(self, token: int, units: int, other: int = 0) -> dict[str, int]:
+        """Return the call's arguments as numbers, to pay units of `token` for `other`."""
         given = {**self.method.defaults, self.amount: units}
         if self.direction is not None:
             by_token = self.method.types[self.direction] is TOKEN
             given[self.direction] = token if by_token else int(self.is_first)
+        if self.wanted is not None:
+            given[self.wanted] = other
         return given
+
+    def token(self, fields: Sequence[int], own: int) -> int:
+        """Return the number of the token to pay, given the pool's fields and the app's token."""
+        return own if self.field == OWN_TOKEN else fields[self.field]
 
 
 RELEASED = (
@@ -53,15 +67,29 @@ ids, because the subclasses that users have deployed must keep theirs too.
 
 
 def sales(app: Description, trades: Trades) -> tuple[Sale, Sale]:
-    """Return how to sell each token. Raises `InvalidInput` if the declaration does not fit."""
+    """Return how to sell each of the first two tokens. Raises as `pairs` does."""
+    return pairs(app, trades)[0]
+
+
+def pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
+    """Return the two sales of each two tokens, in the order of `itertools.combinations`.
+
+    Raises `InvalidInput` if the declaration does not fit.
+    """
     pool = app.coins[0]
     fields = enumerate(zip(pool.fields, pool.types, strict=True))
     tokens = {name: at for at, ((name, _), type_) in fields if type_ is TOKEN}
-    if len({trades.first, trades.second} & tokens.keys()) != 2:
+    items = [*takewhile(tokens.__contains__, (f"{trades.first}_{at}" for at in count()))]
+    if trades.first == trades.second and len(items) > 1:
+        return _pairs_of_list(app, trades, [tokens[name] for name in items])
+    fields_named = ", ".join(tokens) or "it has none"
+    tokens |= {n: OWN_TOKEN for n in ("own_token", "token") if n not in dict(pool.fields)}
+    if len({tokens[name] for name in (trades.first, trades.second) if name in tokens}) != 2:
         raise InvalidInput(
             f"{app.name} trades {trades.first!r:.40} and {trades.second!r:.40}, expected two of "
-            f"its fields of type Token: {', '.join(tokens) or 'it has none'}",
-            hint=f"write {EXAMPLE}",
+            f"its fields of type Token: {fields_named}",
+            hint=f'write {EXAMPLE}; "own_token" means its shares. For a list of tokens, write '
+            'grail.Trades("tokens", "exchange")',
         )
 
     def sale(field: str, action: str, *, is_first: bool) -> Sale:
@@ -81,10 +109,27 @@ def sales(app: Description, trades: Trades) -> tuple[Sale, Sale]:
             )
         return Sale(tokens[field], method, amounts[0], next(iter(directions), None), is_first)
 
-    return (
-        sale(trades.first, trades.actions[0], is_first=True),
-        sale(trades.second, trades.actions[-1], is_first=False),
-    )
+    first = sale(trades.first, trades.actions[0], is_first=True)
+    return [(first, sale(trades.second, trades.actions[-1], is_first=False))]
+
+
+def _pairs_of_list(app: Description, trades: Trades, fields: list[int]) -> list[tuple[Sale, Sale]]:
+    method = app.method(trades.actions[0])
+    needed = [name for name in method.types if name not in method.defaults]
+    amounts = [name for name in needed if method.types[name] in AMOUNTS] or _of(method, AMOUNTS)
+    ends = _of(method, frozenset({TOKEN}))
+    fits = (len(trades.actions), len(amounts), len(ends)) == (1, 1, 2)
+    if not (method.is_action and fits and {*needed} <= {*amounts, *ends}):
+        raise InvalidInput(
+            f"{app.name} trades with {method.name}({', '.join(method.parameters)}), expected one "
+            "action that takes the Token to pay, then the Token to get, and the amount to pay",
+            hint="give its other parameters defaults",
+        )
+    sale = Sale(0, method, amounts[0], ends[0], True, ends[1])
+    return [
+        (sale._replace(field=one), sale._replace(field=other, is_first=False))
+        for one, other in combinations(fields, 2)
+    ]
 
 
 def _of(method: Method, types: frozenset[Scalar]) -> list[str]:

@@ -23,7 +23,10 @@ class Trades:
     In the class, write `trades = grail.Trades("token0", "token1", "sell")`. The action takes the
     amount to pay, and either the `Token` to pay or a `bool` that is True for the first token. With
     two actions, the first sells the first token, and each takes only the amount. Other parameters
-    need defaults. Subclasses inherit the declaration.
+    need defaults. Subclasses inherit the declaration. The name "own_token" means the app's shares.
+
+    `Trades("tokens", "exchange")` trades any two tokens of a list field. Its action takes the
+    `Token` to pay, then the `Token` to get, and the amount. `first` and `second` then are equal.
 
     `fee` tells `grail.compare` what each trade pays. It is no part of the app's id. It is one of:
 
@@ -49,10 +52,13 @@ class Trades:
         fee: Fee | None = None,
         fee_on: Literal["input", "output"] = "input",
     ) -> None:
+        if not actions:
+            second, actions = first, (second,)
         names = first, second, *actions
         if len(actions) not in {1, 2} or not all(isinstance(name, str) for name in names):
             raise InvalidInput(
-                "Trades takes the names of two token fields, and of one or two actions",
+                "Trades takes the names of two token fields and of one or two actions, or those of "
+                "a list of tokens and of one action",
                 hint=f"write {EXAMPLE}",
             )
         if not _is_fee(fee):

@@ -47,7 +47,7 @@ Kind = Literal["zkBTC", "token", "pool", "app"]
 class Listed(Struct):
     """An app or a token. `name` is its name on this machine, or else its `id`.
 
-    Both can stand for `{app}` in a path. A `pool` is any exchange; `trades` has its two tokens.
+    Both can stand for `{app}` in a path. A `pool` is any exchange; `trades` has its tokens.
     """
 
     name: str
@@ -175,9 +175,9 @@ class Answer(Struct):
     text: str
 
 
-async def trades(session: Session) -> dict[Contract, tuple[str, str]]:
-    """The names of the two tokens of each exchange."""
-    return {market.contract: market.names for market in await markets(session)}
+async def trades(session: Session) -> dict[Contract, tuple[str, ...]]:
+    """The names of the tokens of each exchange."""
+    return {market.contract: (*market.tokens.values(),) for market in await markets(session)}
 
 
 def kind_of(session: Session, contract: Contract, pools: Container[Contract] = ()) -> Kind:

@@ -11,7 +11,6 @@ from grail.client.exchanges.on_chain import find_exchange
 from grail.client.together.routes import MAX_POOLS, find_route, route_through
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE
-from grail.errors import InvalidInput
 from grail.page.api.refusals import explained
 from grail.page.api.values import (
     Amount,
@@ -41,7 +40,7 @@ class Wish(Input):
 
 
 class Swap(Paying):
-    """A swap through `pools`, in order. Take `amount`, `pools` and `least` from a quote.
+    """A swap through `pools`, in order. Take `amount`, `pools`, `tokens` and `least` from a quote.
 
     It is refused if it would get less than `least`; by default, half a percent below a new quote.
     """
@@ -51,11 +50,16 @@ class Swap(Paying):
     amount: Amount
     pools: Annotated[list[str], Meta(min_length=1, max_length=MAX_POOLS)]
     least: Amount | None = None
+    tokens: Annotated[
+        list[TokenName],
+        Meta(max_length=MAX_POOLS, description="What each pool gives, if one has several tokens."),
+    ] = []  # noqa: RUF012 -- msgspec copies it
 
 
 class Quote(Struct):
     """What `amount` buys now, through `pools`. `least` is `gets` less the slippage.
 
+    `tokens` has the token that each pool gives.
     `cost_percent` is what the pools' fees and the price impact cost, against the present prices.
     """
 
@@ -67,6 +71,7 @@ class Quote(Struct):
     pools: list[str]
     cost_percent: str
     warning: str
+    tokens: list[str]
 
 
 async def quote(call: Call, given: Wish) -> Quote:
@@ -78,10 +83,7 @@ async def quote(call: Call, given: Wish) -> Quote:
     if given.pool:
         app = await find_exchange(session, contract_of(session, given.pool))
         with explained(app):
-            route = await route_through(session, [app.contract], give, units)
-        if route.tokens[-1] != get:
-            said = f"{app.name} gives {route.tokens[-1]} for {give}, not {get}"
-            raise InvalidInput(said, hint="choose another pool, or leave it out")
+            route = await route_through(session, [app.contract], give, units, get=get)
     else:
         route = await find_route(session, give, get, units)
     carried = f"The apps' new outputs cost you {amount(route.sats)} more." if route.sats else ""
@@ -94,6 +96,7 @@ async def quote(call: Call, given: Wish) -> Quote:
         [name_of(session, each) for each in route.pools],
         f"{100 * route.cost:.2f}",
         f"{route.warning} {carried}".strip(),
+        [*map(labels.show, route.tokens[1:])],
     )
 
 
@@ -105,6 +108,12 @@ async def swap(call: Call, given: Swap) -> Receipt:
     warned = list[str]()
     with handled_by(lambda warning: warned.append(str(warning))):
         sent = await wallet.swap(
-            route, given.give, units, least=least, fee_rate=given.fee_rate, once=call.once
+            route,
+            given.give,
+            units,
+            get=given.tokens,
+            least=least,
+            fee_rate=given.fee_rate,
+            once=call.once,
         )
     return await receipt_of(wallet, sent, warned)

@@ -75,8 +75,8 @@ class MarketViews:
         if among is None:
             return best_route([*exchanges.markets(world)], labels, ends, size)
         states = [exchanges.state_of(world, c) for c in dict.fromkeys(read_pools(labels, among))]
-        markets = [replace(exchanges.market_of(world, s), is_declared=True) for s in states]
-        return best_route(markets, labels, ends, size)
+        markets = (m for state in states for m in exchanges.market_of(world, state).each_pair())
+        return best_route([replace(m, is_declared=True) for m in markets], labels, ends, size)
 
     def loans(self, bank: Any, *prices: int) -> LoansView:
         """The loans of a lending app, and the price at which each loan is liquidated."""

@@ -11,6 +11,7 @@ from grail.apps.pool.fairness import warn_of_locked
 from grail.apps.pool.quotes import not_a_pool
 from grail.apps.pool.rules import DEFAULT_FEE, LOCKED, Pool
 from grail.client.exchanges.liquidity import Adding, Removing
+from grail.client.exchanges.paths import hops_of
 from grail.client.pool_calls import read_order
 from grail.client.together.block import AtLeast, limits_of
 from grail.client.together.checks import check_apps
@@ -85,6 +86,7 @@ class PoolCalls(Owned):
         give: Any = None,
         amount: int | None = None,
         *,
+        get: Any = None,
         least: int | None = None,
         buy: int | None = None,
         most: int | None = None,
@@ -96,7 +98,7 @@ class PoolCalls(Owned):
         if options:
             ignore(options, "swap")
         world = self.simulation.world
-        order = read_order(world.labels, pool, give, amount, buy, least, most, deadline)
+        order = read_order(world.labels, pool, give, amount, buy, least, most, deadline, get)
         states = [state_of(world, contract) for contract in order.pools]
 
         def pay() -> SimulatedSwap:
@@ -115,13 +117,15 @@ class PoolCalls(Owned):
                 got=quote.taken,
                 names=(names[0], names[-1]),
                 overtaken=order.overtaken([quote]),
-                market=markets[0] if len(markets) == 1 else None,
+                market=quote.hops[0].market if len(markets) == 1 else None,
             )
 
         if once is None:
             return pay()
         identity = "swap", [state.app.key for state in states], order.give, order.size, order.buying
-        sent = paid_once(self, once, identity, pay)
+        path = hops_of([market_of(world, state) for state in states], order.give, order.gets)
+        takes = [hop.take for hop in path if hop.market.siblings]
+        sent = paid_once(self, once, (*identity, *takes), pay)
         order.check(sent.gave, sent.got, sent.names, "an earlier call with other limits made you")
         return sent
 
