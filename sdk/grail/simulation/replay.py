@@ -456,7 +456,9 @@ class _Sender:
         self._apps[state.app.key] = made = self._retried(lambda: who.deploy(app, name=name))
         self._tokens[state.tokens[0]], self._sent[state.app.key] = made.token, 1
         for field in own_tokens_in(state.app.outline.apps):
-            self._tokens[fields[pool.names.index(field)]] = made.state.fields[field].token
+            shown, (several, _, at) = made.state.fields, field.rpartition("_")
+            token = shown[field] if field in shown else shown[several][int(at)]
+            self._tokens[fields[pool.names.index(field)]] = token.token
 
     def _place(self, who: Any, state: AppState, at: object, coin: Any, delay: int) -> None:
         left = state.app.outline.escrow

@@ -279,7 +279,7 @@ def test_a_method_cannot_set_a_supply(either):
     class Forger(Ticket):
         @action
         def forge(self, tx):
-            self.seat_supply += 1
+            self.seat_supply += tx.height
 
     alice = either.wallet("alice")
     with pytest.raises(InvalidInput):
