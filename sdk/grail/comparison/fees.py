@@ -82,7 +82,7 @@ class StatedFee:
 
     def _roles_of(self, method: Callable[..., object], name: str, app: type) -> dict[str, str]:
         """What each parameter without a default gets."""
-        hints, roles = annotations_of(method), {}
+        hints, roles = annotations_of(method), dict[str, str]()
         is_static = isinstance(inspect.getattr_static(app, name), staticmethod)
         for each in [*inspect.signature(method).parameters.values()][not is_static :]:
             hint = hints.get(each.name)

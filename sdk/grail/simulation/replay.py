@@ -662,7 +662,7 @@ class _Sender:
                 f"the network was {self._ahead[-1]:,} blocks ahead, which changes "
                 "what depends on time: replay on a new grail.local(), with the same automine="
             )
-        return "sim.check() finds Python that a circuit cannot do; docs/networks.md has the rest"
+        return "sim.check() finds Python that a circuit cannot do; docs/simulation.md has the rest"
 
 
 class _Twin(_Sender):

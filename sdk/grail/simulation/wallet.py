@@ -366,7 +366,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             report([*lists, *entries], lambda _: None, pays_in=pays_in)
             world.directory.apps[deployed.owner] = deployed.key
             world.directory.owners[deployed.owner] = token.name
-            effects = [*effects_of(plans), (world.apps.update, ({deployed.key: state} | new,))]
+            effects = effects_of(plans)
+            effects.append((world.apps.update, ({deployed.key: state} | new,)))
             for field, number in own.items():
                 effects.append((self._enter, (world.directory.tokens[number], called[field])))
             flows = [flow for each in plans for flow in each.flows()]

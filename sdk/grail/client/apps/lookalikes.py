@@ -28,12 +28,15 @@ def is_of_class(other: Description, app: Description, field: str) -> bool:
     """
     bundle, circuits = other.compiled.bundle, other.compiled.circuits
     at = [name for name, _ in app.coins[0].fields].index(field)
-    facts = (fact for each in app.compiled.bundle.actions.values() for fact in each.facts)
-    links = [fact for fact in facts if fact.number in LINKS and fact.args[0] == at]
+    by_action = [
+        [fact for fact in action.facts if fact.number in LINKS and fact.args[0] == at]
+        for action in app.compiled.bundle.actions.values()
+    ]
+    is_only_read = any({link.number for link in links} == {Name.READ} for links in by_action)
     return (
         _has_rules(other, app.app_rules[field])
-        and all(link.args[1] == bundle.class_id for link in links)
-        and (bundle.may_be_read or all(link.number != Name.READ for link in links))
+        and all(link.args[1] == bundle.class_id for links in by_action for link in links)
+        and (bundle.may_be_read or not is_only_read)
         and bundle.backed is None
         and circuits.keys() == {action.name for action in bundle.actions.values()}
         and not (is_seeded(bundle) and any(c.vk != seed_vk(c) for c in circuits.values()))

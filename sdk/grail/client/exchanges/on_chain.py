@@ -44,7 +44,7 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
 
 async def markets(session: Session) -> list[Market]:
     """The present state of each pair of each of `exchanges`. Together they have one budget."""
-    apps, found = await exchanges(session), []
+    apps, found = await exchanges(session), list[Market]()
     budget = budget_of(apps)
     for app in apps:
         with suppress(GrailError):

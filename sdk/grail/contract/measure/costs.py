@@ -104,6 +104,8 @@ class Costs(Table):
         for name, cost in self.actions.items():
             own: list[tuple[int, str, str]] = [
                 (each.constraints, location.place(each.file, each.line), shorten(each.code, 60))
+                if each.file
+                else (each.constraints, "", "the apps that mint its own tokens")
                 for each in cost.lines[:SHOWN_LINES]
             ]
             if others := sum(each.constraints for each in cost.lines[SHOWN_LINES:]):
