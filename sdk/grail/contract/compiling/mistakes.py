@@ -104,16 +104,16 @@ def _missing(holder: object, name: str) -> tuple[str, str]:
 
 def _replacing(file: str, line: int) -> str:
     """Return the hint for a line that assigns a part of a `NamedTuple`."""
+
+    def written(whole: ast.expr, part: str, value: ast.expr) -> str:
+        record = ast.unparse(whole)
+        back = ", and write it back to its map" if isinstance(whole, ast.Name) else ""
+        return f"write `{record} = {record}._replace({part}={ast.unparse(value)})`{back}"
+
     with suppress(SyntaxError):
         match ast.parse(linecache.getline(file, line).strip()).body:
             case [ast.Assign([ast.Attribute(whole, part)], value)]:
-                pass
+                return written(whole, part, value)
             case [ast.AugAssign(ast.Attribute(whole, part) as old, sign, change)]:
-                value = ast.BinOp(old, sign, change)
-            case _:
-                whole = None
-        if whole is not None:
-            record = ast.unparse(whole)
-            back = ", and write it back to its map" if isinstance(whole, ast.Name) else ""
-            return f"write `{record} = {record}._replace({part}={ast.unparse(value)})`{back}"
+                return written(whole, part, ast.BinOp(old, sign, change))
     return "make a new one with _replace, and write it back"
