@@ -21,7 +21,7 @@ TREES = {
             *("teaching", "../notebooks/course/*", "glossary"),
         ],
         "Write and test apps": [
-            *("apps", "calls", "maps", "privacy", "together", "other-apps"),
+            *("apps", "types", "limits", "calls", "maps", "privacy", "together", "other-apps"),
             *("exchanges", "batch", "compare"),
             *("debugging", "testing", "simulation", "audit", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
