@@ -84,8 +84,9 @@ CHANGES = {
 """The actions of a store, each with the reads that may show it."""
 CONSTANT = ("{0}.fee", "{0}.holds({0}.token)")
 ACTIONS = ("go0", "go1", "go2")
-CALLS = {"go0": [0], "go1": [1, 0]}
-"""Of a middle app's actions, one only reads, and one calls once and then reads."""
+ONE_CALL = [1, 0]
+CALLS = {"go0": [0], "go1": ONE_CALL}
+"""Of a middle app's actions, one only reads. One of each app calls once and then reads."""
 
 
 class Differs(AssertionError):
@@ -109,8 +110,9 @@ def _body(dice, fields, subject, with_coin, calls):
     for at in range(dice.randint(2, 4)):
         about = subject if dice.random() < 0.9 else dice.choice([*CHANGES])
         if left and dice.random() < calls[min(at, len(calls) - 1)]:
-            field = left.pop(dice.randrange(len(left)))
-            name = about if fields[field] == "Store" else dice.choice(ACTIONS)
+            middles = [field for field in left if fields[field] != "Store"]
+            left.remove(field := dice.choice(middles if middles and calls == ONE_CALL else left))
+            name = about if fields[field] == "Store" else dice.choice([*ACTIONS, "go1"])
             lines.append(f"tx.call(self.{field}.{name}(k))")
             continue
         [field] = dice.choices([*fields], [4 if of == "Store" else 1 for of in fields.values()])
@@ -132,7 +134,8 @@ def _user(dice, name, fields, subject):
     for action in (*ACTIONS, *["pass_on"] * has_one_store):
         coin = "loan: Store.Loan, " * (action == "pass_on")
         lines += ["    @action", f"    def {action}(self, tx, {coin}k: U64):"]
-        calls = [0.9, 0.5, 0.2] if name == "Top" else CALLS.get(action, [0.45])
+        is_free = name == "Top" and action != "go1"
+        calls = [0.9, 0.5, 0.2] if is_free else CALLS.get(action, [0.45])
         body = _body(dice, fields, subject, bool(coin), calls)
         lines += [f"        {line}" for line in body]
         uses[name, action] = re.findall(r"(tx\.call\()?self\.(\w+)\.(\w+)", " ".join(body))
@@ -150,7 +153,8 @@ def system(dice):
     source = STORE + "".join(_user(dice, *each, subject) for each in classes.items())
     apps = {name: ("Store", {}) for name in stores}
     for name, of in (("L0", "Left"), ("L1", "Left"), ("R", "Right"), ("T", "Top")):
-        named = dict(zip("ab", dice.sample(stores, 2), strict=True), left="L0", right="R")
+        order = stores if name != "L1" and dice.random() < 0.5 else dice.sample(stores, 2)
+        named = dict(zip("ab", order, strict=True), left="L0", right="R")
         apps[name] = of, {field: named[field] for field in classes[of]}
     return source, apps
 
