@@ -17,7 +17,7 @@ from grail.contract.own_tokens.fields import MINTER
 from grail.draft.app_call import AppOnChain
 from grail.payments.keys.acceptance import seed_vk
 from grail.payments.session import Session
-from grail.protocol.charms.app import script_fe
+from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.fact_list import LINKS, Name
 
 
@@ -84,15 +84,25 @@ def doubts(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]
         elif other is None or not is_of_class(other.description, app.description, field):
             of = f"of the class {expected} that {name} was written for"
             yield f"{path} is not an app {of}: {risk}"
-        elif session and not (
-            is_seeded(other.description.compiled.bundle)
-            or known_here.is_trusted(session, other.contract)
-            or known_here.was_deployed(session, other.contract)
-        ):
-            yield (
-                f"{path} has keys from a ceremony, which only its folder can show to be those of "
-                f"{expected}; else {risk}. Check it with `grail keys verify`, and give the app a "
-                "name on this machine"
-            )
+        elif session and has_unchecked_keys(session, other.description, other.contract):
+            yield unchecked_keys(path, expected, risk)
         if other is not None:
             yield from doubts(session, path, other)
+
+
+def has_unchecked_keys(session: Session, app: Description, contract: Contract) -> bool:
+    """Whether an app claims keys from a ceremony, and the user has no reason to trust it."""
+    return not (
+        is_seeded(app.compiled.bundle)
+        or known_here.is_trusted(session, contract)
+        or known_here.was_deployed(session, contract)
+    )
+
+
+def unchecked_keys(name: str, expected: str, risk: str) -> str:
+    """Return the warning that such keys may be those of other rules."""
+    return (
+        f"{name} has keys from a ceremony, which only its folder can show to be those of "
+        f"{expected}; else {risk}. Check it with `grail keys verify`, and give the app a "
+        "name on this machine"
+    )

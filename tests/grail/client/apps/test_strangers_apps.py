@@ -257,6 +257,8 @@ def test_G16_a_callees_claim_of_a_ceremony_gets_a_warning_until_the_user_names_i
         patch.setattr(known_here, "note_deploy", lambda *_: None)
         safe = forged_apps.deploy(alice, Safe(owner=alice), claims_a_ceremony).contract
         saver = forged_apps.deploy(alice, Saver(safe=safe)).contract
+    with pytest.warns(UserWarning, match="Safe"):  # the class shows the rules, and not the keys
+        net.app(safe, Safe)
     with pytest.warns(UserWarning, match="safe"):
         net.app(saver, Saver)
     with pytest.warns(UserWarning, match="safe"):
@@ -268,6 +270,7 @@ def test_G16_a_callees_claim_of_a_ceremony_gets_a_warning_until_the_user_names_i
     net.labels.give("SAFE", safe.token)
     with warnings.catch_warnings(action="error"):
         net.app(saver, Saver)
+        net.app(safe, Safe)
 
 
 class Club(PooledApp):
