@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
+from unittest.mock import Mock
+
+import forged_apps
 import pytest
 from page_world import Served
 
 import grail
 from grail import U64, Call, Owner, Token, action
 from grail.client.apps import others
-from grail.client.exchanges import listing
+from grail.client.exchanges import listing, on_chain, rehearsal
 from grail.contract import shipped_cache
+from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.payments.known_apps import KnownApps
 from grail.storage.store import MemoryStore
@@ -120,3 +126,98 @@ def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
         x, y = (alice.issue(10**9, name).token for name in "XY")
         alice.deploy(Stall(x=x, y=y, percent=90))
         assert net.route(x, y, MILLION).taken == 900_000
+
+
+class Orphan(Skimmer):
+    keeper: Owner = grail.NOBODY
+
+
+class Club(Stall):
+    barred: Owner
+
+    @action
+    def sell(self, tx: Call, units: U64, forth: bool) -> None:
+        tx.require(tx.sender != self.barred, "members only")
+        super().sell(tx, units, forth)
+
+
+class Clock(grail.PooledApp):
+    ticks: U64 = 1
+    apps_may_read = True
+
+    @action
+    def tick(self, _tx: Call) -> None:
+        self.ticks += 1
+
+
+class Timed(Stall):
+    clock: Clock
+
+    @action
+    def sell(self, tx: Call, units: U64, forth: bool) -> None:
+        tx.require(self.clock.ticks > 0, "not yet")
+        super().sell(tx, units, forth)
+
+
+BETTER = {"x": "A", "y": "B", "percent": 200}
+
+
+def _unreadable(wallet):
+    clock = forged_apps.deploy(wallet, Clock(), partial(forged_apps.with_bundle, readable=False))
+    return forged_apps.deploy(wallet, Timed(**BETTER, clock=clock))
+
+
+DECOYS = {
+    "pays nobody": lambda wallet: wallet.deploy(Orphan(**BETTER)),
+    "refuses the user": lambda wallet: wallet.deploy(Club(**BETTER, barred=wallet)),
+    "reads an app that may not be read": _unreadable,
+}
+
+
+def _as_a_strangers(net, monkeypatch, decoys):
+    """Make a search treat these apps as if somebody else had deployed and named them."""
+    contracts = {each.contract for each in decoys}
+    monkeypatch.setattr(on_chain, "is_trusted", lambda _, app: app not in contracts)
+    net.mine()
+
+
+@pytest.mark.filterwarnings("ignore:.*is not an app of the class")
+@pytest.mark.parametrize("kind", DECOYS)
+def test_L12_a_decoy_that_quotes_best_and_cannot_trade_is_left_out(net, monkeypatch, kind):
+    alice = net.wallet("alice")
+    _as_a_strangers(net, monkeypatch, [DECOYS[kind](alice) for _ in range(2)])
+    assert alice.swap(net.route("A", "B", 1_000)).got == 1_000
+
+
+def test_L12_decoys_that_use_up_the_rehearsals_leave_the_trusted_exchanges(net, monkeypatch):
+    alice, drafted = net.wallet("alice"), Mock(wraps=rehearsal.draft_app_calls)
+    _as_a_strangers(net, monkeypatch, [DECOYS["refuses the user"](alice) for _ in range(3)])
+    monkeypatch.setattr(rehearsal, "ROOM", rehearsal.SMALLEST)
+    monkeypatch.setattr(rehearsal, "draft_app_calls", drafted)
+    assert net.route("A", "B", 1_000).taken == 1_000
+    assert drafted.call_count == 1
+
+
+def test_an_exchange_that_refuses_one_wallet_is_still_the_route_if_there_is_no_other(
+    net, monkeypatch
+):
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    _as_a_strangers(net, monkeypatch, [alice.deploy(Club(x="C", y="A", percent=200, barred=bob))])
+    assert alice.swap(net.route("C", "A", 1_000)).got == 2_000
+
+
+def test_L12_a_decoy_whose_key_verifies_no_proof_is_left_out_and_a_true_offer_wins(monkeypatch):
+    def with_another_key(described):
+        sell, actions = described.compiled.bundle.action("sell"), described.compiled.bundle.actions
+        vk = describe(Club).compiled.bundle.action("sell").vk
+        return forged_apps.with_bundle(
+            described, actions={**actions, sell.number: replace(sell, vk=vk)}
+        )
+
+    with grail.local(1, 1, automine=True) as net:
+        alice = net.wallet("alice")
+        for name in "AB":
+            alice.issue(10**13, name)
+        decoy = forged_apps.deploy(alice, Stall(**BETTER), with_another_key)
+        _as_a_strangers(net, monkeypatch, [decoy, alice.deploy(Stall(x="A", y="B", percent=150))])
+        assert alice.swap(net.route("A", "B", 1_000)).got == 1_500
