@@ -15,7 +15,7 @@ from functools import reduce
 from operator import or_
 from typing import Any, NoReturn, Self, cast
 
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
 from grail.contract.values import (
     Condition,
@@ -188,11 +188,11 @@ class Cells(MutableSequence[Any]):
             for yes, value in zip(self._places(at), values, strict=True):
                 found = signed.choose(yes.yes, value.sint, found)
             return Signed(found)
-        if isinstance(values[0], Bytes32):
+        if isinstance(values[0], Split):
             last = values[0]
             for yes, value in zip(self._places(at), values, strict=True):
                 mark_used(yes.element)  # even if two items are the same value
-                last = Bytes32.either(yes, value, last)
+                last = last.either(yes, value, last)
             return last
         chosen = [
             (yes.yes.field, value) for yes, value in zip(self._places(at), values, strict=True)
@@ -299,7 +299,7 @@ class Cells(MutableSequence[Any]):
 
 
 def _either(yes: Condition, new: object, old: Condition | Number | Id) -> Condition | Number | Id:
-    if isinstance(old, Bytes32):
+    if isinstance(old, Split):
         return old.either(yes, new, old)
     if isinstance(old, Id):
         return type(old)(select(yes.yes, old.assigned(new).field, old.field))

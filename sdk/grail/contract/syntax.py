@@ -27,7 +27,7 @@ from grail.zk import location
 
 FORMS: Mapping[str, tuple[type[ast.AST], ...]] = {
     "numbers, texts, `True`, `False`, `None`, names": (ast.Constant, ast.Name, ast.expr_context),
-    "`+ - * // % ** << >>`, `+=` and the like; `& | ^ ~` on conditions only": (
+    "`+ - * // % ** << >> & | ^ ~`, `+=` and the like": (
         *(ast.BinOp, ast.UnaryOp, ast.operator, ast.unaryop, ast.AugAssign),
     ),
     "`== != < <= > >=`, `in`, `not in`, `and`, `or`, `not`": (

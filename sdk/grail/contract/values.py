@@ -552,6 +552,8 @@ class Text(Id):
     @classmethod
     def assigned(cls, value: object) -> Self:
         """Convert a value that a method assigns to a field. The value may be a `str`."""
+        if hasattr(value, "shortened"):
+            return cast(Self, value.shortened())
         return cls(value) if isinstance(value, str) else super().assigned(value)
 
     if not TYPE_CHECKING:

@@ -354,9 +354,9 @@ def _kept(plan: Plan, sender: int) -> Quoted:
         for at, numbers in writes_of(entries).items():
             old, name = reads_of(entries)[at], entry_name(shape, at, views.part)
             is_own = (OWNER, sender) in zip((c.abi for c in shape.keys), at, strict=True)
-            new = numbers or shape.zeros
-            for column, was, now in zip(shape.values, old or shape.zeros, new, strict=True):
+            after = numbers or shape.zeros
+            for column, was, now in zip(shape.values, old or shape.zeros, after, strict=True):
                 change = now - was if column.type in ("u64", "u128") else None
-                part = f"{name}.{column.name}" if len(new) > 1 else name
+                part = f"{name}.{column.name}" if len(after) > 1 else name
                 written[part] = Written(views.part(column, now), change, is_own, old is not None)
     return Quoted(plan.height, own, others, fields, written)

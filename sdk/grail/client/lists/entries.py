@@ -29,7 +29,7 @@ from grail.client.lists.sources import (
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.composites import Items, ListOf
-from grail.contract.abi.scalars import TEXT, Integer
+from grail.contract.abi.scalars import Integer, TextType
 from grail.contract.abi.types import about
 from grail.contract.maps.journal import Column, MapShape, Numbers
 from grail.display.progress import say
@@ -270,7 +270,7 @@ def _miscounted(shape: MapShape, row: Row) -> InvalidInput:
 
 
 def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
-    if not cell and (is_needed or column.abi is not TEXT):
+    if not cell and (is_needed or not isinstance(column.abi, TextType)):
         raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
     if UNREADABLE in cell:
         raise InvalidInput(

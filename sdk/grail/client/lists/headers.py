@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.client.lists.sources import SAMPLE, Row, is_gap
-from grail.contract.abi.scalars import BOOL, HASH, OWNER, SEAL, TEXT, U64, Integer
+from grail.contract.abi.scalars import BOOL, HASH, OWNER, SEAL, TEXT, U64, Integer, TextType
 from grail.contract.maps.journal import Column, MapShape
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
@@ -133,14 +133,16 @@ def _header_at(shape: MapShape, rows: Sequence[Row], reads: Reads) -> int | None
         has_owner = any(reads(owner, filled[0]) for owner in owners[:1])
         is_address = len(filled[0]) > 25 and " " not in filled[0]
         # A title has one cell. In a map without owners, that could also be a key without its value.
-        is_key = not owners and columns[0].abi is not TEXT and reads(columns[0], filled[0])
+        is_key = (
+            not owners and not isinstance(columns[0].abi, TextType) and reads(columns[0], filled[0])
+        )
         if len(filled) > 1 or is_entry or has_owner or is_address or is_key:
             return None
     return None
 
 
 def _is_plain_header(shape: MapShape, row: Row, reads: Reads) -> bool:
-    is_typed = any(column.abi is not TEXT for column in columns_of(shape))
+    is_typed = any(not isinstance(column.abi, TextType) for column in columns_of(shape))
     is_known = all(cell.isalpha() and _is_known(cell, shape) for cell in row.cells)
     return is_typed and is_known and _is_header(shape, row, reads)
 
@@ -162,7 +164,11 @@ def _is_header(shape: MapShape, row: Row, reads: Reads) -> bool:
 def _has_names(shape: MapShape, cells: Sequence[str], reads: Reads) -> bool:
     """Whether a row of words is a header, and not an entry, even a mistyped one."""
     columns = columns_of(shape)
-    typed = [(c, cell) for c, cell in zip(columns, cells, strict=False) if c.abi is not TEXT]
+    typed = [
+        (c, cell)
+        for c, cell in zip(columns, cells, strict=False)
+        if not isinstance(c.abi, TextType)
+    ]
     if not typed:
         return _names_all(shape, cells)
     is_known = all(_is_known(cell, shape) for _, cell in typed)
@@ -192,7 +198,7 @@ def _without_header(shape: MapShape, rows: Sequence[Row]) -> tuple[list[str], li
         header = ",".join(names_of(shape))
         cure = f"If it is the header that pandas writes, delete it; else write {header} above it"
         return [], [f"{said}. {cure}"]
-    if cells != ["0"] and any(column.abi is not TEXT for column in columns_of(shape)):
+    if cells != ["0"] and any(not isinstance(column.abi, TextType) for column in columns_of(shape)):
         return [], []
     if all(_words(cell) & (_OWNERS | _KEYS | _VALUES) for cell in cells):
         return [], [f"{said}. If it is a header, write {','.join(names_of(shape))} there"]
@@ -205,7 +211,9 @@ def _without_header(shape: MapShape, rows: Sequence[Row]) -> tuple[list[str], li
 def of_named(shape: MapShape, head: Row, rows: list[Row], reads: Reads) -> Table:
     """The entries of a DataFrame, or of a list of dicts. Raises `InvalidInput`."""
     pairs = zip(columns_of(shape), head.cells, strict=False)
-    valid = [reads(c, n) and not _is_known(n, shape) for c, n in pairs if c.abi is not TEXT]
+    valid = [
+        reads(c, n) and not _is_known(n, shape) for c, n in pairs if not isinstance(c.abi, TextType)
+    ]
     if any(valid) and [*head.cells] != [*map(str, range(len(head.cells)))]:
         raise InvalidInput(
             f"{head.place} has the columns {as_given(', '.join(head.cells), 100)}, which look "
@@ -415,7 +423,7 @@ def _likely(kind: Column, names: Sequence[str], cells: Mapping[int, Sequence[str
 def _could_be(kind: Column, name: str, cells: Sequence[Any], reads: Reads) -> bool:
     """Whether a column may be meant for this type, even if some or all of its cells are faulty."""
     filled = [cell for cell in cells if not is_gap(cell) and str(cell)]
-    if kind.abi is TEXT:
+    if isinstance(kind.abi, TextType):
         return True
     if kind.abi is U64:
         amounts = (re.fullmatch(r"\D{0,4}\d[\d\s.,'_eE+-]*\D{0,12}", str(c)[:99]) for c in filled)

@@ -111,7 +111,7 @@ def keep_owners(session: Session, vk: bytes, found: Sequence[Entries], more: Ite
 
 def with_given(description: Description, found: Sequence[Entries]) -> tuple[Description, bytes]:
     """Return the description with these maps' entries, and its packed bytes. Raises `TooLarge`."""
-    first = {each.shape.name: pack_entries(each.pairs()) for each in found}
+    first = {each.shape.name: pack_entries(each.shape, each.pairs()) for each in found}
     if (size := sum(map(len, first.values()))) > MAX_FIRST:
         raise TooLarge(
             f"the first entries take {size:,} bytes, expected {MAX_FIRST:,}", hint=_FEWER

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from grail.contract.abi import composites
 from grail.contract.abi.composites import Coins, Escrows, ForeignCoin, ListOf, Message, Parts
-from grail.contract.abi.scalars import BOOL, SCALARS, TEXT, U64, Internal, scalar
+from grail.contract.abi.scalars import BOOL, TEXT, U64, Internal, known, scalar
 from grail.contract.abi.types import AbiType, Scalar
 from grail.contract.signed.shape import MAX_FIELDS, MessageShape
 
@@ -58,15 +58,15 @@ def parameter_type(text: str, scope: Scope = NO_SCOPE, parts: Iterable[str] = ()
         return ForeignCoin(field, coin)
     if shape := described_message(text):
         return Message(shape)
-    known = SCALARS.get(text) or _OTHER_NAMES.get(text) or _described_list(text)
-    if known is None or isinstance(known, Internal):
+    found = known(text) or _OTHER_NAMES.get(text) or _described_list(text)
+    if found is None or isinstance(found, Internal):
         return _PARTS.get(text, Parts)(text, tuple(dict.fromkeys(parts)))
-    return known
+    return found
 
 
 def _described_list(text: str) -> ListOf | None:
     found = _LIST.fullmatch(text)
-    if found is None or not SCALARS.keys() >= {*(names := found[1].split(","))}:
+    if found is None or not all(map(known, names := found[1].split(","))):
         return None
     types = tuple(map(scalar, names))
     return ListOf(types, int(found[2]), int(found[3])) if all(t.in_lists for t in types) else None

@@ -1,14 +1,16 @@
 """The type of a method's result: one value, or a tuple of results.
 
-Several results travel as one number, with 256 bits for each value and the first value lowest. Their
-type's text is JSON: `["Number",{"maker":"Owner"}]` is a number, and a `NamedTuple` of one owner.
+Several results travel as one number, with 256 bits for each piece of a value, the first lowest.
+Their type's text is JSON: `["Number",{"maker":"Owner"}]` is a number, and a `NamedTuple` of one
+owner.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import lru_cache
+from functools import lru_cache, reduce
+from itertools import islice
 from typing import Any
 
 from grail.contract.abi.names import NameOf, Names
@@ -70,18 +72,23 @@ def type_text(result: object, name_of: Callable[[Any], str]) -> str:
     return found if isinstance(found, str) else json.dumps(found, separators=(",", ":"))
 
 
+def whole(pieces: Iterable[int]) -> int:
+    """Return the number that has these pieces of 128 bits, the highest first."""
+    return reduce(lambda high, low: (high << 128) + low, pieces, 0)
+
+
 def packed(numbers: Iterable[int]) -> int:
     """Return the stored numbers of a result's values as one number."""
     return sum(number % MODULUS << _BITS * at for at, number in enumerate(numbers))
 
 
 class Results(Scalar):
-    """A tuple of results. `parts` is a tuple of the same shape, which has their types."""
+    """A tuple of results, or one of several pieces. `parts` has their types, in the same shape."""
 
     def __init__(self, text: str) -> None:
         """Raises `InvalidInput` or `ValueError` for a text that `type_text` cannot write."""
-        self.name, self.parts = text, _parts(json.loads(text))
-        self.count = len([*leaves(self.parts)])
+        self.name, self.parts = text, _parts(text if text.isidentifier() else json.loads(text))
+        self.count = sum(type_.pieces for type_ in leaves(self.parts))
 
     def numbers(self, number: int) -> list[int]:
         """The reverse of `packed`."""
@@ -89,7 +96,7 @@ class Results(Scalar):
 
     def _each(self, number: int, show: Callable[[Scalar, int], Any]) -> Any:
         numbers = iter(self.numbers(number))
-        return mapped(self.parts, lambda type_: show(type_, next(numbers)))
+        return mapped(self.parts, lambda type_: show(type_, whole(islice(numbers, type_.pieces))))
 
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return a tuple, or a `Record` for a `NamedTuple`."""
@@ -124,4 +131,5 @@ def in_line(result: Any) -> str:
 @lru_cache(maxsize=1024)
 def result_type(text: str) -> Scalar:
     """Return the type of a result."""
-    return Results(text) if text.startswith(("[", "{")) else scalar(text)
+    is_several = text.startswith(("[", "{")) or scalar(text).pieces > 1
+    return Results(text) if is_several else scalar(text)

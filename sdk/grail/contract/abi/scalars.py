@@ -8,17 +8,19 @@ import json
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import cache
 from typing import Any
 
 from grail.contract.abi.names import NameOf, Names, Resolver
 from grail.contract.abi.types import ID_BITS, Kind, Scalar
-from grail.contract.language.texts import text_number, text_of
+from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
 from grail.display.user_input import advice, as_given, joined, pasted, whole
 from grail.errors import InvalidInput
 from grail.zk.location import centered
 
 _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
+_SIZED = re.compile(r"Text([1-9][0-9]{0,2})")
 _BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 
 
@@ -166,23 +168,38 @@ class _Bool(Scalar):
         return bool(number)
 
 
-class _Text(Scalar):
+class TextType(Scalar):
+    """A text of at most `size` bytes."""
+
     kind: Kind = "text"
     written, expected = "str", "a short text"
+    size = MAX_TEXT
 
     def from_python(self, value: object, resolver: Resolver) -> int:
-        value = getattr(value, "name", value)  # a wallet stands for its name
+        """Take a `str`. A wallet stands for its name."""
+        value = getattr(value, "name", value)
         if not isinstance(value, str):
             raise self.wrong(value)
         if any("\ud800" <= char <= "\udfff" for char in value):  # a lone surrogate
             raise self.wrong(value, "set your terminal to UTF-8", "valid Unicode")
-        return text_number(value)
+        return text_number(value, self.size)
 
     def to_python(self, number: int, names: Names | None = None) -> str:
-        return text_of(number)
+        """Return a `str`."""
+        return text_of(number, self.size)
 
     def brief(self, number: int, name_of: NameOf) -> str:
-        return repr(text_of(number))
+        """Return the text in quotes."""
+        return repr(text_of(number, self.size))
+
+
+@cache
+def sized_text(size: int) -> TextType:
+    """Return the type of `Annotated[str, MaxBytes(size)]`."""
+    made = TextType(f"Text{size}")
+    vars(made).update(written=f"str of up to {size} bytes", expected="a text", stored_as="u128")
+    made.size, made.bits, made.pieces = size, 8 * size, -(-size // 16)
+    return made
 
 
 class _Id(Scalar):
@@ -296,6 +313,7 @@ class _Bytes32(Scalar):
 
     kind: Kind = "hash"
     expected, stored_as, bits, is_secret = "32 bytes", "u128", 256, True
+    pieces = 2
     given_as, pasted = "32 bytes, or 64 hexadecimal digits", "64 hexadecimal digits"
 
     def from_python(self, value: object, resolver: Resolver) -> int:
@@ -329,7 +347,7 @@ class Internal(Scalar):
 
 
 U64, U128, I64 = Integer("Number", 64), Integer("U128", 128), Integer("I64", 64, is_signed=True)
-BOOL, TEXT, OWNER, TOKEN = _Bool("Condition"), _Text("Text"), _Owner("Owner"), _Token("Token")
+BOOL, TEXT, OWNER, TOKEN = _Bool("Condition"), TextType("Text"), _Owner("Owner"), _Token("Token")
 HASH, PUBLIC_KEY, BYTES32 = _Hash("Hash"), _PublicKey("PublicKey"), _Bytes32("Bytes32")
 ORACLE_KEY, SEAL = _OracleKey("OracleKey"), _Seal("Seal")
 ROOT, SIZE = Internal("Root", "id"), Internal("Size", "u64")
@@ -341,6 +359,13 @@ SCALARS: dict[str, Scalar] = {
 """The registry: each type above, by its name in a description."""
 
 
+def known(name: str) -> Scalar | None:
+    """Return the type with this name, or None if this version has none."""
+    if name not in SCALARS and (text := _SIZED.fullmatch(name)) and int(text[1]) <= MAX_LONG_TEXT:
+        return sized_text(int(text[1]))
+    return SCALARS.get(name)
+
+
 def scalar(name: str) -> Scalar:
     """Return the type of a field, of a result, or of a part of a map, an event or a message."""
-    return SCALARS.get(name) or Scalar(name)
+    return known(name) or Scalar(name)

@@ -74,6 +74,8 @@ class Scalar(AbiType):
     """The type of a field on chain."""
     bits = ID_BITS
     """The size of the stored number."""
+    pieces = 1
+    """The number of fields that a value takes on chain. Each of several has 128 bits."""
     in_lists = True
     """Whether a list parameter may have such items."""
 

@@ -387,6 +387,9 @@ class Players:
             kept = self._in_maps(state).get(Hash, ())
             n = self.random.choice((*HASHES, *kept, *kept))
             return next((each for each in HASHES if each == n), Named(n, f"hash {n >> 229:06x}"))
+        if size := getattr(type_, "SIZE", 0):
+            texts = [each for each in self.texts if not each >> 8 * size]
+            return self.random.choice((*texts, PlainText("x" * size)))
         if type_ is Bytes32:
             return self._bytes32(state, taken)
         if type_ is Seal:

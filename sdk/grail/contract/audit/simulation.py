@@ -15,12 +15,14 @@ from operator import add
 from typing import Any, NamedTuple, Self
 
 from grail.contract import source
+from grail.contract.abi.scalars import scalar
 from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
 from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.escrow import escrows_of
 from grail.contract.held import SATS, FieldClass, Pooled, coin_field, coins_of, fields_of
 from grail.contract.language.list_parameters import Items, ListType
+from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.plain import refusal
@@ -51,7 +53,6 @@ from grail.contract.values import (
     Token,
     Wide,
     text_number,
-    text_of,
 )
 from grail.errors import InvalidInput, RefusalKind
 from grail.zk import location
@@ -95,7 +96,7 @@ class PlainText(Named):
 
     def __new__(cls, text: str) -> Self:
         """Raises `InvalidInput` for a text that is too long."""
-        made = super().__new__(cls, text_number(text), repr(text))
+        made = super().__new__(cls, text_number(text, MAX_LONG_TEXT), repr(text))
         made.text = text
         return made
 
@@ -541,8 +542,8 @@ class Chain:
             return number - BIAS
         if type_ is Bytes32:
             return named_bytes(number)
-        if type_ is Text:
-            return PlainText(text_of(number))
+        if issubclass(type_, Text):
+            return PlainText(scalar(type_.__name__).to_python(number))
         return self.named.get(number, number) if issubclass(type_, Id) else number
 
     # ---- one step

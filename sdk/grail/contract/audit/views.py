@@ -23,6 +23,7 @@ from grail.contract.audit.simulation import (
     PlainText,
     State,
 )
+from grail.contract.bytes32.long_texts import class_for
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, several_of
 from grail.contract.language.reads import has_member
 from grail.contract.maps.declared import Declared
@@ -203,7 +204,8 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
     if isinstance(value, View):
         return chain.plain.kinds[value._coin.kind].opened(value._coin, chain.places)
     if kind is str or kind is PlainText:
-        return chain.plain.types[FIELD_CLASSES[str]].assigned(getattr(value, "text", value))
+        text = getattr(value, "text", value)
+        return chain.plain.types[declared or class_for(text)].assigned(text)
     if isinstance(value, bytes | NamedBytes):
         return PlainBytes.assigned(bytes(value))
     if kind is Named or kind is int:

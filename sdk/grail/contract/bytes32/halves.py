@@ -1,96 +1,120 @@
-"""Converts between a `Bytes32` as one number, and as its two halves of 128 bits.
+"""Converts between a `Bytes32` or a long text as one number, and as its pieces of 128 bits.
 
-Wallets, the simulation and the audit use the whole number. Only circuits and states have halves:
+Wallets, the simulation and the audit use the whole number. Only circuits and states have pieces:
 
-- A field holds its low half. The high halves follow a coin's other fields, before a journal.
-- A parameter is two private inputs.
-- In a map's key or value, and in a journal, the high half comes directly before the low one.
+- A field holds its lowest piece. The higher ones follow a coin's other fields, before a journal.
+- A parameter is a private input for each piece.
+- In a map's key or value, and in a journal, the pieces follow each other.
+
+Higher pieces always come first.
 """
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 from typing import Any, Protocol
 
 from grail.contract.abi import scalars
 from grail.contract.abi.parsing import field_types
+from grail.contract.abi.results import whole
 from grail.contract.abi.scalars import HexBytes as HexBytes  # noqa: PLC0414 -- pickles name it here
 
 BYTES32, HIGH = scalars.BYTES32.name, scalars.HIGH.name
 
-_HALF = 1 << 128
-_ENDS = "#high", "#low"
+PIECE_BITS = 128
+
+_PIECE = 1 << PIECE_BITS
+_END = re.compile(r"#(?:high[0-9]*|low)\Z")
 
 
 def halves(number: int) -> tuple[int, int]:
-    """Return the high and the low half."""
-    return divmod(number, _HALF)
+    """Return the high and the low half of a `Bytes32`."""
+    return divmod(number, _PIECE)
 
 
-def _whole(high: int, low: int) -> int:
-    """A circuit's run may give larger halves, if its constraints then refuse it."""
-    return high % _HALF * _HALF + low % _HALF
+def split(number: int, count: int) -> list[int]:
+    """Return a number in this many pieces. The first has all that the others leave."""
+    high, *lower = (number >> PIECE_BITS * at for at in reversed(range(count)))
+    return [high, *(each % _PIECE for each in lower)]
+
+
+def _whole(pieces: Iterable[int]) -> int:
+    """A circuit's run may give larger pieces, if its constraints then refuse it."""
+    return whole(each % _PIECE for each in pieces)
+
+
+def _higher(count: int) -> list[str]:
+    return [f"high{at if at > 1 else ''}" for at in range(count - 1, 0, -1)]
 
 
 # ---- the fields of coins. `means` has the names of their types, as in a description.
 
 
-def high_field(name: str) -> str:
-    """Return the name of the field with another field's high half."""
-    return f"_{name}_high"
+def high_fields(name: str, count: int) -> list[str]:
+    """Return the names of the fields with the higher ones of another field's `count` pieces."""
+    return [f"_{name}_{each}" for each in _higher(count)]
 
 
 def wide_places(means: Sequence[str]) -> list[int]:
-    """Return the positions of the fields of type `Bytes32`."""
-    return [at for at, each in enumerate(field_types(tuple(means))) if each is scalars.BYTES32]
+    """Return for each higher piece the position of the field to which it belongs."""
+    return [at for at, each in enumerate(field_types(tuple(means))) for _ in range(each.pieces - 1)]
 
 
 def whole_fields(means: Sequence[str], stored: Iterable[Any]) -> tuple[Any, ...]:
-    """Return a coin's stored fields, with the whole number in the place of each low half."""
+    """Return a coin's stored fields, with the whole number in the place of each lowest piece."""
     found = [*stored]
     if HIGH in means:
-        for high, at in enumerate(wide_places(means), means.index(HIGH)):
-            found[at] = _whole(found[high], found[at])
+        higher = iter(found[means.index(HIGH) :])
+        for at, count in Counter(wide_places(means)).items():
+            found[at] = _whole([*islice(higher, count), found[at]])
     return tuple(found)
 
 
-def stored_fields(means: Sequence[str], whole: Iterable[int]) -> tuple[int, ...]:
+def stored_fields(means: Sequence[str], values: Iterable[int]) -> tuple[int, ...]:
     """Return the stored fields for the values of a coin's own fields."""
-    found = [*whole]
-    for at in wide_places(means):
-        high, found[at] = halves(found[at])
-        found.append(high)
+    found = [*values]
+    for at, count in Counter(wide_places(means)).items():
+        *higher, found[at] = split(found[at], 1 + count)
+        found += higher
     return tuple(found)
 
 
-def given_fields(names: Iterable[str], given: Mapping[str, int]) -> dict[str, int]:
-    """Return a deployment's arguments, with the halves for each `Bytes32` among these fields."""
-    found, fields = dict(given), set(names)
-    for name, number in given.items():
-        if high_field(name) in fields:
-            found[high_field(name)], found[name] = halves(number)
+def given_fields(
+    names: Sequence[str], means: Sequence[str], given: Mapping[str, int]
+) -> dict[str, int]:
+    """Return a deployment's arguments, with the pieces of those that are such fields."""
+    found = dict(given)
+    for at, count in Counter(wide_places(means)).items():
+        if (name := names[at]) in given:
+            pieces = split(given[name], 1 + count)
+            found |= zip([*high_fields(name, 1 + count), name], pieces, strict=True)
     return found
 
 
 # ---- parameters
 
 
-def input_names(parameter: str) -> list[str]:
-    """Return the names of the private inputs with the high and the low half."""
-    return [parameter + end for end in _ENDS]
+def input_names(parameter: str, count: int = 2) -> list[str]:
+    """Return the names of the private inputs with a parameter's pieces."""
+    return [f"{parameter}#{end}" for end in (*_higher(count), "low")] if count > 1 else [parameter]
 
 
 def parameter_of(input_: str) -> str:
     """The reverse of `input_names`. The name of any other input stays as it is."""
-    return input_.removesuffix(_ENDS[0]).removesuffix(_ENDS[1])
+    return _END.sub("", input_)
 
 
 def with_halves(private: Mapping[str, int], inputs: Iterable[object]) -> Mapping[str, int]:
-    """Return a call's arguments, and the halves that are among a circuit's inputs."""
-    split = {parameter_of(n) for n in inputs if isinstance(n, str) and n.endswith(_ENDS[0])}
+    """Return a call's arguments, and the pieces that are among a circuit's inputs."""
+    names = (n for n in inputs if isinstance(n, str) and "#high" in n)
     found = dict(private)
-    for name in split & private.keys():
-        found |= zip(input_names(name), halves(private[name]), strict=True)
+    for name, higher in Counter(map(parameter_of, names)).items():
+        if name in private:
+            pieces = split(private[name], 1 + higher)
+            found |= zip(input_names(name, 1 + higher), pieces, strict=True)
     return found
 
 
@@ -113,11 +137,18 @@ def width(parts: Iterable[Part]) -> int:
 def split_row(parts: Sequence[Part], numbers: Sequence[int]) -> Sequence[int]:
     """Return the field elements for a number of each part."""
     pairs = zip(parts, numbers, strict=True)
-    return [each for part, n in pairs for each in (halves(n) if part.elements > 1 else (n,))]
+    return [
+        each
+        for part, n in pairs
+        for each in (split(n, part.elements) if part.elements > 1 else (n,))
+    ]
 
 
 def whole_row(parts: Sequence[Part], elements: Iterable[int]) -> tuple[int, ...]:
     """The reverse of `split_row`. It ends with the parts, or with the elements."""
     rest = iter(elements)
     pairs = zip(parts, rest, strict=False)
-    return tuple(_whole(n, next(rest)) if part.elements > 1 else n for part, n in pairs)
+    return tuple(
+        _whole([n, *islice(rest, part.elements - 1)]) if part.elements > 1 else n
+        for part, n in pairs
+    )

@@ -1,12 +1,14 @@
-"""`Bytes32` in a circuit."""
+"""Values of several pieces in a circuit, such as a `Bytes32`."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import reduce
+from operator import and_
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
-from grail.contract.bytes32.halves import HexBytes, halves, input_names
+from grail.contract.bytes32.halves import PIECE_BITS, HexBytes, halves, input_names
 from grail.contract.compiling.public_names import described
 from grail.contract.language.texts import formatted
 from grail.contract.values import Condition, Id, misused
@@ -34,12 +36,58 @@ def only_whole(*_: object) -> NoReturn:
     )
 
 
-class Bytes32(Id):
-    """Any 32 bytes, such as a SHA-256 hash or its preimage. Outside a method, it is `bytes`."""
+class Split(Id):
+    """Base class of the values that are a number of `BITS` bits, in `COUNT` pieces."""
 
     TYPE: ClassVar[FieldType] = "u128"
+    BITS: ClassVar[int] = 256
+    COUNT: ClassVar[int] = 2
 
     ref = None
+
+    def __init__(self, *pieces: UInt) -> None:
+        self._pieces = pieces
+
+    @classmethod
+    def proven(cls, *pieces: Field) -> Self:
+        """Return the value with these pieces, which are known to fit."""
+        return cls(*(UInt(each, (1 << PIECE_BITS) - 1) for each in pieces))
+
+    @classmethod
+    def of(cls, *pieces: Field) -> Self:
+        """Return a stored value, whose pieces have at most 128 bits."""
+        return cls.proven(*pieces)
+
+    @classmethod
+    def argument(cls, name: str, private: Callable[[str], Field]) -> Self:
+        """Read a parameter. The range of its pieces is proven at its first use."""
+        bits = [cls.BITS % PIECE_BITS or PIECE_BITS, *[PIECE_BITS] * (cls.COUNT - 1)]
+        return cls(*map(UInt.awaiting, map(private, input_names(name, cls.COUNT)), bits))
+
+    @classmethod
+    def either(cls, condition: Condition, if_true: object, if_false: object) -> Self:
+        """Return `where` of two values."""
+        pairs = zip(cls.assigned(if_true).pieces, cls.assigned(if_false).pieces, strict=True)
+        return cls.proven(*(select(condition.yes, *pair) for pair in pairs))
+
+    @property
+    def pieces(self) -> tuple[Field, ...]:
+        """The pieces, the highest first."""
+        return tuple(each.field for each in self._pieces)
+
+    def __format__(self, spec: str = "") -> str:
+        return formatted("this text")
+
+    if not TYPE_CHECKING:
+        __str__ = __repr__ = __format__
+        __hash__ = Id.__hash__
+
+        def __eq__(self, other: object) -> Condition:
+            return Condition(reduce(and_, [*map(equal, self.pieces, self.assigned(other).pieces)]))
+
+
+class Bytes32(Split):
+    """Any 32 bytes, such as a SHA-256 hash or its preimage. Outside a method, it is `bytes`."""
 
     def __new__(cls, value: object = None, *_: object) -> Self:
         """`Bytes32(raw)` checks the length of a constant, and returns it as `bytes`."""
@@ -47,18 +95,10 @@ class Bytes32(Id):
             return super().__new__(cls)
         return cast(Self, HexBytes.of(constant_number(value)))
 
-    def __init__(self, high: UInt, low: UInt) -> None:
-        self._halves = high, low
-
     @classmethod
-    def of(cls, high: Field, low: Field) -> Self:
+    def of(cls, high: Field, low: Field) -> Self:  # type: ignore[override]
         """Return the value with these halves, which are known to have at most 128 bits."""
-        return cls(*(UInt(half, (1 << 128) - 1) for half in (high, low)))
-
-    @classmethod
-    def argument(cls, name: str, private: Callable[[str], Field]) -> Self:
-        """Read a parameter. The range of its halves is proven at its first use."""
-        return cls(*(UInt.awaiting(private(each), 128) for each in input_names(name)))
+        return cls.proven(high, low)
 
     @classmethod
     def assigned(cls, value: object) -> Self:
@@ -67,16 +107,10 @@ class Bytes32(Id):
             return value
         return cls.of(*map(Field.constant, halves(constant_number(value))))
 
-    @classmethod
-    def either(cls, condition: Condition, if_true: object, if_false: object) -> Self:
-        """Return `where` of two values."""
-        pairs = zip(cls.assigned(if_true).halves, cls.assigned(if_false).halves, strict=True)
-        return cls.of(*(select(condition.yes, *pair) for pair in pairs))
-
     @property
-    def halves(self) -> tuple[Field, Field]:
+    def halves(self) -> tuple[Field, ...]:
         """The first and the last 16 bytes, as numbers."""
-        return self._halves[0].field, self._halves[1].field
+        return self.pieces
 
     def __format__(self, spec: str = "") -> str:
         return formatted("this Bytes32")
@@ -85,13 +119,8 @@ class Bytes32(Id):
         field = property(only_whole)  # code that takes one element must not get half a value
         __str__ = __repr__ = __format__
         __bytes__ = __len__ = __iter__ = __getitem__ = __add__ = __radd__ = only_whole
-        __hash__ = Id.__hash__
-
-        def __eq__(self, other: object) -> Condition:
-            high, low = map(equal, self.halves, self.assigned(other).halves)
-            return Condition(high & low)
 
 
 def read_argument(type_: Any, name: str, private: Callable[[str], Field]) -> Any:
     """Return the parameter, or the value in a list, that has this type and name."""
-    return Bytes32.argument(name, private) if type_ is Bytes32 else type_.read(private(name))
+    return type_.argument(name, private) if issubclass(type_, Split) else type_.read(private(name))

@@ -11,7 +11,7 @@ _CLASSES = {
     "U64": "Number Size PlainNumber Unsigned Quotient RoundedUp Member",
     "I64": "Signed",
     "bool": "Condition Truth",
-    "str": "Text PlainText",
+    "str": "Text PlainText PlainLongText",
     "Owner": "PlainOwner",
     "Token": "PlainToken AnyToken",
     "OracleKey": "PlainKey",
@@ -36,6 +36,8 @@ _KINDS = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a 
 
 def type_name(kind: type) -> str:
     """Return the name under which an app's author knows a class, such as `U64` or `Owner`."""
+    if hasattr(kind, "shortened"):  # a class for each size of text
+        return "str"
     is_ours = kind.__module__.startswith("grail.contract.")
     return _PUBLIC.get(kind.__name__, kind.__name__) if is_ours else kind.__name__
 

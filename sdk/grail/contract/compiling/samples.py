@@ -123,6 +123,10 @@ class Samples:
             return choice((0, 1))
         if class_ is values.Text:
             return choice(self._texts)
+        if size := getattr(class_, "SIZE", 0):
+            return choice(
+                [*(n for n in self._texts if not n >> 8 * size), int.from_bytes(b"x" * size)]
+            )
         if class_ is values.Token:
             return choice(self._tokens + self._others or [_FIRST_TOKEN])
         if class_ is PublicKey:

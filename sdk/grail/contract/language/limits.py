@@ -9,8 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from grail.contract.action_spec import ActionSpec
 from grail.contract.any_token.refusals import with_escrows
-from grail.contract.bytes32.halves import high_field
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.bytes32.halves import high_fields
 from grail.contract.held import (
     Held,
     Pooled,
@@ -61,11 +60,12 @@ def _check_fields(held: type[Held]) -> None:
         raise InvalidInput(
             f"{held.__name__} has {got} fields, expected at most {MAX_FIELDS}: "
             + ", ".join([*parts, f"the SDK takes {own}"]),
-            hint="each item of a list is a field, a Bytes32 two; keep more data in guarded coins",
+            hint="each item of a list is a field, a Bytes32 two, as are 32 bytes of a long "
+            "text; keep more data in guarded coins",
         )
     fields = fields_of(held)
     for name, type_ in fields.items():
-        most = MAX_NAME - len(high_field("")) * (type_ is Bytes32)
+        most = MAX_NAME - max(map(len, high_fields("", getattr(type_, "COUNT", 1))), default=0)
         if len(name) > most:
             raise InvalidInput(
                 f"{held.__name__}.{name} has {len(name)} characters, expected at most {most}",

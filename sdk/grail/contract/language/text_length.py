@@ -15,6 +15,8 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail.contract import source
+from grail.contract.bytes32.halves import PIECE_BITS
+from grail.contract.bytes32.long_texts import LongText
 from grail.contract.held import Layout, actions_of, maps_of, parameters, questions_of
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainText
@@ -30,6 +32,9 @@ NO_TEXT = "the number is no text"
 
 def length(value: Any, /) -> Any:
     """As `len`. For a text of the app, the result is a number of the app."""
+    if isinstance(value, LongText):
+        counts = (characters(each, PIECE_BITS) for each in value.pieces)
+        return Number(UInt(sum(counts, Field.constant(0)), value.SIZE))
     if isinstance(value, Text):
         return Number(UInt(characters(value.field), 32))
     if isinstance(value, PlainText):
@@ -42,19 +47,21 @@ def _count(number: int) -> int:
 
     So a number that is no text, which only a dishonest prover can give, also has one length.
     """
-    return sum(1 for byte in number.to_bytes(32) if byte and byte >> 6 != 2)
+    return sum(
+        1 for byte in number.to_bytes(number.bit_length() // 8 + 1) if byte and byte >> 6 != 2
+    )
 
 
-def characters(text: Field) -> Field:
+def characters(text: Field, width: int = ID_BITS) -> Field:
     """Return what `_count` does, in a circuit."""
     if text.is_constant:
         return Field.constant(_count(text.value))
     circuit, count = existing_circuit(text), Field.constant(0)
     with circuit.statement(NO_TEXT):
-        bits = decompose(text, ID_BITS)
-        for at in range(0, ID_BITS, 8):
+        bits = decompose(text, width)
+        for at in range(0, width, 8):
             count += (~is_zero(bits.number(at, at + 8))).field
-            if at + 8 <= ID_BITS:
+            if at + 8 <= width:
                 count -= (bits[at + 7] & ~bits[at + 6]).field
         return circuit.materialise(count).named(f"len({text.name})" if text.name else "")
 

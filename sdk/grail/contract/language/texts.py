@@ -1,9 +1,10 @@
-"""Short texts as the numbers that an app stores."""
+"""Texts as the numbers that an app stores."""
 
 from __future__ import annotations
 
 import re
 import sys
+from dataclasses import dataclass
 from typing import NoReturn
 
 from grail.contract.language.edition import Correction
@@ -13,6 +14,24 @@ from grail.zk import location
 
 MAX_TEXT = 31
 """Maximum number of bytes in a text. Texts are stored as ids, which have 253 bits."""
+
+MAX_LONG_TEXT = 256
+"""Maximum number of bytes that `MaxBytes` can allow."""
+
+
+@dataclass(frozen=True)
+class MaxBytes:
+    """The size of a text in UTF-8, up to 256: `uri: Annotated[str, MaxBytes(93)]`.
+
+    Such a text takes a field, or a word of the journal, for every 16 bytes. A plain `str` has 31.
+    """
+
+    most: int
+
+
+def too_long(most: int) -> str:
+    """Return the message of the rule that a text fits a smaller type."""
+    return f"the text has more than {most} bytes"
 
 
 MARK = "\ufdd0"
@@ -54,8 +73,8 @@ def no_length(_: object) -> NoReturn:
     )
 
 
-def text_number(text: str) -> int:
-    """Convert a short text to a number. Raises `InvalidInput` for a text that does not fit."""
+def text_number(text: str, most: int = MAX_TEXT) -> int:
+    """Convert a text to a number. Raises `InvalidInput` for a text that does not fit."""
     try:
         raw = text.encode()
     except UnicodeEncodeError:
@@ -63,20 +82,21 @@ def text_number(text: str) -> int:
             f"got a text that is not valid Unicode: {text!a:.40}",
             hint="it has half of a surrogate pair; read the text as UTF-8",
         ) from None
-    if len(raw) > MAX_TEXT or "\0" in text:
+    if len(raw) > most or "\0" in text:
         raise InvalidInput(
             f"got a text of {len(raw)} bytes: {text!r:.40}",
-            hint=f"use at most {MAX_TEXT} bytes and no NUL; keep longer texts outside the app",
+            hint=f"use at most {most} bytes and no NUL; an app takes longer texts if it declares "
+            "them as Annotated[str, grail.MaxBytes(100)]",
         )
     return int.from_bytes(raw, "big")
 
 
-def text_of(number: int) -> str:
+def text_of(number: int, most: int = MAX_TEXT) -> str:
     """Convert a number back to its text.
 
-    A dishonest prover can give a number that is no text. That becomes 64 hexadecimal digits, which
-    are too long for a text, so it cannot pass for somebody else's.
+    A dishonest prover can give a number that is no text. That becomes 64 or more hexadecimal
+    digits, too many for a text, so it cannot pass for somebody else's.
     """
-    text = number.to_bytes(32, "big").lstrip(b"\0").decode(errors="ignore")
-    is_text = "\0" not in text and number == int.from_bytes(text.encode()[:MAX_TEXT])
-    return text if is_text else f"{number:064x}"
+    text = number.to_bytes(-(-number.bit_length() // 8)).decode(errors="ignore")
+    is_text = "\0" not in text and number == int.from_bytes(text.encode()[:most])
+    return text if is_text else f"{number:0{max(64, 2 * most)}x}"

@@ -9,7 +9,12 @@ from __future__ import annotations
 import sys
 import typing
 from collections.abc import Mapping
+from types import SimpleNamespace
 from typing import Any
+
+from grail.contract.bytes32.long_texts import sized
+from grail.contract.language.texts import MAX_LONG_TEXT, MaxBytes
+from grail.errors import InvalidInput
 
 
 def type_hints(
@@ -19,11 +24,41 @@ def type_hints(
     *,
     include_extras: bool = False,
 ) -> dict[str, Any]:
-    """As `typing.get_type_hints`, but an unknown name may also be one of the package `grail`."""
+    """As `typing.get_type_hints`, but an unknown name may also be one of the package `grail`.
+
+    A text with `MaxBytes` becomes the class of such texts.
+    """
+    found = _evaluated(annotated, outer, inner)
+    if include_extras or "Annotated" not in repr(found):
+        return found
+    hints = {name: _with_texts(hint) for name, hint in found.items()}
+    return typing.get_type_hints(SimpleNamespace(__annotations__=hints), {})
+
+
+def _with_texts(hint: Any) -> Any:
+    if "MaxBytes" not in repr(hint) or (origin := typing.get_origin(hint)) is None:
+        return hint
+    inner, *more = parts = typing.get_args(hint)
+    if origin is not typing.Annotated:
+        return origin[tuple(map(_with_texts, parts))]
+    for size in (each.most for each in more if isinstance(each, MaxBytes)):
+        if inner is not str or type(size) is not int or not 0 < size <= MAX_LONG_TEXT:
+            raise InvalidInput(
+                f"got MaxBytes({size!r:.20}) for a {getattr(inner, '__name__', inner)}, expected "
+                f"1 to {MAX_LONG_TEXT} for a str",
+                hint="write Annotated[str, MaxBytes(100)]; of a longer text, keep its hash",
+            )
+        return sized(size)
+    return _with_texts(inner)
+
+
+def _evaluated(
+    annotated: object, outer: dict[str, Any] | None, inner: Mapping[str, Any] | None
+) -> dict[str, Any]:
     package, more = sys.modules["grail"], dict[str, Any]()
     while True:
         try:
-            return typing.get_type_hints(annotated, outer, inner, include_extras=include_extras)
+            return typing.get_type_hints(annotated, outer, inner, include_extras=True)
         except NameError as exc:
             name = exc.name or ""
             if name in more or name not in ("grail", *package.__all__):

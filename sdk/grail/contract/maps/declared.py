@@ -10,6 +10,7 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.long_texts import LongText
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.type_hints import type_hints
 from grail.contract.maps.journal import (
@@ -175,6 +176,8 @@ def _empty_root(shape: MapShape) -> int:
 
 def column_of(name: str, type_: Any) -> Column:
     """Describe a part whose values have this class in a method."""
+    if issubclass(type_, LongText):
+        return Column(name, type_.__name__, f"text{type_.COUNT}")
     is_number = not issubclass(type_, Id | Condition)
     zero = type_.assigned(0).element.value if is_number else 0
     return Column(name, type_.__name__, "bytes32" if type_ is Bytes32 else type_.TYPE, zero)
@@ -220,7 +223,10 @@ def declared(
         _depth(what, default),
     )
     if max(width(shape.keys), width(shape.values)) > MAX_PARTS:
-        raise InvalidInput(f"{what}: expected at most {MAX_PARTS} parts; a Bytes32 counts twice")
+        raise InvalidInput(
+            f"{what}: expected at most {MAX_PARTS} parts; a Bytes32 counts twice, and a long text "
+            "once for every 16 bytes"
+        )
     parts = [tuple(classes[each] for each in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
     found = Declared(shape, parts[0], parts[1], record, is_given)

@@ -16,7 +16,7 @@ from itertools import repeat
 from typing import Any, NoReturn, cast
 
 from grail.contract.bytes32.halves import width
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.bytes32.traced import Split
 from grail.contract.language.running import guard, merging
 from grail.contract.maps.declared import Declared, Size
 from grail.contract.maps.hashes import checked_elements
@@ -145,7 +145,9 @@ class Entries:
     def _values(self, element: Callable[[Column], Field]) -> list[Any]:
         """Return the parts of a value. `element` gives its field elements, one after the other."""
         return [
-            Bytes32.of(element(of), element(of)) if type_ is Bytes32 else type_.read(element(of))
+            type_.of(*map(element, [of] * of.elements))
+            if issubclass(type_, Split)
+            else type_.read(element(of))
             for type_, of in zip(self._of.values, self._shape.values, strict=True)
         ]
 
@@ -321,7 +323,11 @@ def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:
             (key.sint.low, key.sint.high) if isinstance(key, Signed) else (0, key.uint.bound)
         )
         return low in type_.RANGE and high in type_.RANGE
-    return not isinstance(key, Bytes32 | Condition)
+    return (
+        not isinstance(key, Condition)
+        and not isinstance(key, Split)
+        and not issubclass(type_, Split)
+    )
 
 
 def begin(entries: Entries) -> None:

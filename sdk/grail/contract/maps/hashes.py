@@ -10,8 +10,10 @@ from weakref import WeakKeyDictionary
 from grail.contract.abi.composites import NOTE_PART as NOTE_PART  # noqa: PLC0414 -- exports it
 from grail.contract.abi.scalars import Digest as Digest  # noqa: PLC0414 -- pickles name it here
 from grail.contract.bytes32.halves import halves
-from grail.contract.bytes32.traced import Bytes32, constant_number
+from grail.contract.bytes32.long_texts import LongText, long_number, sized
+from grail.contract.bytes32.traced import Bytes32, Split, constant_number
 from grail.contract.compiling.public_names import described
+from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.values import (
     BIAS,
@@ -128,8 +130,8 @@ def checked_element(value: Number | Condition | Id) -> Field:
 
 
 def checked_elements(values: Iterable[Number | Condition | Id]) -> list[Field]:
-    """Return the `checked_element` of each value, and both halves of a `Bytes32`."""
-    each = (v.halves if isinstance(v, Bytes32) else [checked_element(v)] for v in values)
+    """Return the `checked_element` of each value, and the pieces of a value that has some."""
+    each = (v.pieces if isinstance(v, Split) else [checked_element(v)] for v in values)
     return [element for elements in each for element in elements]
 
 
@@ -152,6 +154,11 @@ def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
 
 
 def _split(part: Any) -> Sequence[object]:
+    if isinstance(part, LongText):
+        return [Id(part.hashed())]
+    if isinstance(part, str) and (number := long_number(part)) is not None:
+        found = sized(MAX_LONG_TEXT).constant(number).hashed()
+        return [Digest(found.value) if in_python.get() else Id(found)]
     if isinstance(part, Bytes32):
         return [*map(Id, part.halves)]
     return halves(constant_number(bytes(part))) if hasattr(part, "__bytes__") else [part]

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import accumulate, pairwise
 from typing import ClassVar
 
 from grail.contract.abi.scalars import BOOL, I64, U64, scalar
@@ -18,7 +19,8 @@ from grail.errors import DecodeError
 ID_BITS, WORD_BITS = 253, 128
 
 BITS = {"bool": 1, "u64": 64, "u128": WORD_BITS, "id": ID_BITS, "bytes32": 256}
-"""The bits of each type on chain. An id and a bytes32 take two words, every other type one."""
+BITS |= {f"text{words}": WORD_BITS * words for words in range(1, 17)}
+"""The bits of each type on chain. A type takes a word for every 128 bits, or a part of them."""
 
 MAX_ENTRIES = WORD_BITS // 8
 """Maximum number of writes and events in one call."""
@@ -56,12 +58,17 @@ class Column:
     @property
     def words(self) -> int:
         """The number of words that this part takes in the journal."""
-        return 2 if BITS[self.type] > WORD_BITS else 1
+        return -(-BITS[self.type] // WORD_BITS)
 
     @property
     def elements(self) -> int:
         """The number of field elements that this part takes in a circuit and in a tree."""
-        return 2 if self.type == "bytes32" else 1
+        return 1 if self.type == "id" else self.words
+
+    @property
+    def size(self) -> int:
+        """The number of bytes that this part takes among first entries, and on disk."""
+        return 32 * -(-self.words // 2)
 
 
 STAYS = Column("stays", BOOL.name, "bool")
@@ -72,7 +79,7 @@ class MapShape:
     """A map or a set of an app. A set is a map to one bool.
 
     - `depth`: the levels of its tree.
-    - `first`: the entries that were given at the deployment, with 32 bytes for each number.
+    - `first`: the entries that were given at the deployment, with `Column.size` bytes a number.
     """
 
     name: str
@@ -127,11 +134,12 @@ class MapShape:
     def first_entries(self) -> Iterator[tuple[Numbers, Numbers]]:
         """Yield the keys and values in `first`. Raises `DecodeError`."""
         raw, bits, keys = self.first, [BITS[c.type] for c in self.columns], len(self.keys)
-        width = 32 * len(bits)
+        *_, width = ends = [*accumulate((c.size for c in self.columns), initial=0)]
         if len(raw) % width or len(raw) // width > self.capacity:
             raise DecodeError(f"{self.name}: the first entries are cut short, or too many")
-        for start in range(0, len(raw), width):
-            row = [int.from_bytes(raw[at : at + 32]) for at in range(start, start + width, 32)]
+        spans = [*pairwise(ends)]
+        for at in range(0, len(raw), width):
+            row = [int.from_bytes(raw[at + start : at + end]) for start, end in spans]
             if any(number >> most for number, most in zip(row, bits, strict=True)):
                 raise DecodeError(f"{self.name}: a first entry does not fit its type")
             yield tuple(row[:keys]), tuple(row[keys:])
@@ -144,9 +152,11 @@ class RemovingShape(MapShape):
     removes: ClassVar[bool] = True
 
 
-def pack_entries(entries: Iterable[tuple[Numbers, Numbers]]) -> bytes:
+def pack_entries(shape: MapShape, entries: Iterable[tuple[Numbers, Numbers]]) -> bytes:
     """Return keys and values in the form of `MapShape.first`."""
-    return b"".join(n.to_bytes(32) for key, values in entries for n in (*key, *values))
+    sizes = [column.size for column in shape.columns]
+    rows = (map(int.to_bytes, (*key, *values), sizes) for key, values in entries)
+    return b"".join(each for row in rows for each in row)
 
 
 @dataclass(frozen=True, slots=True)

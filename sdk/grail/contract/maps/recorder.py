@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any, NoReturn
 
 from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.long_texts import class_for
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.language.running import guard
 from grail.contract.maps.declared import column_of
@@ -28,7 +29,6 @@ from grail.contract.values import (
     Id,
     Number,
     Signed,
-    Text,
     Wide,
     any_number,
     misused,
@@ -206,7 +206,7 @@ def _value(name: str, value: Any) -> Any:
     if isinstance(value, bytes):
         return Bytes32.assigned(value)
     if isinstance(value, str | Digest):
-        return (Text if isinstance(value, str) else Hash).assigned(value)
+        return (class_for(value) if isinstance(value, str) else Hash).assigned(value)
     if not isinstance(value, int | Number):
         no_value(name, value)
     number = any_number(value)

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_right, insort
 from functools import cache
-from itertools import pairwise
+from itertools import accumulate, islice, pairwise
 
 from grail import native
 from grail.contract.bytes32.halves import split_row, width
@@ -221,26 +221,30 @@ class Tree:
         The row of a free slot is all zeros. If keys can leave, `size` comes last.
         """
         self._hash()
-        slots, free = len(self._leaves) - 1, [0] * (1 + len(self.shape.columns))
-        numbers = [slots]
+        slots, sizes = len(self._leaves) - 1, self._sizes()
+        raw = [slots.to_bytes(32)]
         for slot, (rank, *rest) in enumerate(self._leaves[1:], 1):
-            numbers += (rank, *self._keys[slot], *rest[1:]) if rest else free
+            row = (rank, *self._keys[slot], *rest[1:]) if rest else [0] * len(sizes)
+            raw += map(int.to_bytes, row, sizes)
         for nodes, count in zip(self._nodes, self._widths(slots), strict=True):
-            numbers += map(nodes.__getitem__, range(count))
-        numbers += [self.size] * self.shape.removes
-        return b"".join([number.to_bytes(32) for number in numbers])
+            raw += [nodes[at].to_bytes(32) for at in range(count)]
+        return b"".join(raw) + self.size.to_bytes(32) * self.shape.removes
+
+    def _sizes(self) -> list[int]:
+        return [32, *(column.size for column in self.shape.columns)]
 
     def _load(self, raw: bytes) -> None:
-        slots, *numbers = (int.from_bytes(raw[at : at + 32]) for at in range(0, len(raw) or 1, 32))
-        keys, length = len(self.shape.keys), 1 + len(self.shape.columns)
-        widths, end = self._widths(slots), slots * length
-        if len(numbers) != end + sum(widths) + self.shape.removes:
+        slots, keys, free = int.from_bytes(raw[:32]), len(self.shape.keys), 0
+        *_, length = ends = [*accumulate(self._sizes(), initial=0)]
+        widths, end, spans = self._widths(slots), 32 + slots * length, [*pairwise(ends)]
+        if len(raw) != end + 32 * (sum(widths) + self.shape.removes):
             raise DecodeError(f"{self.shape.name}: the saved tree has another size")
-        self.size, free = numbers[-1] if self.shape.removes else slots, 0
-        for slot, at in enumerate(range(0, end, length), 1):
-            rank, *row = numbers[at : at + length]
+        numbers = [int.from_bytes(raw[at : at + 32]) for at in range(end, len(raw), 32)]
+        self.size = numbers[-1] if self.shape.removes else slots
+        for slot, at in enumerate(range(32, end, length), 1):
+            rank, *row = [int.from_bytes(raw[at + start : at + stop]) for start, stop in spans]
             if self.shape.removes and not rank:
-                self._leaves.append([centered(numbers[end + slot])])
+                self._leaves.append([centered(numbers[slot])])
                 free += 1
                 continue
             self.entries[key := tuple(row[:keys])] = tuple(row[keys:])
@@ -251,7 +255,7 @@ class Tree:
         self._ranks = sorted(self._slots)
         for rank, next_ in pairwise([*self._ranks, end_rank(self.shape)]):
             self._leaves[self._slots[rank]][1] = next_
+        rest = iter(numbers)
         for nodes, count in zip(self._nodes, widths, strict=True):
-            nodes.update(enumerate(numbers[end : end + count]))
-            end += count
+            nodes.update(enumerate(islice(rest, count)))
         self._stale = set()

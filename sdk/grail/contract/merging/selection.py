@@ -6,7 +6,7 @@ from __future__ import annotations
 from types import CellType
 from typing import Any
 
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.bytes32.traced import Bytes32, Split
 from grail.contract.held import Held
 from grail.contract.language.chosen_tokens import Units
 from grail.contract.list_fields import Cells
@@ -169,8 +169,8 @@ class Merger:
             x, y = kind.assigned(a), kind.assigned(b)
         except InvalidInput:
             raise Differs("a choice between texts or bytes that no field can hold") from None
-        if isinstance(x, Bytes32):
-            return Bytes32.of(*map(self._field, x.halves, y.halves))
+        if isinstance(x, Split):
+            return x.proven(*map(self._field, x.pieces, y.pieces))
         found: Id = kind(self._field(x.field, y.field))
         return found
 

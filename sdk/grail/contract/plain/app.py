@@ -6,6 +6,7 @@ import hashlib
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
+from itertools import chain
 from operator import call
 from typing import Any, NamedTuple, cast
 
@@ -13,6 +14,7 @@ from grail.contract import source, values
 from grail.contract.abi.results import leaves, packed, type_text
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.any_token.plain import AnyPlaces
+from grail.contract.bytes32.halves import split
 from grail.contract.call import DEPLOY, STATE, check_asserts, checked_result
 from grail.contract.compiling import endless_loops
 from grail.contract.compiling.mistakes import explain
@@ -325,9 +327,10 @@ class PlainApp:
         """Return what a method has returned: the text of its type, and its number."""
         if (result := tx.answer) is None:
             return None
-        if not isinstance(result, tuple):
+        if not isinstance(result, tuple | str):
             return _type_name(result), self._stored(result)
-        return type_text(result, _type_name), packed(map(self._stored, leaves(result)))
+        pieces = (split(self._stored(v), getattr(class_of(v), "COUNT", 1)) for v in leaves(result))
+        return type_text(result, _type_name), packed(chain.from_iterable(pieces))
 
     def _stored(self, value: object) -> int:
         type_ = class_of(value)

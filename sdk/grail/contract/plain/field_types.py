@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from operator import attrgetter
 from typing import Any, NamedTuple
 
 from grail.contract import values
+from grail.contract.bytes32.long_texts import LongText, class_for, sized
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
@@ -36,6 +38,10 @@ class _Table(dict[type, FieldType]):
     """A class without a row computes as its base class does."""
 
     def __missing__(self, type_: type) -> FieldType:
+        if issubclass(type_, LongText):
+            read, assigned = ids.PlainLongText.of, ids.PlainLongText.fitted
+            size, number = type_.SIZE, attrgetter("number")
+            return FieldType(partial(read, size), partial(assigned, size), number)
         if type_.__base__ is None:
             raise KeyError(type_)
         return self[type_.__base__]
@@ -92,6 +98,8 @@ def class_of(value: object) -> type | None:
         return values.Signed if numbers.is_signed(value) else values.Number
     if isinstance(value, bytes):
         return Bytes32
+    if isinstance(value, ids.PlainLongText):
+        return sized(value.SIZE)
     if isinstance(value, str):
-        return values.Text
+        return values.Text if isinstance(value, ids.PlainText) else class_for(value)
     return values.Owner if value is values.NOBODY else _OF_IDS.get(type(value))

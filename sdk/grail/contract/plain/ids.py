@@ -6,11 +6,13 @@ from collections.abc import Callable
 from typing import Any, ClassVar, Self
 
 from grail.contract import values
+from grail.contract.bytes32.long_texts import size_of
 from grail.contract.bytes32.traced import constant_number, only_whole
 from grail.contract.compiling.public_names import mistyped, type_name
+from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, too_long
 from grail.contract.maps.hashes import Digest
 from grail.contract.plain.numbers import NO, YES
-from grail.contract.plain.refusal import is_looking
+from grail.contract.plain.refusal import Refusal, is_looking
 from grail.contract.values import NOBODY, misused, text_number
 
 NameOf = Callable[[str, int], str]
@@ -176,6 +178,8 @@ class PlainText(str):
     @classmethod
     def assigned(cls, value: object) -> Self:
         """Convert a `str`. Raises `InvalidInput` for another type, or a text that is too long."""
+        if isinstance(value, PlainLongText):
+            return cls.read(PlainLongText.fitted(MAX_TEXT, value).number)
         if isinstance(value, cls):
             return value
         if not isinstance(value, str):
@@ -192,6 +196,45 @@ class PlainText(str):
         if type(other) is not PlainText and is_looking():
             return str(self) == other
         return YES if str.__eq__(self, self.assigned(other)) else NO
+
+    def __ne__(self, other: object) -> Any:
+        return NO if self == other else YES
+
+    __hash__ = str.__hash__
+
+
+class PlainLongText(PlainText):
+    """A text whose type has a stated `SIZE`."""
+
+    SIZE: int
+    number = 0
+
+    @classmethod
+    def of(cls, size: int, number: int) -> Self:
+        """Return the text that a stored number stands for."""
+        made = cls(values.text_of(number, size))
+        made.SIZE, made.number = size, number
+        return made
+
+    @classmethod
+    def fitted(cls, size: int, value: object) -> Self:
+        """Convert any text. Raises `InvalidInput` for a constant that is too long."""
+        if isinstance(value, str) and not isinstance(value, PlainText):
+            return cls.of(size, text_number(value, size))
+        number = (value if isinstance(value, PlainText) else PlainText.assigned(value)).number
+        if number >> 8 * size:
+            raise Refusal(too_long(size))
+        return cls.of(size, number)
+
+    @classmethod
+    def either(cls, is_true: bool, *sides: object) -> Self:
+        """Return `where` of two texts, with the larger size."""
+        return [cls.fitted(max(map(size_of, sides)), each) for each in sides][not is_true]
+
+    def __eq__(self, other: object) -> Any:
+        if not isinstance(other, PlainText) and is_looking():
+            return str(self) == other
+        return YES if self.number == self.fitted(MAX_LONG_TEXT, other).number else NO
 
     def __ne__(self, other: object) -> Any:
         return NO if self == other else YES

@@ -19,6 +19,7 @@ from inspect import CO_OPTIMIZED
 from typing import Any, NoReturn
 
 from grail.contract import values
+from grail.contract.compiling.public_names import mistyped
 from grail.contract.plain.refusal import Compared, Refusal, is_looking
 from grail.zk import location
 from grail.zk.gadgets.signed import LIMIT
@@ -242,8 +243,8 @@ def _is_printing() -> bool:
 
 
 def _no_number(value: object) -> NoReturn:
-    if isinstance(type_ := getattr(value, "TYPE", None), str) and hasattr(value, "number"):
-        values.misused(f"got {type_}, expected a number", "pass a U64 or an int")
+    if isinstance(getattr(value, "TYPE", None), str) and hasattr(value, "number"):
+        values.misused(*mistyped(value, "a number"))
     values.as_number(bool(value) if isinstance(value, Truth) else value)
     values.misused("got a number of a circuit", "make numbers inside the method")
 

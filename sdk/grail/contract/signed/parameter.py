@@ -167,7 +167,7 @@ def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> Mess
                 f"{what}: every signed message already has an attribute {name!r}",
                 hint="choose another name for the field",
             )
-        if hints[name] not in classes:
+        if hints[name] not in classes.keys():  # noqa: SIM118 -- which have no long text
             raise InvalidInput(
                 f"{what}: a message cannot hold {name}, a {getattr(hints[name], '__name__', '?')}",
                 hint="use U64, U128, I64, bool, str, Owner, Token, Hash, Bytes32 or PublicKey; "

@@ -14,8 +14,8 @@ from functools import partial
 from typing import Any, Protocol, cast
 
 from grail.contract.any_token.traced import AnyTokens
-from grail.contract.bytes32.halves import high_field
-from grail.contract.bytes32.traced import Bytes32, read_argument
+from grail.contract.bytes32.halves import high_fields
+from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import DEPLOY, STATE, Call, checked_result
 from grail.contract.compiling import traced_code
 from grail.contract.compiling.links import Links
@@ -500,10 +500,10 @@ class TracedCall(Call):
     def _field(self, type_: FieldClass, name: str, port: tuple[int, int, int], at: int) -> object:
         """Read the field at this position of a coin. `port` has its side, kind and number."""
         found = self.fact(Name.STATE, *port, at).named(name)
-        if type_ is not Bytes32:
+        if not issubclass(type_, Split):
             return type_.read(found)
-        high = self._layout.kinds[port[1]].index(high_field(name))
-        return Bytes32.of(self.fact(Name.STATE, *port, high), found)
+        higher = map(self._layout.kinds[port[1]].index, high_fields(name, type_.COUNT))
+        return type_.of(*(self.fact(Name.STATE, *port, each) for each in higher), found)
 
     def _what(self, ref: TokenRef, where: str) -> str:
         """Return the name for a token's units in a coin, for errors."""
@@ -584,7 +584,7 @@ class TracedCall(Call):
                 set_field(pool, name, defaults_of(app)[name])
                 continue
             value = self._field(type_, name, (OUT, 0, 0), i)
-            if isinstance(value, Id) and not isinstance(value, Text | Bytes32):
+            if isinstance(value, Id) and not isinstance(value, Text | Split):
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
                 value.ref = self._layout.kinds[0].token(name)

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.bytes32.long_texts import class_for
+from grail.contract.bytes32.traced import Split
 from grail.contract.held import SATS, Held, fields_of, maps_of, several_of, units_of
 from grail.contract.list_fields import Cells
-from grail.contract.values import Condition, Id, Number, Signed, Text
+from grail.contract.values import Condition, Id, Number, Signed
 from grail.zk.circuit import Field
 
 
@@ -20,13 +21,13 @@ def elements(value: object) -> list[object]:
     """Return the field elements of a value, without using it. `None` stays as it is."""
     if isinstance(value, tuple | list | Cells):
         return [each for item in value for each in elements(item)]
-    if isinstance(value, Bytes32):
-        return [*value.halves]
+    value = class_for(value).assigned(value) if isinstance(value, str) else value
+    if isinstance(value, Split):
+        return [*value.pieces]
     if isinstance(value, Signed):
         return [value.sint.unchecked]
     if isinstance(value, int):
         return [Field.constant(int(value))]
-    value = Text(value) if isinstance(value, str) else value
     return [value.element if isinstance(value, Number | Condition | Id) else value]
 
 

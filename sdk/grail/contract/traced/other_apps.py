@@ -22,8 +22,8 @@ from itertools import zip_longest
 from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.abi.results import mapped
-from grail.contract.bytes32.halves import high_field, input_names
-from grail.contract.bytes32.traced import Bytes32, read_argument
+from grail.contract.bytes32.halves import high_fields, input_names
+from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import STATE, checked_result
 from grail.contract.compiling import traced_code
 from grail.contract.compiling.links import Links, Use, prefix
@@ -247,8 +247,8 @@ class OtherCoin:
         if changed := self._changed(name):
             return _foreign(getattr(changed[1], name))
         vars(self).setdefault("_read_at", location.app_line())
-        if (type_ := fields_of(self._held)[name]) is Bytes32:
-            return Bytes32.of(self._stored(high_field(name)), self._stored(name))
+        if issubclass(type_ := fields_of(self._held)[name], Split):
+            return type_.of(*map(self._stored, (*high_fields(name, type_.COUNT), name)))
         return type_.read(self._stored(name))
 
     def _changed(self, name: str) -> tuple[Changes, Held] | None:
@@ -567,8 +567,8 @@ def _other_apps(app: type[Pooled]) -> dict[str, type[Pooled]]:
 
 def _elements(name: str, value: Any) -> Iterable[tuple[str, Field]]:
     """Return the private inputs of an argument."""
-    if isinstance(value, Bytes32):
-        return zip(input_names(name), value.halves, strict=True)
+    if isinstance(value, Split):
+        return zip(input_names(name, value.COUNT), value.pieces, strict=True)
     return [(name, value.element)]
 
 

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from grail.contract.abi.results import leaves, type_text
 from grail.contract.abi.scalars import U64
-from grail.contract.values import Condition, Id, Number, Signed, Text, any_number
+from grail.contract.bytes32.long_texts import class_for
+from grail.contract.bytes32.traced import Split
+from grail.contract.values import Condition, Id, Number, Signed, any_number
 from grail.zk.circuit import Field
 
 
 def elements(result: object) -> list[Field]:
-    """Return the field element of each value in a result. None has no value."""
-    return [] if result is None else [_value(each).element for each in leaves(result)]
+    """Return the field elements of the values in a result. None has no value."""
+    values = () if result is None else map(_value, leaves(result))
+    return [each for v in values for each in (v.pieces if isinstance(v, Split) else [v.element])]
 
 
 def type_of(result: object) -> str:
@@ -30,6 +33,6 @@ def _value(value: object) -> Number | Condition | Id:
     if isinstance(value, int):
         return any_number(value)
     if isinstance(value, str):
-        return Text(value)
+        return class_for(value).assigned(value)
     assert isinstance(value, Number | Condition | Id)  # `checked_result` refuses other types
     return value
