@@ -1,14 +1,19 @@
 """Random methods with many branches, each run in three ways: merged, forked and as plain Python.
 
 `python -m tests.campaigns.merged_methods FIRST COUNT` runs the methods with these seeds. It makes
-no proofs. It also searches the merged circuits for wires that a dishonest prover could choose.
+no proofs. It also searches merged circuits for wires that a dishonest prover could choose. A third
+number sets the size of the methods.
 """
 
 import linecache
 import random
+import re
+import signal
 import sys
+import time
 from collections import Counter
 from dataclasses import replace
+from typing import NamedTuple
 from unittest import mock
 
 from grail.contract import branches, description, pooled_compiler
@@ -21,74 +26,124 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.soundness import free_signals
 
 HEAD = """import grail
-from grail import I64, U64, Map, PooledApp, Token, action, ceil_div, isqrt, mul_div, where
+from grail import I64, U64, Guarded, Map, Owner, PooledApp, Token, action
+from grail import ceil_div, isqrt, mul_div, where
 class App(PooledApp):
     t: Token
     f: U64 = 0
     s: I64 = 0
-    v: list[U64] = [0] * 3
-    m: Map[U64, U64] = Map(capacity=15{})
+    v: list[U64] = [0] * 2
+{fields}
     def _help(self, n):
         if n > 7:
             return n - 7
         self.f += 1
         return 3
     @action
-    def run(self, tx, a: U64, b: U64, c: I64):
-        x, y, z, k, xs, q = a, 0, c, 1, [a, b], a // 3
+    def run(self, tx, a: U64, b: U64, c: I64{parameters}):
+        x, y, z, k, xs, q, ok = a, 0, c, 1, [a, b], {quotient}, False
 """
-LEAVES = "a;b;x;y;q;k;self.f;xs[0];self.v[1];(a % 4);(b + 1)"
-NUMBERS = (
-    "(N + N);(N - N);(N - 1);(2 - N);(N // N);(N // 3);(N % N);(N * N);min(N, N);max(N, 2, N);"
-    "(N if C else N);(0 if C else N);(1 if C else 2);(N or N);isqrt(N);self._help(N);(N >> 1);"
-    "self.v[N % 4];self.m[N];U64(z);max(z, 0);(z if C else N);abs(z);(-N);mul_div(N, N, N);"
-    "ceil_div(N, N);where(a > b, N, N);self.m.after(N, 5);self.m.up_to(N, 5);(4, 5, 6)[k % 3];"
-    "sum(1 for i in xs if i > N);sorted([N, N])[1]"
-)
-TESTS = "a < N;N >= 3;b == N;N % 2 == 0;z < 0;k == 1"
-JOINED = ";(C and C);(C or C);(not C);1 < N <= N;N in (1, 2, N);any([C, C]);N in self.m"
-STATEMENTS = (
-    "x = N;y += N;x, y = y, x;k += 1;k = 0;q = N // 7;self.f = N;z = z - N;self.s = z // N;"
-    "xs[0] = N;xs = [N, b];self.v[N % 3] = N;self.v[1] += N;self.v = [N, 1, x];self.m[N] = N;"
-    "self.m[a] += 1;assert C;tx.require(C);tx.pay_in(self.t, N);tx.pay_in(self.t, q);"
-    "tx.pay_out(self.t, N);tx.mint(N);tx.emit('E', n=U64(N));return N;"
-    "tx.require(grail.hash(x) != grail.hash(b))"
-)
-RARELY = ";tx.pay_out(self.t, N, to=tx.sender);xs.append(N);y += len(range(k));assert False"
-CALLS, SEARCHED, MOST_FORKED = 24, 2, 24
 
 
-def method(seed):
-    """Return the source of a class with one random action."""
-    chance = random.Random(seed)
-    removes = chance.random() < 0.3
-    statements = STATEMENTS + RARELY * (seed % 3 == 0) + ";self.m.pop(N, 0)" * 2 * removes
+class Forms(NamedTuple):
+    """What a kind of app adds. Forms are separated by `;`. N is any number, and C any condition."""
+
+    fields: str = ""
+    parameters: str = ""
+    numbers: str = ""
+    tests: str = ""
+    statements: str = ""
+
+
+LEAVES = "a;b;x;y;q;k;self.f;xs[0];self.v[1];(b + 1);2"
+COMMON = Forms(
+    numbers="(N + N);(N - N);(N - 1);(2 - N);(N // N);(N // 3);(N % N);(N * N);min(N, N);"
+    "max(N, 2, N);(N if C else N);(0 if C else N);(1 if C else 2);(N or N);isqrt(N);self._help(N);"
+    "(N >> 1);(N << k);self.v[N % 2];U64(z);max(z, 0);(z if C else N);abs(z);(-N);mul_div(N, N, N);"
+    "ceil_div(N, N);where(a > b, N, N);(4, 5, 6)[k % 3];sum(1 for i in xs if i > N);(N & N);"
+    "(N | 5);(z ^ N);(~N);(N ** 2);sorted([N, N])[1]",
+    tests="a < N;N >= 3;b == N;N & 1;z < 0;k == 1;ok",
+    statements="x = N;y += N;x, y = y, x;k += 1;k = 0;q = N // 7;self.f = N;z = z - N;ok = C;"
+    "self.s = z // N;self.f = z;xs[0] = N;xs = [N, b];self.v[N % 2] = N;self.v[1] += N;"
+    "self.v = [N, x];assert C;tx.require(bool(C));tx.pay_in(self.t, N);tx.pay_in(self.t, q);"
+    "tx.pay_out(self.t, N);tx.mint(N);tx.burn(N, allow_zero=True);tx.emit('E', n=U64(N));return N",
+)
+JOINED = ";(C and C);(C or C);(not C);1 < N <= N;N in (1, 2, N);any([C, C])"
+RARE = Forms(
+    statements="tx.pay_out(self.t, N, to=tx.sender);xs.append(N);y += len(range(k));assert False;"
+    "ok = grail.hash(x) == grail.hash(b);xs = self.v;y += tx.blocks_since_last"
+)
+MAP = Forms(
+    fields="    m: Map[U64, U64] = Map(capacity=4)",
+    numbers="self.m[N];self.m.get(N, 3);self.m.after(N, 5);self.m.up_to(N, 5)",
+    tests="N in self.m",
+    statements="self.m[N] = N;self.m[a] += 1;self.m[b] = N",
+)
+REMOVING = MAP._replace(
+    fields=MAP.fields.replace("=4", "=4, removes=True"),
+    statements=MAP.statements + ";y += self.m.pop(N, 0);del self.m[a]",
+)
+COINS = Forms(
+    fields="    u: Token\n    class Box(Guarded):\n        owner: Owner\n        n: U64",
+    parameters=", p: Box, who: Owner",
+    numbers="p.n;p.holds(self.t);self.holds(self.t if C else self.u)",
+    tests="p.owner == who",
+    statements="p.n = N;tx.give(p, owner=who);tx.pay_in(self.t if C else self.u, N, to=p);"
+    "tx.pay_out(self.t, N, out_of=p);tx.leave(self.u, N);tx.open(self.Box(owner=who, n=N))",
+)
+ANY_TOKEN = Forms(
+    fields="    class Box(Guarded):\n        token: Token",
+    parameters=", p: Box, r: Box, w: Token",
+    numbers="p.holds(w);r.holds(p.token);p.holds(p.token if C else r.token)",
+    tests="p.token == w",
+    statements="tx.pay_in(p.token, N, to=p);tx.pay_in(w, N, to=r);w = r.token;w = self.t;"
+    "tx.pay_out(r.token, N, out_of=r);tx.leave(w, N, p)",
+)
+KINDS = *[Forms()] * 5, RARE, MAP, REMOVING, COINS, ANY_TOKEN
+
+DRAWN, CALLS, MOST_FORKED = 16, 6, 16
+"""Python runs `DRAWN` calls, and the circuits `CALLS` of them: first those that end in new ways."""
+
+
+def method(seed, size=2):
+    """Return the source of a class with one random action. `size` statements are at its top."""
+    chance, kind = random.Random(seed), KINDS[seed % len(KINDS)]
 
     def fill(forms, depth):
         text = chance.choice(forms.split(";"))
-        return "".join({"N": number, "C": test}[c](depth - 1) if c in "NC" else c for c in text)
+        return re.sub(r"\b[NC]\b", lambda at: {"N": number, "C": test}[at[0]](depth - 1), text)
+
+    def forms(of):
+        own = getattr(kind, of)
+        return own if own and chance.random() < 0.4 else getattr(COMMON, of)
 
     def number(depth):
-        return fill(LEAVES if depth <= 0 or chance.random() < 0.5 else NUMBERS, depth)
+        return fill(LEAVES if depth <= 0 or chance.random() < 0.6 else forms("numbers"), depth)
 
     def test(depth):
-        return fill(TESTS + JOINED * (depth > 1), depth)
+        return fill(forms("tests") + JOINED * (depth > 1 and chance.random() < 0.6), depth)
 
     def block(depth, in_loop):
-        for _ in range(chance.randint(1, 2) if depth < 2 else 3):
-            if not depth or chance.random() > 0.35 * depth:
-                yield fill(statements + ";break;continue" * 4 * in_loop, 3)
+        for at in range(size if depth == 2 else chance.randint(1, 2)):
+            if not depth or chance.random() > (0.15 if depth == 1 else 0.5 if at else 1):
+                leaves = in_loop and chance.random() < 0.3
+                yield fill("break;continue" if leaves else forms("statements"), 3)
                 continue
-            is_loop = chance.random() < 0.2
+            is_loop = chance.random() < 0.15
             heads = ["for _ in range(2):" if is_loop else f"if {test(2)}:"]
-            heads += [f"elif {test(1)}:"] * (not is_loop and chance.random() < 0.2)
-            for head in heads + ["else:"] * (chance.random() < 0.4):
+            heads += [f"elif {test(1)}:"] * (not is_loop and chance.random() < 0.15)
+            for head in heads + ["else:"] * (chance.random() < 0.3):
                 yield head
-                inner = in_loop or head.startswith("for")
-                yield from (f"    {each}" for each in block(depth - 1, inner))
+                inner = block(depth - 1, in_loop or head.startswith("for"))
+                if head.startswith("for"):
+                    inner = f"if {test(1)}:", *(f"    {n}" for n in block(0, in_loop=True)), *inner
+                yield from (f"    {each}" for each in inner)
 
-    lines = [*block(2, in_loop=False), "return x + 3 * y + 5 * sum(xs) + 7 * q + k + abs(z)"]
-    return HEAD.format(", removes=True" * removes) + "".join(f"        {n}\n" for n in lines)
+    result = "x - 1", "y - k", "z // 2", "U64(z)", "q"
+    lines = [*block(2, in_loop=False), f"self.s = z; y += {chance.choice(result)}"]
+    lines += ["return x + 3 * y + 5 * sum(xs) + 7 * q + k + 11 * (1 if ok else 0)"]
+    head = HEAD.format(**kind._asdict(), quotient=chance.choice(("a // 3", "b")))
+    return head + "".join(f"        {n}\n" for n in lines)
 
 
 def class_of(text, name="App"):
@@ -153,7 +208,7 @@ class Traced:
         return free_signals(circuit.r1cs(), [*outcome.wires], given, circuit.auxiliary)
 
 
-def compare(app, counts, *, proven=False, calls=CALLS, searched=SEARCHED):
+def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
     """Assert that a class's action means the same in all three ways. Returns its merged form."""
     try:
         forked = Traced(app, merged=False)
@@ -168,12 +223,8 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=SEARCHED):
         return None
     plain = PlainApp(app)
     samples = Samples(plain, any_token=merged.whole.any_token)
-    for _ in range(calls):
-        sample = samples.call("run")
-        try:
-            place, python = same_meaning._by_python(plain, merged.run, sample)
-        except (InvalidInput, ArithmeticError, LookupError, NameError, ValueError):
-            place, python = None, {same_meaning.REFUSED: True}  # a mistake must not pass either
+    samples._random.seed(seed)
+    for sample, place, python in _calls(plain, merged.run, samples, calls):
         is_refused = same_meaning.REFUSED in python
         counts["calls refused" if is_refused else "calls accepted"] += 1
         for traced in filter(None, (forked, merged)):
@@ -196,19 +247,47 @@ def _ends_in_a_refusal(traced, line):
     return any(getattr(way, "line", None) == line for way in traced.run.ways)
 
 
-def campaign(seeds, searched=SEARCHED):
-    """Compare the methods with these seeds. Returns the counts, and the seeds that differ."""
-    counts, wrong = Counter(), {}
+def _calls(plain, run, samples, count):
+    """Return samples, each with the place that refuses it and with what Python says of it."""
+    ranked, seen = [], Counter()
+    for _ in range(max(count, DRAWN)):
+        sample = samples.call("run")
+        try:
+            shape, python = same_meaning._by_python(plain, run, sample)
+        except (InvalidInput, ArithmeticError, LookupError, NameError, ValueError):
+            shape, python = None, {same_meaning.REFUSED: True}  # a mistake must not pass either
+        ranked.append((seen[shape], (sample, shape, python)))
+        seen[shape] += 3 if same_meaning.REFUSED in python else 1
+    return [call for _, call in sorted(ranked, key=lambda each: each[0])[:count]]
+
+
+def campaign(seeds, size=2, counts=None):
+    """Yield each seed whose method differs, with the cause. Every third method is searched."""
     for seed in seeds:
         try:
-            compare(class_of(method(seed)), counts, searched=searched)
-        except AssertionError as error:
-            wrong[seed] = f"{error!s:.700}"
-    return counts, wrong
+            app = class_of(method(seed, size))
+            compare(app, Counter() if counts is None else counts, searched=seed % 3 == 0, seed=seed)
+        except Exception as error:  # noqa: BLE001 -- a crash is a finding too
+            yield seed, f"{error!r:.700}"
+
+
+def _too_slow(*_):
+    raise TimeoutError("the method takes more than 20 seconds")
+
+
+def main(first, count, size=2):
+    """Print differences when they are found, and the counts after every hundred methods."""
+    counts = Counter()
+    signal.signal(signal.SIGVTALRM, _too_slow)
+    for done, seed in enumerate(range(first, first + count), 1):
+        signal.setitimer(signal.ITIMER_VIRTUAL, 20)
+        for _, cause in campaign([seed], size, counts):
+            counts["methods that differ"] += 1
+            print(f"seed {seed}: {cause}", flush=True)
+        if done % 100 == 0 or done == count:
+            print(f"{done} methods, {time.process_time():.0f} s: {dict(counts)}", flush=True)
+    return bool(counts["methods that differ"])
 
 
 if __name__ == "__main__":
-    first, count, *more = map(int, sys.argv[1:])
-    totals, differing = campaign(range(first, first + count), *more)
-    print(dict(totals), *(f"\n{seed}: {text}" for seed, text in differing.items()))
-    sys.exit(bool(differing))
+    sys.exit(main(*map(int, sys.argv[1:])))

@@ -81,14 +81,13 @@ def test_too_many_forks_name_their_effect():
 
 
 def test_random_methods():
-    counts, differing = campaign(range(5))
-    assert not differing
+    assert not dict(campaign(range(10), counts=(counts := Counter())))
     assert counts["witnesses searched"]
 
 
 @pytest.mark.nightly
 def test_many_random_methods():
-    assert not campaign(range(5, 3_000))[1]
+    assert not dict(campaign(range(10, 5_000)))
 
 
 class Five(PooledApp):
