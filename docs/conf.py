@@ -29,6 +29,7 @@ extensions = [
     "sphinx.ext.napoleon",
     "contents",
     "docstrings",
+    "moved",
     "source_pages",
 ]
 root_doc = "docs/index"

@@ -65,9 +65,8 @@ def test_page_of_attestation_names_every_check() -> None:
     raised = r'AttestationInvalid\(\s*"(\w+)"'
     rules = {rule for path in sources for rule in re.findall(raised, path.read_text())}
     rules |= {rule for _, rule in cbor._RULES}
-    rows = re.findall(
-        r"^\| .* \| ([\w, ]+) \|$", (DOCS / "attestation.md").read_text(), re.MULTILINE
-    )
+    page = (DOCS / "attestation.md").read_text().partition("## Links between enclaves")[0]
+    rows = re.findall(r"^\| .* \| ([\w, ]+) \|$", page, re.MULTILINE)
     named = {rule for row in rows for rule in row.split(", ") if re.fullmatch(r"[A-Z]\w+", rule)}
     assert named == rules
 
@@ -82,7 +81,7 @@ def test_page_of_links_names_every_check() -> None:
         for path in sources
         for rule in re.findall(r'LinkInvalid\(\s*"(\w+)"', path.read_text())
     }
-    page = (DOCS / "links.md").read_text()
+    page = (DOCS / "attestation.md").read_text().partition("## Links between enclaves")[2]
     rows = re.findall(r"^\| ([A-Z]\w+(?:, \w+)*) \|", page, re.MULTILINE)
     named = {rule for row in rows for rule in row.split(", ")}
     assert named == raised | {"NotMember"}

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from pathlib import Path
+from runpy import run_path
 
 import pytest
 import site_build
 
 pytestmark = pytest.mark.docs
+
+MOVED = run_path(str(site_build.ROOT / "docs" / "extensions" / "moved.py"))
 
 
 @pytest.fixture(scope="module")
@@ -55,3 +58,13 @@ def test_a_broken_link_is_seen(tmp_path: Path) -> None:
 def test_the_site_with_all_its_parts_has_no_broken_link() -> None:
     site_build.build("-E")
     assert site_build.check(site_build.SITE).broken == ()
+
+
+def test_old_pages_and_sections_lead_to_their_new_places(site: Path) -> None:
+    for page, to in MOVED["PAGES"].items():
+        assert site_build.parsed(site / "docs" / f"{page}.html").links == [to]
+    for page in (*MOVED["PAGES"], *MOVED["SECTIONS"]):
+        assert MOVED["script"](page) in (site / "docs" / f"{page}.html").read_text()
+        for to in MOVED["SECTIONS"].get(page, {}).values():
+            file, _, section = to.partition("#")
+            assert not section or section in site_build.parsed(site / "docs" / file).places

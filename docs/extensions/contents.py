@@ -22,7 +22,7 @@ TREES = {
         ],
         "Write and test apps": [
             *("apps", "types", "limits", "calls", "maps", "privacy", "together", "other-apps"),
-            *("exchanges", "batch", "compare"),
+            *("exchanges", "batch"),
             *("debugging", "testing", "simulation", "audit", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
             *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),
@@ -32,7 +32,7 @@ TREES = {
             *("keys", "nitro", "clusters", "monitoring", "upgrade", "../CHANGELOG", "cli"),
         ],
         "How it works": [
-            *("security", "protocol", "roster", "attestation", "links", "storage", "time"),
+            *("security", "protocol", "roster", "attestation", "storage"),
             *("threats", "refusals", "charms", "performance", "dependencies"),
             *("../ARCHITECTURE", "decisions/README", "../CONTRIBUTING", "../SECURITY"),
         ],

@@ -183,8 +183,8 @@ class AttestationInvalid(RuleBroken):
 class LinkInvalid(RuleBroken):
     """The other end of a link is not the expected enclave, or somebody has changed its message.
 
-    `rule` is the name of the failed check. docs/links.md lists the checks. The link has ended, and
-    a new handshake is needed.
+    `rule` is the name of the failed check. docs/attestation.md lists the checks. The link has
+    ended, and a new handshake is needed.
     """
 
 
