@@ -61,17 +61,17 @@ COMMON = Forms(
     "max(N, 2, N);(N if C else N);(0 if C else N);(1 if C else 2);(N or N);isqrt(N);self._help(N);"
     "(N >> 1);(N << k);self.v[N % 2];U64(z);max(z, 0);(z if C else N);abs(z);(-N);mul_div(N, N, N);"
     "ceil_div(N, N);where(a > b, N, N);(4, 5, 6)[k % 3];sum(1 for i in xs if i > N);(N & N);"
-    "(N | 5);(z ^ N);(~N);(N ** 2);sorted([N, N])[1]",
+    "(N | 5);(z ^ N);(~N);(N ** 2);sorted([N, N])[1];[N, N].count(N);[0, 1, N].index(N)",
     tests="a < N;N >= 3;b == N;N & 1;z < 0;k == 1;ok",
     statements="x = N;y += N;x, y = y, x;k += 1;k = 0;q = N // 7;self.f = N;z = z - N;ok = C;"
     "self.s = z // N;self.f = z;xs[0] = N;xs = [N, b];self.v[N % 2] = N;self.v[1] += N;"
     "self.v = [N, x];assert C;tx.require(bool(C));tx.pay_in(self.t, N);tx.pay_in(self.t, q);"
     "tx.pay_out(self.t, N);tx.mint(N);tx.burn(N, allow_zero=True);tx.emit('E', n=U64(N));return N",
 )
-JOINED = ";(C and C);(C or C);(not C);1 < N <= N;N in (1, 2, N);any([C, C])"
+JOINED = ";(C and C);(C or C);(not C);1 < N <= N;(N, N) < (N, 2);N in (1, 2, N);any([C, C])"
 RARE = Forms(
     statements="tx.pay_out(self.t, N, to=tx.sender);xs.append(N);y += len(range(k));assert False;"
-    "ok = grail.hash(x) == grail.hash(b);xs = self.v;y += tx.blocks_since_last"
+    "ok = grail.hash(x) == grail.hash(b);xs = self.v;xs.sort();y += tx.blocks_since_last"
 )
 MAP = Forms(
     fields="    m: Map[U64, U64] = Map(capacity=4)",

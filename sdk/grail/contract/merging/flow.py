@@ -196,7 +196,7 @@ class Flow:
             self._blocks.pop()
 
     @contextmanager
-    def keeping(self, block: Block) -> Iterator[None]:
+    def keeping(self, block: Block | Collection[Block]) -> Iterator[None]:
         """Save the variables of a block too, which `branch` gets inside another function."""
         self._blocks.append(block)
         try:

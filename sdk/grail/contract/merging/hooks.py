@@ -5,7 +5,8 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial, reduce
-from types import CodeType, FunctionType, MethodType
+from itertools import accumulate, starmap
+from types import BuiltinMethodType, CodeType, FunctionType, MethodType
 from typing import Any, NoReturn
 
 from grail.contract import source
@@ -73,7 +74,7 @@ def _choose(test: Any, if_true: object, if_false: object) -> Any:
     return branch(test, partial(_same, if_true), partial(_same, if_false))
 
 
-def boolean(value: Any) -> Any:
+def boolean(value: Any = False, /) -> Any:
     """`bool(value)`. Python can compute with the result, so it is a merged constant."""
     found = _choose(test := truth(value), if_true=True, if_false=False)
     if isinstance(found, Condition) and isinstance(test, Condition):
@@ -126,17 +127,17 @@ def _contains(item: Any, among: Any) -> Any:
     if isinstance(among, Cells) and among.items and isinstance(among[0], Id):
         return boolean(reduce(operator.or_, [each == item for each in among]))
     if isinstance(among, tuple | list | Cells | range) and isinstance(
-        item, Number | Id | int | str
+        item, Number | Id | Condition | int | str | tuple
     ):
         if isinstance(among, range) and not isinstance(item, Number):
             return item in among
-        return _any(each is item or each == item for each in among)
+        return _any(_equal(each, item) for each in among)
     return item in among
 
 
-def _extreme(plain: Callable[..., Any], beats: Callable[[Any, Any], Any]) -> Callable[..., Any]:
+def _extreme(plain: Callable[..., Any], beats: str) -> Callable[..., Any]:
     def better(best: Any, item: Any) -> Any:
-        return _choose(beats(item[0], best[0]), item, best)
+        return _choose(_compared(beats, item[0], best[0]), item, best)
 
     def run(*given: Any, key: Any = None, **named: Any) -> Any:
         items = [*given[0]] if len(given) == 1 else given
@@ -148,41 +149,138 @@ def _extreme(plain: Callable[..., Any], beats: Callable[[Any, Any], Any]) -> Cal
 
 
 def _keyed(item: Any, key: Any) -> tuple[Any, Any]:
-    return item if key is None else key(item), item
+    return item if key is None else merged(key)(item), item
+
+
+def _is_known(value: object) -> bool:
+    if isinstance(value, tuple | list):
+        return all(map(_is_known, value))
+    return not isinstance(value, Number | Condition | Id)
 
 
 def _sorted(given: Iterable[Any], /, *, key: Any = None, reverse: bool = False) -> list[Any]:
     """A stable sort that compares and swaps neighbours."""
     items = [_keyed(each, key) for each in given]
-    if not any(isinstance(each, Number) for each, _ in items):
+    if all(_is_known(each) for each, _ in items):
         return [item for _, item in sorted(items, key=operator.itemgetter(0), reverse=reverse)]
     for end in range(1, len(items)):
         for at in range(end, 0, -1):
             a, b = items[at - 1 : at + 1]
-            items[at - 1 : at + 1] = _choose(
-                a[0] < b[0] if reverse else b[0] < a[0], (b, a), (a, b)
-            )
+            swaps = _compared("Lt", a[0], b[0]) if reverse else _compared("Lt", b[0], a[0])
+            items[at - 1 : at + 1] = _choose(swaps, (b, a), (a, b))
     return [item for _, item in items]
 
 
-def _length(value: Any, /) -> Any:
-    if origins := origins_of(value):
-        raise CannotMerge(origins, "the length of a text that depends on a condition")
-    return length(value)
+def _sort(items: list[Any] | Cells, /, **how: Any) -> None:
+    items[:] = _sorted(items, **how)
+
+
+def _count(items: Iterable[Any], item: Any, /) -> Any:
+    return sum(_choose(_equal(each, item), 1, 0) for each in items)
+
+
+def _index(items: Any, item: Any, /, *span: int) -> Any:
+    if span or (isinstance(items, Cells) and items.items and isinstance(items[0], Id)):
+        return items.index(item, *span)
+    flow = _flow()
+
+    def search() -> NoReturn:
+        for at, each in enumerate(items):
+            branch(_equal(each, item), partial(flow.jump, "found", at))
+        _refuse("the value is not in the list")
+
+    return flow.scope("found", search)
+
+
+def _get(entries: Entries, key: object, default: Any = None) -> Any:
+    value = entries[key]
+    if isinstance(value, Number) and (type(default) is int or isinstance(default, Number)):
+        return entries.get(key, default)
+    return _choose(entries.has(key), value, default)
+
+
+def _pop(entries: Entries, key: object, *default: Any) -> Any:
+    if not default:
+        return entries.pop(key)
+    value = _get(entries, key, *default)
+    entries.has(key)  # as `pop` does, this tells the map that keys must leave
+    del entries[key]
+    return value
+
+
+def _asking(question: Callable[..., Any]) -> Callable[..., Any]:
+    """A merged constant has no single length or type."""
+
+    def ask(value: Any, /, *more: Any) -> Any:
+        if origins := origins_of(value):
+            raise CannotMerge(origins, "the length or type of a value that depends on a condition")
+        return question(value, *more)
+
+    return ask
+
+
+def _applying(apply: Callable[..., Any], at: int) -> Callable[..., Any]:
+    """The argument at this position is a function, which Python's own code calls."""
+    return lambda *given, **named: apply(
+        *(merged(each) if i == at else each for i, each in enumerate(given)), **named
+    )
 
 
 _BUILT_IN: Mapping[int, Callable[..., Any]] = {
-    id(min): _extreme(min, operator.lt),
-    id(max): _extreme(max, operator.gt),
+    id(min): _extreme(min, "Lt"),
+    id(max): _extreme(max, "Gt"),
     id(any): _any,
     id(all): _all,
+    id(bool): boolean,
     id(sorted): _sorted,
-    id(length): _length,
+    **{id(each): _asking(each) for each in (length, type, hasattr)},
+    **{id(each): _applying(each, 0) for each in (map, reduce, starmap)},
+    id(accumulate): _applying(accumulate, 1),
 }
+
+_OF_LISTS: Mapping[str, Callable[..., Any]] = {"sort": _sort, "count": _count, "index": _index}
+_OF_MAPS: Mapping[str, Callable[..., Any]] = {"get": _get, "pop": _pop}
 
 _NEUTRAL: Mapping[int, object] = {id(sum): 0, id(_any): False, id(_all): True}
 
-_COMPARED: Mapping[str, Callable[[Any, Any], Any]] = {
+
+def _are_rows(a: object, b: object, name: str) -> bool:
+    """Return whether the method `name` compares two values item by item."""
+    return any(
+        isinstance(a, of) and isinstance(b, of)
+        for of in (tuple, list)
+        if getattr(type(a), name) is getattr(type(b), name) is getattr(of, name)
+    )
+
+
+def _equal(a: Any, b: Any) -> Any:
+    """`a == b` as a list tests it: an item is equal to itself."""
+    return a is b or _compared("Eq", a, b)
+
+
+def _compared(name: str, a: Any, b: Any) -> Any:
+    if name in {"In", "NotIn"}:
+        found = _contains(a, b)
+        return found if name == "In" else boolean(negated(truth(found)))
+    op = _OPERATORS[name]
+    if name in {"Is", "IsNot"} or not _are_rows(a, b, f"__{op.__name__}__"):
+        return op(a, b)
+    flow, is_order = _flow(), name not in {"Eq", "NotEq"}
+    if not is_order and type(a) is list and len(a) != len(b):
+        return name == "NotEq"
+
+    def decide(x: Any, y: Any) -> None:
+        flow.jump("decided", boolean(_compared(name, x, y)) if is_order else name == "NotEq")
+
+    def search() -> Any:
+        for x, y in zip(a, b, strict=False):
+            branch(_equal(x, y), _same, partial(decide, x, y))
+        return op(len(a), len(b))
+
+    return flow.scope("decided", search)
+
+
+_OPERATORS: Mapping[str, Callable[[Any, Any], Any]] = {
     "Lt": operator.lt,
     "LtE": operator.le,
     "Gt": operator.gt,
@@ -191,20 +289,28 @@ _COMPARED: Mapping[str, Callable[[Any, Any], Any]] = {
     "NotEq": operator.ne,
     "Is": operator.is_,
     "IsNot": operator.is_not,
-    "In": _contains,
-    "NotIn": lambda item, among: boolean(negated(truth(_contains(item, among)))),
 }
 
 
-def compare(ops: Sequence[str], left: Any, following: Block, *rest: Block) -> Any:
-    """A chain of comparisons, or `in`. Each further operand is computed when it is needed."""
-    right = following()
-    found = _COMPARED[ops[0]](left, right)
-    return both(found, partial(compare, ops[1:], right, *rest)) if rest else found
+def compare(ops: Sequence[str], left: Any, right: Any, *rest: Block) -> Any:
+    """A chain of comparisons. Each further operand is computed when it is needed."""
+    found = _compared(ops[0], left, right)
+    if not rest:
+        return found
+    with _flow().keeping(rest):
+        return both(found, lambda: compare(ops[1:], right, rest[0](), *rest[1:]))
 
 
 def merged(called: Any) -> Any:
     """Return the version of a function or a method whose branches merge. Other values stay."""
+    if isinstance(called, MethodType | BuiltinMethodType):
+        owner = called.__self__
+        is_list = type(owner) in {list, tuple, Cells}
+        methods = _OF_LISTS if is_list else _OF_MAPS if isinstance(owner, Entries) else {}
+        if own := methods.get(getattr(called, "__name__", "")):
+            return partial(own, owner)
+    if type(called) is partial:
+        return partial(merged(called.func), *called.args, **called.keywords)
     if isinstance(called, MethodType):
         function = merged(called.__func__)
         return called if function is called.__func__ else MethodType(function, called.__self__)
@@ -263,7 +369,7 @@ class Hooks:
     in_order = staticmethod(set_order.in_order)
     truth, negated, boolean = staticmethod(truth), staticmethod(negated), staticmethod(boolean)
     branch, both, either = staticmethod(branch), staticmethod(both), staticmethod(either)
-    compare = staticmethod(compare)
+    compare, called = staticmethod(compare), staticmethod(merged)
 
     @staticmethod
     def read(value: Any) -> Any:
@@ -275,13 +381,11 @@ class Hooks:
             value = value.value
         if isinstance(value, states.Lost):
             raise CannotMerge(value.sites, "a variable whose type or size depends on a condition")
-        if value is bool:
-            return _Bool
         if states.is_opaque(value) and ITERATORS not in flow.plan.forks:
             if id(value) in flow.opaque:  # another side may have changed it
                 raise CannotMerge([ITERATORS], "")
             flow.opaque[id(value)] = value
-        return merged(value)
+        return value
 
     @staticmethod
     def attribute(owner: Any, name: str) -> Any:
@@ -289,7 +393,7 @@ class Hooks:
         found = getattr(type(owner), name, None)
         if type(found) is property:
             return merged(found.fget)(owner)
-        return merged(getattr(owner, name))
+        return getattr(owner, name)
 
     @staticmethod
     def item(items: Any, at: Any) -> Any:
@@ -373,18 +477,6 @@ class Hooks:
     def jump(label: Hashable, value: object = None) -> None:
         """`break`, `continue` or `return`."""
         _flow().jump(label, value)
-
-
-class _BoolType(type):
-    def __call__(cls, value: object = False) -> Any:
-        return boolean(value)
-
-    def __instancecheck__(cls, value: object) -> bool:
-        return isinstance(value, bool)
-
-
-class _Bool(metaclass=_BoolType):
-    """Stands for `bool`, as a function and as a type."""
 
 
 def conjuncts(condition: Any) -> Iterator[Any]:

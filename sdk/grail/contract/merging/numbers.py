@@ -50,7 +50,7 @@ Parts = Mapping[Kind, Part]
 
 def is_number(value: object) -> bool:
     """Return whether a value is a number that `parts_of` takes."""
-    is_int = isinstance(value, int) and not isinstance(value, bool)
+    is_int = type(value) is int or (isinstance(value, int) and isinstance(value, Enum))
     return isinstance(value, Number) or (is_int and -LIMIT <= int.__int__(value) < LIMIT)  # type: ignore[arg-type]
 
 

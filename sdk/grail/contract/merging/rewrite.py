@@ -65,7 +65,7 @@ def _bound(node: ast.AST) -> str | None:
 
 
 class _Reads(ast.NodeTransformer):
-    """Passes what a name, an attribute or an index gives through a hook."""
+    """Passes each name, attribute and item that is read, and what is called, through a hook."""
 
     def visit(self, node: ast.AST) -> Any:
         if isinstance(node, ast.pattern):
@@ -80,6 +80,8 @@ class _Reads(ast.NodeTransformer):
         match node:
             case ast.Name(name, ast.Load()) if name != "super":
                 return hook("read", node, at=node)
+            case ast.Call(function) if getattr(function, "id", "") != "super":
+                node.func = hook("called", function, at=function)
             case ast.Attribute(value, name, ast.Load()) if not name.startswith("__"):
                 return hook("attribute", value, ast.Constant(name), at=node)
             case ast.Subscript(value, index, ast.Load()) if not _has_slice(index):
@@ -268,10 +270,9 @@ class _Blocks(ast.NodeTransformer):
 
     def visit_Compare(self, node: ast.Compare) -> ast.AST:
         self.generic_visit(node)
-        if len(node.ops) == 1 and not isinstance(node.ops[0], ast.In | ast.NotIn):
-            return node
         ops = ast.Constant(tuple(type(op).__name__ for op in node.ops))  # type: ignore[arg-type]
-        return hook("compare", ops, node.left, *map(_lambda, node.comparators), at=node)
+        right, *rest = node.comparators
+        return hook("compare", ops, node.left, right, *map(_lambda, rest), at=node)
 
     def visit_NamedExpr(self, node: ast.NamedExpr) -> ast.AST:
         name = _lambda(placed(_load(node.target.id), node))
@@ -286,7 +287,7 @@ class _Blocks(ast.NodeTransformer):
             case ast.Call(ast.Name("super"), []) if self._first:
                 node.args = [placed(_load(name), node) for name in ("__class__", *self._first)]
             case ast.Call(
-                ast.Call(args=[ast.Name("sum" | "any" | "all")]) as function,
+                ast.Call(args=[ast.Call(args=[ast.Name("sum" | "any" | "all")])]) as function,
                 [ast.GeneratorExp() | ast.ListComp() as items],
                 [],
             ) if items.generators[-1].ifs:

@@ -19,6 +19,7 @@ class App(PooledApp):
     f: U64 = 0
     v: list[U64] = [0] * 2
     m: Map[U64, U64] = Map(capacity=7{})
+    names: Map[U64, str] = Map(capacity=4, removes=True)
     @property
     def capped(self):
         return min(self.f, 5)
@@ -53,6 +54,14 @@ BODIES = {
     "a property": (1, "return self.capped"),
     "match": (1, "match a:\n    case 0 | 1:\n        self.f = 1\n    case _:\n        self.f = b"),
     "exclusive events": (1, "for i in range(20):\n    if a == i:\n        tx.emit('E', n=b)\n        return"),
+    "functions that are compared": (1, "f = min\nreturn f(a, b) if f == min and {min: 1}[f] else 0"),
+    "the type of a constant": (2, "k = 1 if a > b else 2\nreturn 3 if type(k) == int else 4"),
+    "a function that Python calls": (1, "return sum(map(max, (a, b), self.v))"),
+    "tuples that are compared": (1, "return 1 if (a, b) < (b, 3) or (a, 1) in [(b, 1), (2, b)] else 2"),
+    "the least tuple": (1, "return min((a, 1), (b, 2), (self.f, b))[1]"),
+    "a list that is sorted": (1, "self.v.sort(reverse=True)\nx = [a, b]\nx.sort()\nreturn x[0]"),
+    "a list that is searched": (1, "return self.v.count(a) + [0, 1, b, 2].index(a)"),
+    "a default that is no number": (1, "return self.names.get(a, 'no') == self.names.pop(b, 'no')"),
     "a payee": (2, "if a > b:\n    tx.pay_out(self.t, 1, to=tx.sender)"),
 }  # fmt: skip
 
