@@ -47,9 +47,9 @@ def draw(receipt):
 
 
 def run():
-    """The names that the README's code leaves. It plays a thousandth of its simulated trades."""
+    """The names that the README's code leaves."""
     blocks = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    code, names = "\n".join(blocks).replace("range(1_000_000)", "range(1_000)"), {}
+    code, names = "\n".join(blocks), {}
     exec(compile(code, "README.md", "exec", dont_inherit=True), names)
     return names
 
