@@ -244,7 +244,7 @@ def _check_order(case: RequestCase, checked: CheckedTx) -> None:
     if reads := call_rules.unordered_reads(spell):
         raise Refused(
             "NoSerialOrder",
-            "each of these actions reads an app that another one changes",
+            "an action reads an app that another one may have changed before",
             got=", ".join(f"{reader} reads {read}" for reader, read in reads[:2]),
             expected="actions that fit some order",
         )

@@ -6,12 +6,12 @@ check in this process (threat G13). An evicted entry is computed again when it i
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
+from grail.errors import SpellIncorrect
 from grail.protocol.charms.app import App, Data
-from grail.protocol.charms.bundle import Bundle
+from grail.protocol.charms.bundle import Bundle, is_second_version, vk_of
 from grail.runtime.lru import Bounded
 from grail.types import BlockHash, Txid
 
@@ -33,11 +33,12 @@ class RequestBundles(Mapping[bytes, Bundle]):
     """The bundles of one request and of the cache, by vk.
 
     A bundle is parsed when it is first used, in step 8 of the signing rules. Only then does a
-    malformed bundle raise `SpellIncorrect`. An unknown vk raises `KeyError`.
+    malformed bundle raise `SpellIncorrect`. An unknown vk raises `KeyError`, and so does a
+    malformed bundle of version 2: no wallet can hold it, so it must stay missing for all.
     """
 
     def __init__(self, raws: tuple[bytes, ...], cache: BundleCache) -> None:
-        self._raws = {hashlib.sha256(raw).digest(): raw for raw in raws}
+        self._raws = {vk_of(raw): raw for raw in raws}
         self._cache = cache
 
     def __getitem__(self, vk: bytes) -> Bundle:
@@ -45,7 +46,12 @@ class RequestBundles(Mapping[bytes, Bundle]):
         if known is not None:
             return known
         raw = self._raws[vk]
-        bundle = Bundle.parse(raw)
+        try:
+            bundle = Bundle.parse(raw)
+        except SpellIncorrect:
+            if is_second_version(raw):
+                raise KeyError(vk) from None
+            raise
         # A parsed bundle takes several times the memory of its bytes.
         self._cache.put(vk, bundle, 4 * len(raw))
         return bundle

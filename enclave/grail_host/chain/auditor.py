@@ -32,6 +32,7 @@ from grail.errors import (
 )
 from grail.node.node import NOT_FOUND, Node
 from grail.protocol.charms import spell
+from grail.protocol.charms.bundle import vk_of
 from grail.protocol.requests.evidence import KnownChain, SigningRequest, has_spell
 from grail.protocol.requests.frames import HISTORY, MAX_FRAME, Frame
 from grail.protocol.requests.full_history import parents_first, parts
@@ -115,7 +116,7 @@ class Auditor:
     def learn(self, bundles: Iterable[bytes]) -> None:
         """Store bundles. The enclave needs the bundles of all apps in a history."""
         for raw in bundles:
-            self._bundles.put(hashlib.sha256(raw).digest(), raw)
+            self._bundles.put(vk_of(raw), raw)
 
     async def run(self) -> None:
         """Call `look` at intervals until cancelled. Errors are logged."""

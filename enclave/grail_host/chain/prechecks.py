@@ -94,15 +94,15 @@ class Prechecks:
             confirmed = await self._unspent(asked)
         await self._pays(asked, confirmed)
 
-    async def check_named(self, txid: Txid, vk: bytes) -> None:
-        """Raise `Refused` AppUnknown unless the node has this transaction and it names the app."""
+    async def check_named(self, txid: Txid, *vks: bytes) -> None:
+        """Raise `Refused` AppUnknown unless the node has this transaction, naming one of `vks`."""
         try:
             tx = Tx.parse(await self._node.getrawtransaction(txid))
         except NodeError as exc:
             if exc.code != NOT_FOUND:
                 raise
         else:
-            if vk in spell.vks([tx]):
+            if spell.vks([tx]).intersection(vks):
                 return
         raise Refused(
             "AppUnknown",

@@ -2,13 +2,12 @@
 
 A bundle is an app as operators read it, and a description as wallets read it. The shelf accepts an
 app only if the enclave signed or checked a transaction of the app, or if the operator's node has
-such a transaction. So nobody can use the shelf as free storage. Wallets check the hash of what they
-receive.
+such a transaction, or one of a factory that deploys it. So nobody can use the shelf as free
+storage. Wallets check the hash of what they receive.
 """
 
 from __future__ import annotations
 
-import hashlib
 import logging
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping
@@ -19,7 +18,7 @@ import anyio
 
 from grail.contract import compression as packing
 from grail.errors import GrailError, InvalidInput, Refused, Unavailable
-from grail.protocol.charms.bundle import Bundle
+from grail.protocol.charms.bundle import Bundle, vk_of
 from grail.storage.private_files import private_folder, write_private
 
 log = logging.getLogger("grail_host")
@@ -53,6 +52,10 @@ class AppStore:
         """The stored bundles by vk."""
         return self._bundles
 
+    def factories(self, vk: bytes) -> list[bytes]:
+        """The vks of the stored bundles that list this one among their children."""
+        return [each.vk for each in [*self._bundles.values()] if vk in each.children]
+
     def _read(self, path: Path) -> None:
         """Read a bundle and its description. A damaged file is deleted."""
         try:
@@ -68,7 +71,7 @@ class AppStore:
     def take(self, bundles: Iterable[bytes]) -> None:
         """Store bundles, and ignore invalid ones. The caller checks that their apps are in use."""
         for raw in bundles:
-            vk = hashlib.sha256(raw).digest()
+            vk = vk_of(raw)
             if vk not in self._bundles:
                 try:
                     self._bundles[vk] = Bundle.parse(raw)

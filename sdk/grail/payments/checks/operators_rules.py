@@ -6,29 +6,35 @@ could not check any later transaction of its coins.
 
 from __future__ import annotations
 
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from grail.draft.assembled import Assembled
 from grail.errors import GrailError, InvalidInput
 from grail.payments.send_context import SendContext
-from grail.protocol.charms.fact_list import Name
+from grail.protocol.charms.bundle import Bundle
+from grail.protocol.charms.fact_list import SECOND_VERSION, Name
 from grail.protocol.requests.frames import STATUS, Frame, Reply
 from grail.quorum.asking import ask_all
 
 OF_OTHER_APPS = (Name.CALL, Name.READ, Name.RECEIVED)
 """The facts that enclaves up to release 0.4 lack."""
 
-_upgraded: WeakSet[SendContext] = WeakSet()
+_known: WeakKeyDictionary[SendContext, frozenset[Name]] = WeakKeyDictionary()
+"""The facts that a quorum of each session's operators is known to have."""
+
+
+def _needed(bundle: Bundle) -> frozenset[Name]:
+    """The facts by which a wallet tells whether an enclave can read a bundle."""
+    if bundle.version == 2:
+        return SECOND_VERSION.union(OF_OTHER_APPS)
+    is_new = bundle.readable or not bundle.fact_names.isdisjoint(OF_OTHER_APPS)
+    return frozenset(OF_OTHER_APPS if is_new else ())
 
 
 async def check(session: SendContext, built: Assembled) -> None:
     """Raise `InvalidInput` if an app here works with other apps, and no quorum knows such apps."""
-    names = [
-        act.app.name
-        for act in built.acts
-        if act.app.bundle.readable or not act.app.bundle.fact_names.isdisjoint(OF_OTHER_APPS)
-    ]
-    if not names or session in _upgraded:
+    newest = max(built.acts, key=lambda act: len(_needed(act.app.bundle)), default=None)
+    if newest is None or (needed := _needed(newest.app.bundle)) <= _known.get(session, set()):
         return
     scope, new, old = session.scope(), set[int](), set[int]()
 
@@ -37,13 +43,14 @@ async def check(session: SendContext, built: Assembled) -> None:
             (new if said.refusal is None else old).add(operator)
         return len(new) >= scope.quorum or len(old) > scope.n - scope.quorum
 
-    frame, hosts = Frame(STATUS, [*map(int, OF_OTHER_APPS)]), session.ranked(scope.keys)
+    frame, hosts = Frame(STATUS, sorted(map(int, needed))), session.ranked(scope.keys)
     await ask_all(hosts, range(scope.n), frame, take, seconds=session.limits.answer)
     if len(new) >= scope.quorum:
-        _upgraded.add(session)
+        _known[session] = needed
     elif old:  # if operators are only silent, the next steps report that
+        what = "interfaces and factories" if needed & SECOND_VERSION else "calls between apps"
         raise InvalidInput(
-            f"{names[0]} works with other apps, but too many of this network's operators run a "
-            "release that has no calls between apps: nothing was paid",
+            f"{newest.app.name} works with other apps, but too many of this network's operators "
+            f"run a release that has no {what}: nothing was paid",
             hint="upgrade the operators: on a devnet, `grail devnet upgrade`",
         )

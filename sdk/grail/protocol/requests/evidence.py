@@ -56,6 +56,7 @@ from grail.bitcoin.tx import MAX_STANDARD_WEIGHT, Tx
 from grail.errors import DecodeError, InvalidInput, TooLarge
 from grail.protocol.charms import spell
 from grail.protocol.charms.anchor import MAX_INPUTS, may_be_anchor, spent_by_quorum
+from grail.protocol.charms.bundle import vk_of
 from grail.protocol.charms.roster_record import Record
 from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.types import MAX_MONEY, OutPoint, Txid, TxOut
@@ -310,7 +311,7 @@ def assemble(
 def named(bundles: Collection[bytes], txs: Iterable[Tx]) -> list[bytes]:
     """Return the bundles of the apps that these transactions name."""
     vks = spell.vks(txs) if bundles else ()
-    return [raw for raw in bundles if hashlib.sha256(raw).digest() in vks]
+    return [raw for raw in bundles if vk_of(raw) in vks]
 
 
 def assemble_record(tx: Tx, bundles: Collection[bytes], known: KnownChain) -> DeployRecord:

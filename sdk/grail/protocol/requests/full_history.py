@@ -9,7 +9,6 @@ Full checks of a history use this module, and so do requests with too many ances
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Collection, Iterable, Iterator
 
 from grail.bitcoin.psbt import Psbt
@@ -17,6 +16,7 @@ from grail.bitcoin.spv import is_coinbase
 from grail.bitcoin.tx import Tx
 from grail.errors import InvalidInput
 from grail.protocol.charms import spell
+from grail.protocol.charms.bundle import vk_of
 from grail.protocol.requests.evidence import (
     MAX_BUNDLES,
     MAX_EVIDENCE,
@@ -120,7 +120,7 @@ def parts(
     Each part has the bundles that its transactions name. Raises `InvalidInput` if a transaction is
     in no known block, or if its parents are unknown.
     """
-    by_vk = {hashlib.sha256(raw).digest(): raw for raw in bundles}
+    by_vk = {vk_of(raw): raw for raw in bundles}
     items: dict[Txid, TxEvidence] = {}
     met: set[bytes] = set()
     judged = size = 0

@@ -84,7 +84,8 @@ def swapped(bundle: dict[str, Any]) -> None:
 
 
 SPOILED: dict[str, Callable[[dict[str, Any]], None]] = {
-    "another version": put("v", value=2),
+    "another version": put("v", value=3),
+    "version 2 without its facts": put("v", value=2),
     "true for a version": put("v", value=True),
     "no version": drop("v"),
     "a further name": put("more", value=1),
