@@ -6,6 +6,7 @@ division fails, the error names the app's line that divides.
 
 from __future__ import annotations
 
+import linecache
 import sys
 import traceback
 from collections.abc import Iterator, Mapping
@@ -13,7 +14,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import PurePath
 from types import FrameType
-from typing import NoReturn
+from typing import Any, NoReturn
 
 from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
@@ -63,9 +64,18 @@ def place(file: str, line: int) -> str:
     """Format a location for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
-    name_of = getattr(getattr(shell, "compile", None), "format_code_name", None)  # IPython 8 on
-    cell = None if name_of is None else name_of(file)
-    return f"{PurePath(file).name}:{line}" if cell is None else f"{' '.join(cell)}, line {line}"
+    cell = None if shell is None else _cell_of(file, shell)
+    return f"{PurePath(file).name}:{line}" if cell is None else f"{cell}, line {line}"
+
+
+def _cell_of(file: str, shell: Any) -> str | None:
+    if name_of := getattr(getattr(shell, "compile", None), "format_code_name", None):
+        return " ".join(name_of(file) or ()) or None
+    # IPython 7, which Google Colab has, keeps no table of its cells' files.
+    text = "".join(linecache.getlines(file)).strip()
+    cells = getattr(getattr(shell, "history_manager", None), "input_hist_parsed", ())
+    same = [number for number, cell in enumerate(cells) if text and cell.strip() == text]
+    return f"Cell In[{same[-1]}]" if same else None
 
 
 def without_place(error: Exception) -> str:

@@ -12,6 +12,7 @@ import ast
 import dataclasses
 import dis
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from contextvars import ContextVar
 from enum import Enum
 from functools import lru_cache
@@ -49,13 +50,13 @@ def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
     """Raise `InvalidInput` with the line at which the order of a set changes the app.
 
     `outline` traces all methods. It is skipped if the app has no set. Returns a doubt for each
-    function that may go through a set, and has no source.
+    function whose sets cannot be put in order.
     """
     reached = [*source.reached(layout.app)]
     if not any(map(_has_set, reached)):
         return []
     codes = {each: each.__code__ for each in reached if isinstance(each, FunctionType)}
-    sorting = {f: _sorting(code, code.co_filename, text_of_file(code)) for f, code in codes.items()}
+    sorting = {function: _sorting(code) for function, code in codes.items()}
     before = traced_code.of_layout.get(layout, {})
     traced_code.of_layout[layout] = sorting
     if not (_has_two_forms(outline) and Correction.SAME_EVERYWHERE.applies):
@@ -68,7 +69,7 @@ def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
             "define it in a file or a cell",
         )
         for function, code in codes.items()
-        if not text_of_file(code) and any(map(_has_set, (function, *_sets_of(function))))
+        if sorting[function] is code and any(map(_has_set, (function, *_sets_of(function))))
     ]
 
 
@@ -194,9 +195,19 @@ class _Wrapping(ast.NodeTransformer):
         )
 
 
+def _sorting(code: CodeType) -> CodeType:
+    """Return a function's code with sets in order. Released versions needed its source for that."""
+    found = _from_source(code, code.co_filename, text_of_file(code))
+    if found is None and Correction.SAME_EVERYWHERE.applies:
+        with suppress(Exception):  # the library may not know a new Python yet; `check` then warns
+            from grail.contract.compiling.wrapped_values import wrapped
+
+            found = wrapped(code, _Hooks.in_order)
+    return code if found is None else found.replace(co_consts=(*found.co_consts, _Unsorted(code)))
+
+
 @lru_cache(256)
-def _sorting(code: CodeType, _file: str, text: str) -> CodeType:
-    """Return a function's code with sets in order, or unchanged if it has no source."""
+def _from_source(code: CodeType, _file: str, text: str) -> CodeType | None:
     guard = printing.guard_of(code)
 
     def change(tree: ast.FunctionDef) -> None:
@@ -204,8 +215,7 @@ def _sorting(code: CodeType, _file: str, text: str) -> CodeType:
             printing.Looks(tree, guard.effects).guard()
         sort_sets(tree)
 
-    found = recompiled(printing.original_of(code), text, change, _Hooks, as_imported=False)
-    return code if found is None else found.replace(co_consts=(*found.co_consts, _Unsorted(code)))
+    return recompiled(printing.original_of(code), text, change, _Hooks, as_imported=False)
 
 
 @dataclasses.dataclass(frozen=True, eq=False)

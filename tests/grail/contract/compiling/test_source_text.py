@@ -2,20 +2,28 @@
 
 # ruff: noqa: ARG002 -- actions take `tx`
 
+import argparse
+import ast
 import bdb
+import difflib
 import importlib
+import inspect
 import pickle
 import runpy
+import shlex
 import subprocess
 import sys
+import textwrap
 import zipfile
-from types import ModuleType
+from collections import Counter as Tally
+from types import ModuleType, SimpleNamespace
 
 import cloudpickle
 import pytest
 
 import grail
 from grail.contract import source
+from grail.contract.compiling.wrapped_values import wrapped
 from grail.contract.language.edition import Edition, differing
 from grail.contract.pooled_compiler import describe, describe_as_released
 
@@ -90,7 +98,13 @@ shell = InteractiveShell.instance(config=Config(HistoryManager=Config(hist_file=
 for cell in {[helper, "%%time" + cell, SHOW_ID]!r}:
     shell.run_cell(cell, store_history=True).raise_error()
 """
-    assert python("-c", program)[-1] == plain
+    named = """
+import sys
+from grail.zk import location
+print(location.place(sys._getframe().f_code.co_filename, 3))
+"""
+    program += f"shell.run_cell({named!r}, store_history=True).raise_error()"
+    assert python("-c", program)[-5:] == [plain, "Cell", "In[4],", "line", "3"]
 
 
 def test_a_class_carries_its_source_to_a_worker_and_nothing_else_of_its_file(plain, tmp_path):
@@ -148,7 +162,8 @@ def with_line(line):
     return f"""
 import random, grail
 WEIGHTS = dict(gold=3, silver=2, lead=7)
-TABLE = dict(ask=lambda n: n is True)
+NAMES = set(WEIGHTS)
+TABLE = dict(first=lambda names: [*set(names)][0], ask=lambda n: n is True)
 class Counter(grail.PooledApp):
     n: grail.U64 = 0
     @grail.action
@@ -160,7 +175,6 @@ class Counter(grail.PooledApp):
 @pytest.mark.parametrize(
     "line",
     [
-        "self.n = amount + len(min({'ab', 'c'}))",
         "self.n = amount + random.randrange(1)",
         "self.n = amount + int(TABLE['ask'](1))",
     ],
@@ -168,6 +182,66 @@ class Counter(grail.PooledApp):
 def test_no_check_is_silently_off_without_source(line):
     with pytest.warns(UserWarning, match=r"<stdin>:\d"):
         describe(without_source(with_line(line)))
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "[*zip({'gold', 'lead'}, (1, 2))][0][0]",
+        "[each for each in {'gold', 'silver', 'lead'}][0]",
+        "next(iter(NAMES))",
+        "list({each for each in WEIGHTS})[0]",
+        "(set(WEIGHTS) - {'lead'}).pop()",
+        "(lambda kept=NAMES, at=0: (kept, at)[at])().pop()",
+        "TABLE['first'](WEIGHTS)",
+    ],
+)
+def test_the_order_of_a_set_is_refused_without_source_too(name):
+    with pytest.raises(grail.errors.InvalidInput, match=r"<stdin>:\d+: .* order of a set"):
+        describe(without_source(with_line(f"self.n = amount * WEIGHTS[{name}]")))
+
+
+def test_bytecode_that_cannot_be_read_gives_a_warning(monkeypatch):
+    monkeypatch.setattr("bytecode.Bytecode.from_code", None)
+    with pytest.warns(UserWarning, match=r"<stdin>:\d.*order of a set"):
+        describe(without_source(with_line("self.n = amount + len(min({'ab', 'c'}))")))
+
+
+def test_the_order_of_a_set_is_refused_in_a_lambda(tmp_path):
+    text = with_line("self.n = amount * WEIGHTS[TABLE['first'](WEIGHTS)]")
+    with pytest.raises(grail.errors.InvalidInput, match="order of a set"):
+        describe(from_file(tmp_path, text))
+
+
+@pytest.mark.parametrize(
+    "value",
+    ["amount + len(min({'ab', 'c'}))", "sum(amount * WEIGHTS[each] for each in set(WEIGHTS))"],
+)
+def test_a_set_whose_order_does_not_matter_gives_the_id_of_a_file(value, tmp_path):
+    text = with_line(f"self.n += {value}")
+    assert id_of(without_source(text)) == id_of(from_file(tmp_path, text))
+
+
+@pytest.mark.parametrize("module", [difflib, textwrap, shlex, argparse, ast])
+def test_bytecode_with_a_hook_computes_the_same(module):
+    """The standard library stands for all that a method may be written with."""
+    seen = Tally()
+
+    def hook(value):
+        seen[type(value)] += 1
+        return value
+
+    code = compile(inspect.getsource(module), module.__file__, "exec")
+    exec(wrapped(code, hook), names := {"__name__": "hooked"})
+    use = {
+        difflib: lambda m: [*m.ndiff(TEXT.split(), SHOW_ID.split())],
+        textwrap: lambda m: m.fill(TEXT, width=20),
+        shlex: lambda m: m.split(TEXT),
+        argparse: lambda m: m.ArgumentParser("p", description=TEXT).format_help(),
+        ast: lambda m: m.dump(m.parse(TEXT), indent=1),
+    }[module]
+    assert use(SimpleNamespace(**names)) == use(module)
+    assert seen[str]
 
 
 def test_a_sum_over_a_set_has_one_id_in_every_order(tmp_path, monkeypatch):

@@ -1,0 +1,58 @@
+"""Passes the values of a function that has no source through a hook, by changing its bytecode."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from types import CodeType
+from typing import Any
+
+from bytecode import BinaryOp, Bytecode, Instr
+
+_GIVE_A_VALUE = frozenset({
+    "BINARY_OP", "BINARY_SUBSCR", "BUILD_SET", "CALL", "CALL_FUNCTION_EX", "CALL_KW", "LOAD_ATTR",
+    "LOAD_CONST", "LOAD_DEREF", "LOAD_FAST", "LOAD_FAST_BORROW", "LOAD_FAST_CHECK", "LOAD_GLOBAL",
+    "STORE_FAST_LOAD_FAST",
+})  # fmt: skip
+_GIVE_TWO = frozenset({"LOAD_FAST_LOAD_FAST", "LOAD_FAST_BORROW_LOAD_FAST_BORROW"})
+
+
+class _Hook:
+    """Is called as `hook @ value`: a call has other instructions in each version of Python."""
+
+    def __init__(self, function: Callable[[Any], Any]) -> None:
+        self._function = function
+
+    def __matmul__(self, value: Any) -> Any:
+        return self._function(value)
+
+
+def wrapped(code: CodeType, hook: Callable[[Any], Any]) -> CodeType:
+    """Return code that uses `hook(value)` for each value that it loads or computes.
+
+    The functions inside it do so too. `hook` must return Python's own objects, such as cells, as
+    they are.
+    """
+    instructions = Bytecode.from_code(code)
+    instructions[:] = [new for each in instructions for new in _with_hook(each, hook)]
+    return instructions.to_code()
+
+
+def _with_hook(instruction: Any, hook: Callable[[Any], Any]) -> Iterator[Any]:
+    yield instruction
+    if not isinstance(instruction, Instr):  # a label, or the bounds of a `try`
+        return
+    name, argument, at = instruction.name, instruction.arg, instruction.location
+    swap = Instr("SWAP", 2, location=at)
+    call = (
+        Instr("LOAD_CONST", _Hook(hook), location=at),  # type: ignore[arg-type]
+        swap,
+        Instr("BINARY_OP", BinaryOp.MATRIX_MULTIPLY, location=at),
+    )
+    # With this flag the instruction prepares a call, and may leave a null pointer on the stack.
+    is_callee = name != "LOAD_CONST" and isinstance(argument, tuple) and argument[0] is True
+    if isinstance(argument, CodeType):
+        instruction.arg = wrapped(argument, hook)
+    elif name in _GIVE_TWO:
+        yield from (*call, swap, *call, swap)
+    elif name in _GIVE_A_VALUE and not is_callee:
+        yield from call
