@@ -5,10 +5,10 @@ Rules of today, taproot included. No node is needed; a verdict takes well under 
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 
-import pbk
-from pbk.script import PrecomputedTransactionData
+import pytest
 
 from grail.types import TxOut
 
@@ -17,8 +17,18 @@ class SpendInvalid(AssertionError):
     """Libbitcoinkernel refuses an input."""
 
 
+def library():
+    """Return the module `pbk`. On a Python for which it has no wheel, the test is skipped."""
+    if sys.version_info >= (3, 14):
+        pytest.importorskip("pbk")
+    import pbk.script
+
+    return pbk
+
+
 def verify_spend(tx_raw: bytes, prevouts: Sequence[TxOut]) -> None:
     """Raise `SpendInvalid` unless every input's script and witness are valid by consensus rules."""
+    pbk = library()
     tx = pbk.Transaction(tx_raw)
     if bytes(tx) != tx_raw:
         raise SpendInvalid("libbitcoinkernel writes this transaction in other bytes")
@@ -26,7 +36,7 @@ def verify_spend(tx_raw: bytes, prevouts: Sequence[TxOut]) -> None:
         raise SpendInvalid(f"{len(tx.inputs)} inputs, {len(prevouts)} prevouts")
     # Kept in a variable: the library frees what Python lets go of.
     spent = [pbk.TransactionOutput(pbk.ScriptPubkey(out.script), out.sats) for out in prevouts]
-    precomputed = PrecomputedTransactionData(tx, spent)
+    precomputed = pbk.script.PrecomputedTransactionData(tx, spent)
     for index, out in enumerate(prevouts):
         script = pbk.ScriptPubkey(out.script)
         flags = pbk.ScriptVerificationFlags.ALL

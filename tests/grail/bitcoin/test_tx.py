@@ -5,12 +5,11 @@ from __future__ import annotations
 import hashlib
 import json
 
-import pbk
 import pytest
 from ecdsa_key import EcdsaKey
 from hypothesis import given
 from hypothesis import strategies as st
-from kernel import SpendInvalid, verify_spend
+from kernel import SpendInvalid, library, verify_spend
 
 from grail.bitcoin import script, taproot
 from grail.bitcoin.taproot import TapScript
@@ -353,7 +352,7 @@ def kernel_reads(raw):
     later checks what `Tx` refuses at once: no inputs, no outputs, impossible amounts.
     """
     try:
-        tx = pbk.Transaction(raw)
+        tx = library().Transaction(raw)
     except RuntimeError:
         return None
     amounts = [out.amount for out in tx.outputs]
