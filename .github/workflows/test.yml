@@ -1,4 +1,4 @@
-# Both tiers of tests, on Debian 12.
+# Both tiers of tests, on Debian 12; and the compiler's tests on the newest Python.
 name: test
 on:
   push:
@@ -17,11 +17,11 @@ jobs:
       image: rust:1.95-bookworm  # a newer clippy may refuse unchanged code
       options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - name: cache the crate, the Bitcoin node and keys
-        uses: actions/cache@v4
+        uses: actions/cache@v5
         with:
           path: |
             ~/.cache/grail-pro
@@ -33,8 +33,24 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends python3 make
+          apt-get install -y --no-install-recommends python3 make nodejs npm  # Node.js runs snarkjs
           rustup component add clippy rustfmt
           make setup
       # Published vectors lie beside the repository. Without CI, the tests that lack them skip.
       - run: env -u CI make test test-slow
+  newest-python:  # the compiler reads bytecode, which each version of Python changes
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    env:
+      RUSTUP_TOOLCHAIN: 1.95.0
+      UV_PYTHON: python3.14
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.14"
+      - run: rustup toolchain install 1.95.0 --profile minimal
+      - run: .ci/setup quick
+      - run: .venv/bin/python -m pytest -q tests/grail/contract/{compiling,debug,merging}

@@ -17,11 +17,9 @@ CRATE = Path(__file__).resolve().parents[2] / "sdk" / "native"
 @cache
 def _running() -> subprocess.Popen[str]:
     """The program's process, which answers all questions. It ends when its input is closed."""
-    command = ["cargo", "build", "--release", "--locked", "--quiet", "--package", "links"]
-    subprocess.run(command, cwd=CRATE, check=True)
-    program = CRATE / "target" / "release" / "links"
+    command = ["cargo", "run", "--release", "--locked", "--quiet", "--package", "links"]
     process = subprocess.Popen(
-        [program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
+        command, cwd=CRATE, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
     )
     atexit.register(process.communicate)
     return process
