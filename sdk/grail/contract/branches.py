@@ -12,15 +12,29 @@ from __future__ import annotations
 
 import math
 import traceback
+from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import partial
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from functools import partial, wraps
+from typing import TypeVar
+from weakref import WeakSet
 
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.mistakes import explained
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
-from grail.contract.held import Layout, elements_of, parameters, place, stored_types, units_of
+from grail.contract.held import (
+    Layout,
+    Pooled,
+    elements_of,
+    is_action,
+    parameters,
+    place,
+    stored_types,
+    units_of,
+)
 from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType
 from grail.contract.language.outside import ChangedOutside, Outside
@@ -33,7 +47,7 @@ from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: P
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
-from grail.errors import GrailError, InvalidInput, Unsatisfied
+from grail.errors import GrailError, InvalidInput, TooLarge, Unsatisfied
 from grail.protocol.charms.bundle import MAX_ACTIONS
 from grail.protocol.charms.fact_list import Fact
 from grail.protocol.charms.public_inputs import MAX_ROWS
@@ -44,6 +58,12 @@ MAX_WAYS = 8
 """Maximum number of execution paths of one method. Each path becomes a circuit.
 
 A method with list parameters may have so many for each length.
+"""
+
+MAX_TRIED = 1_024
+"""Maximum number of paths of one method and length, with those that refuse all calls.
+
+If a loop counts conditions and a rule then checks the count, nearly all of its paths refuse.
 """
 
 LENGTHS = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
@@ -88,17 +108,46 @@ Found = list[tuple[TracedCall, Trial] | FailingPath]
 before False."""
 
 
+@dataclass
+class _Attempt:
+    """One attempt to compile a class. `circuits` counts those of each action."""
+
+    app: type[Pooled]
+    merges_all: bool
+    has_forked: bool = False
+    circuits: dict[str, int] = field(default_factory=dict)
+
+
+_attempt: ContextVar[_Attempt | None] = ContextVar("attempt", default=None)
+
+_merging_all: WeakSet[type[Pooled]] = WeakSet()
+"""The classes whose last compilation merged all methods. Tools that trace them do the same."""
+
+_Result = TypeVar("_Result")
+
+
 def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
     """Find every execution path of a method. Raises `InvalidInput` with the line that cannot work.
 
     Branches merge only if the paths would be too many, so every other method keeps its circuits.
     """
-    if name not in plan.of_layout.get(layout, {}):
-        try:
-            return _for_all_lengths(layout, name, trial=trial)
-        except TooManyWays:
-            if not Correction.MERGED_BRANCHES.applies:
-                raise
+    if not Correction.MERGED_BRANCHES.applies:
+        return _for_all_lengths(layout, name, trial=trial)
+    attempt, found = _attempt.get(), None
+    if attempt is None or attempt.app is not layout.app:
+        attempt = _Attempt(layout.app, layout.app in _merging_all)
+    if not attempt.merges_all and name not in plan.of_layout.get(layout, {}):
+        with suppress(TooManyWays):
+            found = _for_all_lengths(layout, name, trial=trial)
+            calls = made(found)
+            attempt.has_forked |= len(calls) > 1 and any(call.asked for call in calls)
+    found = found or _merged(layout, name, trial=trial)
+    if name == DEPLOY or is_action(getattr(layout.app, name, None)):
+        attempt.circuits[name] = len(made(found))
+    return found
+
+
+def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
     how, mistake = merge(layout, name), None
     while True:
         try:
@@ -130,6 +179,33 @@ def of_actions(layout: Layout, find: Callable[[], dict[str, Found]]) -> dict[str
     for name in (name for name, count in counts.items() if count > 1):
         merge(layout, name)
     return find()
+
+
+def merging_if_too_large(
+    compile_: Callable[[type[Pooled]], _Result],
+) -> Callable[[type[Pooled]], _Result]:
+    """Compile a class once more, with all methods merged, if it has too many circuits or bytes."""
+
+    def attempt(how: _Attempt) -> _Result:
+        (_merging_all.add if how.merges_all else _merging_all.discard)(how.app)
+        token = _attempt.set(how)
+        try:
+            return compile_(how.app)
+        finally:
+            _attempt.reset(token)
+
+    @wraps(compile_)
+    def run(app: type[Pooled]) -> _Result:
+        first = _Attempt(app, merges_all=False)
+        try:
+            return attempt(first)
+        except (TooLarge, InvalidInput) as error:
+            is_large = isinstance(error, TooLarge) or sum(first.circuits.values()) > MAX_ACTIONS
+            if not (is_large and first.has_forked and Correction.MERGED_BRANCHES.applies):
+                raise
+        return attempt(_Attempt(app, merges_all=True))
+
+    return run
 
 
 def merge(layout: Layout, name: str) -> Plan:
@@ -234,6 +310,7 @@ def _ways(
 ) -> Found:
     found: Found = []
     waiting: list[tuple[bool, ...]] = [()]
+    runs = Counter[tuple[int, ...]]()
     while waiting:
         way, tried = waiting.pop(), Trial(there)
         call = TracedCall(layout, tried, way, trial=trial, places=places)
@@ -261,6 +338,10 @@ def _ways(
                 ) from exc
             raise explained(exc, at) from exc
         waiting += [(*call.went[:at], False) for at in range(len(way), len(call.went))]
+        runs[lengths := (len(call.answered), *call.lengths.values())] += 1
+        if runs[lengths] > MAX_TRIED and Correction.MERGED_BRANCHES.applies:
+            at = place(_method(layout, name))
+            raise too_many(f"{at}: {name} has more than {MAX_TRIED:,} execution paths", [call])
         calls = [each[0] for each in found if not isinstance(each, FailingPath)]
         if len(calls) > MAX_ACTIONS:
             raise TooManyWays(

@@ -27,8 +27,7 @@ SHOWN_LINES = 3
 """Most lines that the error names. It leaves out those below a hundredth of the first."""
 
 _HINT = (
-    "do less in one action, and hash fewer values; give maps less room, as in Map(capacity=4_000); "
-    "each `if` repeats the work of its action, so use where(condition, a, b) in its place"
+    "do less in one action, and hash fewer values; give maps less room, as in Map(capacity=4_000)"
 )
 
 _CLAIM_ITEMS = 4

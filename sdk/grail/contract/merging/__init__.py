@@ -1,4 +1,4 @@
-"""Runs both sides of a branch in one circuit. docs/protocol.md states the rule, under "Branches".
+"""Runs both sides of a branch in one circuit. docs/limits.md states the rule, under "Branches".
 
 - `rewrite` turns a function's control flow into calls of `hooks`.
 - `flow` runs each side under a guard from `guards`, and joins the sides again.

@@ -417,6 +417,14 @@ class Hooks:
         return flow.scope("found", search)
 
     @staticmethod
+    def is_row(value: Any, count: int) -> bool:
+        """Return whether a value matches `case [_, _]`, with this many items."""
+        match value:
+            case [*items]:
+                return len(items) == count
+        return False
+
+    @staticmethod
     def assign(name: FunctionType, value: Any) -> Any:
         """`(name := value)`. The function refers only to that variable."""
         [cell] = name.__closure__ or ()

@@ -210,14 +210,13 @@ class _Blocks(ast.NodeTransformer):
 
     def visit_Match(self, node: ast.Match) -> Any:
         subject = f"_subject{next(self._numbers)}__"
-        tests = [_as_test(case.pattern, subject) for case in node.cases]
+        tests = [_case_test(case, subject) for case in node.cases]
         if None in tests:
             return self.generic_visit(node)
         arms: list[ast.stmt] = []
         for case, test in reversed([*zip(node.cases, tests, strict=True)]):
             assert test is not None
-            whole = ast.BoolOp(ast.And(), [test, case.guard]) if case.guard else test
-            arms = [placed(ast.If(placed(whole, case.pattern), case.body, arms), case.pattern)]
+            arms = [placed(ast.If(test, case.body, arms), case.pattern)]
         first = ast.Assign([ast.Name(subject, ast.Store())], self.visit(node.subject))
         return [placed(first, _at(node)), *self._statements(arms)]
 
@@ -299,14 +298,37 @@ class _Blocks(ast.NodeTransformer):
         return self.generic_visit(node)
 
 
-def _as_test(pattern: ast.pattern, subject: str) -> ast.expr | None:
-    """Return the comparisons that a pattern stands for, or None if it does more."""
+def _as_test(pattern: ast.pattern, subject: ast.expr, captures: list[ast.expr]) -> ast.expr | None:
+    """Return the comparisons that a pattern stands for, or None if it does more.
+
+    `captures` gets an expression for each name, which assigns it and is true.
+    """
+    subject, found = copy.deepcopy(subject), list[ast.expr | None]()
+    join: ast.boolop = ast.And()
     match pattern:
         case ast.MatchValue(value):
-            return ast.Compare(_load(subject), [ast.Eq()], [value])
-        case ast.MatchAs(None, None):
-            return ast.Constant(value=True)
-        case ast.MatchOr(patterns):
-            tests = [test for each in patterns if (test := _as_test(each, subject))]
-            return ast.BoolOp(ast.Or(), tests) if len(tests) == len(patterns) else None
-    return None
+            return ast.Compare(subject, [ast.Eq()], [value])
+        case ast.MatchSingleton(None):
+            return ast.Compare(subject, [ast.Is()], [ast.Constant(None)])
+        case ast.MatchAs(inner, name):
+            if name is not None:
+                assigned = ast.NamedExpr(ast.Name(name, ast.Store()), subject)
+                captures.append(ast.Tuple([assigned], ast.Load()))
+            return ast.Constant(value=True) if inner is None else _as_test(inner, subject, captures)
+        case ast.MatchOr(patterns) if not any(map(_bound, ast.walk(pattern))):
+            join, found = ast.Or(), [_as_test(each, subject, captures) for each in patterns]
+        case ast.MatchSequence([_, *_] as patterns):
+            found.append(hook("is_row", subject, len(patterns), at=pattern))
+            for at, each in enumerate(patterns):
+                item = ast.Subscript(subject, ast.Constant(at), ast.Load())
+                found.append(_as_test(each, item, captures))
+    tests = [each for each in found if each is not None]
+    return ast.BoolOp(join, tests) if tests and len(tests) == len(found) else None
+
+
+def _case_test(case: ast.match_case, subject: str) -> ast.expr | None:
+    captures: list[ast.expr] = []
+    if (test := _as_test(case.pattern, _load(subject), captures)) is None:
+        return None
+    more = [*captures, *filter(None, [case.guard])]
+    return placed(ast.BoolOp(ast.And(), [test, *more]) if more else test, case.pattern)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import traceback
 from collections.abc import Callable, Iterable
+from contextvars import ContextVar
 from typing import Any, Protocol
 
 from grail.contract.language import signs
@@ -20,6 +21,9 @@ from grail.zk import location
 _SHOWN_LINES = 6
 
 NEEDS_CONSTANT = "a constant that depends on a condition, and is used where Python needs its value"
+
+_is_forking = ContextVar("is_forking", default=False)
+"""True while a function runs whose branches do not merge."""
 
 
 class TooManyWays(InvalidInput):
@@ -54,19 +58,29 @@ def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
 
 def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named: Any) -> Any:
     """Call a function. Without a flow, each of its branches forks. Raises `CannotMerge`."""
+    if flow is not None and _is_forking.get():  # only a flow can compute with its result
+        raise TooManyWays("a method must merge if it calls one that merges")
     token = merging.set(flow)
     if flow is None:
+        forking = _is_forking.set(True)
         try:
             return function(*given, **named)
         finally:
+            _is_forking.reset(forking)
             merging.reset(token)
     noting = signs.noting.set(None)  # a merged number has the sign that Python gives it
     flow.entry = sys._getframe()  # noqa: SLF001 -- inspect.stack() is slow
     try:
         result = hooks.merged(function)(*given, **named)
         flow.frozen.check()
-    except (TooManyWays, TooLarge, ChangedOutside, Unsatisfied, RecursionError):
+    except (TooManyWays, TooLarge, ChangedOutside, Unsatisfied):
         raise
+    except RecursionError as error:
+        raise InvalidInput(
+            f"{location.place(*location.raised_at(error))}: this recursion is too deep, or only "
+            "the app's numbers end it",
+            hint="write `for _ in range(32):` with the most rounds that it needs, and `break`",
+        ) from None
     except Exception as error:
         if refusal_of(error) is not None:
             raise

@@ -15,10 +15,16 @@ from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
 from functools import partial
-from types import BuiltinFunctionType, CellType, FunctionType, MethodType, ModuleType
-from typing import Any
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    FunctionType,
+    MethodType,
+    ModuleType,
+    SimpleNamespace,
+)
+from typing import Any, Generic
 
-from grail.contract import source
 from grail.contract.held import Held, maps_of, several_of
 from grail.contract.language.chosen_tokens import Units
 from grail.contract.language.running import any_tokens
@@ -40,6 +46,8 @@ _FIXED = (
     *(ModuleType, Enum, Fraction, Decimal, Condition, Id),
 )
 _SDK = "grail.contract.", "grail.zk.", "grail.protocol."
+_IMMUTABLE_TYPE = 1 << 8
+"""The flag of a class that is written in C."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -153,10 +161,19 @@ def _references(value: Any) -> Iterable[object] | None:
         return ()
     if isinstance(value, tuple):
         return value
-    module = type(value).__module__
-    is_authors = source._is_authors(module) or type(value).__name__ == "SimpleNamespace"
-    is_simple = hasattr(value, "__dict__") and not isinstance(value, list | dict | set)
-    return [vars(value)] if is_authors and is_simple and not hasattr(value, "__slots__") else None
+    is_simple = hasattr(value, "__dict__") and all(map(_adds_no_state, type(value).__mro__))
+    return [vars(value)] if is_simple else None
+
+
+def _adds_no_state(class_: type) -> bool:
+    """Return whether all that a class keeps in an object is in the object's `__dict__`.
+
+    It must not matter where the class is installed, or an app's id would depend on that.
+    """
+    if class_ in {object, SimpleNamespace, Generic}:
+        return True
+    is_python = "__module__" in vars(class_) and not class_.__flags__ & _IMMUTABLE_TYPE
+    return is_python and not vars(class_).get("__slots__")
 
 
 def is_opaque(value: object) -> bool:

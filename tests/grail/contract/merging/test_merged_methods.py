@@ -9,11 +9,17 @@ from merged_methods import campaign, class_of, compare
 import grail
 from grail import U64, PooledApp, action
 from grail.contract import branches
+from grail.contract.held import Layout
 from grail.contract.measure.coverage import items_of
 from grail.contract.measure.recording import recording
 
 HEAD = """import grail
 from grail import I64, U64, Guarded, Map, Note, Owner, PooledApp, Token, action
+from collections import deque
+class Queue(deque): pass
+class Tally:
+    def __init__(self):
+        self.n = 0
 class App(PooledApp):
     t: Token
     f: U64 = 0
@@ -53,6 +59,15 @@ BODIES = {
     "an iterator": (2, "it = iter((1, 2))\nif a > b:\n    next(it)\nreturn next(it)"),
     "a property": (1, "return self.capped"),
     "match": (1, "match a:\n    case 0 | 1:\n        self.f = 1\n    case _:\n        self.f = b"),
+    "match with tuples": (
+        1,
+        (
+            "n = 9\nmatch a, b:\n    case (0, 1 | 2):\n        return n\n    case (n, 0) if n > 2:\n"
+            "        return n + 1\n    case (1, _, _) | None:\n        return 7\nreturn n"
+        ),
+    ),
+    "an object of the author": (1, "box = Tally()\nif a > b:\n    box.n = a\nreturn box.n"),
+    "an object that hides its state": (2, "box = Queue([1])\nif a > b:\n    box[0] = a\nreturn box[0]"),
     "exclusive events": (1, "for i in range(20):\n    if a == i:\n        tx.emit('E', n=b)\n        return"),
     "functions that are compared": (1, "f = min\nreturn f(a, b) if f == min and {min: 1}[f] else 0"),
     "the type of a constant": (2, "k = 1 if a > b else 2\nreturn 3 if type(k) == int else 4"),
@@ -87,6 +102,13 @@ def test_too_many_forks_name_their_effect():
     body = "for i in range(4):\n    if a > i:\n        tx.pay_out(self.t, 1, to=tx.sender)"
     with pytest.raises(branches.TooManyWays, match="a payment `to=` an owner"):
         grail.costs(app(body + "\nreturn c + b"), timed=False, progress=False)
+
+
+def test_paths_that_refuse_are_not_all_tried(monkeypatch):
+    monkeypatch.setattr(branches, "MAX_TRIED", 16)
+    body = "ok = True\nfor i in range(22):\n    if a == i:\n        ok = False\ntx.require(ok)"
+    [(call, _)] = branches.ways(Layout(app(body)), "run", trial=True)
+    assert len(call.merged.branches) == 22
 
 
 def test_random_methods():
