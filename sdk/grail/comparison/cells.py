@@ -14,6 +14,7 @@ from functools import lru_cache, partial
 from typing import Any
 from unicodedata import normalize
 
+from grail import browser
 from grail.client.lists.sources import UNREADABLE, is_gap
 
 _GAPS = {"", "-", ".", "null", "none", "nan", "na", "n/a", "#n/a", "<nil>", "nil", "--", "\\n"}
@@ -158,6 +159,7 @@ def _written(parts: str, cell: Any) -> datetime:
 @lru_cache(maxsize=4096)
 def _day(text: str, parts: str) -> date:
     """Read a day. Three short numbers must be in the order `parts`, such as "dmy"."""
+    browser.load("dateutil", "reading a date")
     from dateutil import parser
 
     text = re.sub(r"\s*[年月년월]\s*|\. (?=\d)", "-", text).strip("日일.- ")
@@ -177,6 +179,7 @@ def _day(text: str, parts: str) -> date:
 
 @lru_cache(maxsize=4096)
 def _hour(text: str) -> time:
+    browser.load("dateutil", "reading a time")
     from dateutil import parser
 
     # JavaScript's GMT+0100 is ahead of UTC, but dateutil would read it as POSIX does.

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from grail import browser
 from grail.comparison import plots
 from grail.comparison.estimates import Estimate, estimate
 from grail.comparison.play import MEASURES, Columns
@@ -20,6 +21,7 @@ _SHARES = {"fees": "fees", "IL": "impermanent loss", "result": "result", "LVR": 
 
 def in_parallel(play: Callable[[int], Any], runs: int) -> Iterator[Any]:
     """Yield `play(0)`, `play(1)`, .. from all cores, or as `joblib.parallel_config` says."""
+    browser.load("joblib", "a comparison of several runs")
     import joblib
 
     jobs = joblib.parallel.get_active_backend()[1]

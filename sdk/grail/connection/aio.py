@@ -14,9 +14,10 @@ from concurrent.futures import Future
 from contextlib import AbstractContextManager
 from contextvars import Context
 from functools import partial, wraps
-from threading import Thread, get_ident
+from threading import get_ident
 from typing import Any, NoReturn, Self
 
+from grail import browser
 from grail.calls import open_payments
 from grail.calls.open_payments import CallContext
 from grail.calls.sync_calls import STOPPING_SECONDS, StaysHere, SyncWrapper
@@ -198,7 +199,7 @@ async def _in_thread(call: Callable[[], Any], variables: Context) -> Any:
         context.failed = True
 
     result = asyncio.wrap_future(done)
-    Thread(target=variables.run, args=(run,), daemon=True).start()
+    browser.start(partial(variables.run, run), "grail-aio")
     try:
         await asyncio.wait([result])  # unlike `await result`, cancelling this leaves `done` alone
     except asyncio.CancelledError as exc:

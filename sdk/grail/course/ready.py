@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from importlib.metadata import version
 
 import grail
+from grail import browser
 from grail.course.exercise import Result, Tried
 from grail.errors import GrailError
 
@@ -39,6 +40,8 @@ def _tried() -> Iterator[Tried]:
 
 def _memory() -> int:
     """The largest amount of memory that this process has used, in MB. 0 if it is unknown."""
+    if browser.HERE:
+        return browser.heap() // 1_000_000
     if sys.platform == "win32":
         return 0
     import resource

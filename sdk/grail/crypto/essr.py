@@ -41,7 +41,9 @@ KEY_BYTES: Final = 32
 MOST: Final = 1 << 18
 """Maximum number of bytes in a ciphertext."""
 
-_SUITE: Final = Suite(KEM.X25519, KDF.HKDF_SHA256, AEAD.CHACHA20_POLY1305)
+
+def _suite() -> Suite:
+    return Suite(KEM.X25519, KDF.HKDF_SHA256, AEAD.CHACHA20_POLY1305)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +103,7 @@ def seal(message: bytes, sender: KeyPair, receiver: bytes, purpose: Purpose) -> 
     check_key(receiver)
     inner = encode([bytes(sender.public), message])
     public = X25519PublicKey.from_public_bytes(receiver)
-    ciphertext = _SUITE.encrypt(inner, public, purpose.info)
+    ciphertext = _suite().encrypt(inner, public, purpose.info)
     signature = sender.sign(_digest(purpose, receiver, sender.public, ciphertext))
     return Sealed(receiver, sender.public, ciphertext, signature)
 
@@ -137,7 +139,7 @@ class ReceivingKey:
         if sealed.receiver != self.public:
             raise Incorrect("sealed message: it is for another receiver")
         try:
-            inner = _SUITE.decrypt(sealed.ciphertext, self._key, purpose.info)
+            inner = _suite().decrypt(sealed.ciphertext, self._key, purpose.info)
             sender, message = read(
                 tuple[XOnlyKey, bytes], decode(inner, max_bytes=MOST, max_depth=2), "sealed message"
             )

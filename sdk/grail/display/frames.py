@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from importlib import import_module
 from typing import Any
 
+from grail import browser
 from grail.errors import InvalidInput, Unavailable
 
 Columns = Mapping[str, Sequence[Any]]
@@ -23,6 +24,7 @@ def pandas() -> Any:
 
 def library(name: str, needed_by: str) -> Any:
     """Import an optional package. Raises `Unavailable` if it is not installed."""
+    browser.load(name, needed_by)
     try:
         return import_module(name)
     except ImportError as exc:

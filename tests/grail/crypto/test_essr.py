@@ -42,7 +42,7 @@ def test_P11_a_message_that_its_receiver_passes_on() -> None:
     sealed = seal(b"I owe you", ALICE, BOB.public, ABOUT)
     inner = encode([bytes(ALICE.public), BOB.open(sealed, ABOUT)])
     public = essr.X25519PublicKey.from_public_bytes(CAROL.public)
-    again = essr._SUITE.encrypt(inner, public, ABOUT.info)
+    again = essr._suite().encrypt(inner, public, ABOUT.info)
     for receiver in (BOB.public, CAROL.public):
         with pytest.raises(Incorrect):
             CAROL.open(replace(sealed, receiver=receiver, ciphertext=again), ABOUT)

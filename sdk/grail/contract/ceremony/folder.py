@@ -9,7 +9,6 @@ import hashlib
 import os
 import secrets
 import shutil
-import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
@@ -17,6 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
+from grail import browser
 from grail.contract.ceremony import layout, records
 from grail.contract.ceremony.keys import Key, Keys, contributors_of, joint_hash
 from grail.contract.ceremony.layout import MANIFEST, PTAU, Circuit, Manifest, naming, read, write
@@ -182,7 +182,7 @@ def _interruptible(work: Callable[..., T], *arguments: object) -> T:
         except BaseException as exc:  # noqa: BLE001 -- the caller gets it
             result.set_exception(exc)
 
-    threading.Thread(target=run, name="grail-ceremony", daemon=True).start()
+    browser.start(run, "grail-ceremony")
     return result.result()
 
 

@@ -1,0 +1,164 @@
+"""All that differs in a browser, where Pyodide runs Python in a JupyterLite notebook.
+
+Pyodide has no threads, sockets, users or OpenSSL. `import grail` calls `adapt` there, which fills
+the gaps that can be filled. A feature that cannot work raises `Unavailable`; no check is skipped.
+The event loop for one thread is in `grail.calls.one_thread`.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import os
+import shutil
+import sys
+from collections.abc import Callable
+from contextvars import copy_context
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from importlib.util import find_spec
+from pathlib import Path
+from threading import Thread
+from types import ModuleType
+from typing import Any, NoReturn
+
+from grail.errors import Unavailable
+
+HERE = sys.platform == "emscripten"
+"""Whether this Python runs in a browser."""
+
+PREPARED = Path(__file__).with_name("prepared")
+"""Circuits and keys that the site's build has computed. Only the browser's wheel has them."""
+
+DRIVE = "/drive"
+"""The folder whose files JupyterLite keeps in the browser's storage."""
+
+
+def refuse(what: str, instead: str) -> None:
+    """In a browser, raise `Unavailable` for a feature that cannot work there."""
+    if HERE:
+        raise _unavailable(what, instead)
+
+
+def _unavailable(what: str, instead: str) -> Unavailable:
+    return Unavailable(
+        f"{what} cannot work in a browser",
+        hint=f"{instead}; or install Grail Pro on your computer",
+    )
+
+
+def start(work: Callable[[], object], name: str) -> None:
+    """Start the work in a daemon thread. A browser has no threads, and does the work at once."""
+    if HERE:
+        work()
+    else:
+        Thread(target=work, name=name, daemon=True).start()
+
+
+def heap() -> int:
+    """The bytes of Pyodide's memory, which never shrinks."""
+    return int(import_module("pyodide_js")._module.HEAP8.length)  # noqa: SLF001
+
+
+def forgets(path: Path) -> bool:
+    """Whether a reload deletes this file. JupyterLite's drive needs HTTPS or localhost."""
+    return HERE and not path.resolve().is_relative_to(DRIVE)
+
+
+def load(package: str, needed_by: str) -> None:
+    """In a browser, fetch the package of this name from the site. Raises `Unavailable`."""
+    if not HERE or find_spec(package):
+        return
+    pyodide, ffi = import_module("pyodide_js"), import_module("pyodide.ffi")
+    entries = pyodide.lockfile.packages.to_py()
+    found = next((name for name, entry in entries.items() if package in entry["imports"]), None)
+    if found is None:
+        raise Unavailable(
+            f"{needed_by} needs the package {package}, and this site was built without it",
+            hint="show the result itself; or install Grail Pro on your computer",
+        )
+    if not ffi.can_run_sync():  # an older browser fetches packages only before a cell runs
+        raise Unavailable(
+            f"{needed_by} needs the package {package}, which is not loaded yet",
+            hint=f"add the line `import {package}` to the cell, and run it again",
+        )
+    ffi.run_sync(pyodide.loadPackage(found, messageCallback=lambda _: None))
+
+
+def adapt() -> None:
+    """Give Pyodide what the SDK expects of a Python."""
+    vars(hashlib).setdefault("pbkdf2_hmac", pbkdf2_hmac)
+    vars(os).setdefault("geteuid", lambda: Path.home().stat().st_uid)
+    vars(os).setdefault("link", _no_lasting_file)
+    if not hasattr(sys.modules.get("fcntl"), "flock"):  # JupyterLite's empty module hides Pyodide's
+        sys.modules.pop("fcntl", None)
+    if not find_spec("cryptography"):
+        sys.meta_path.append(_NoCryptography())
+    vars(import_module("anyio.to_thread"))["run_sync"] = run_in_place
+    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    if hasattr(shell, "kernel") and not hasattr(shell, "get_parent"):
+        vars(shell)["get_parent"] = vars(shell)["kernel"].get_parent  # it names the running cell
+    if PREPARED.is_dir():
+        cache = import_module("grail.storage.private_files").cache_root()
+        if not cache.exists():
+            cache.parent.mkdir(parents=True, exist_ok=True)
+            shutil.move(PREPARED, cache)
+            for folder, _, _ in os.walk(cache):
+                Path(folder).chmod(0o700)
+
+
+async def run_in_place(function: Callable[..., Any], *args: Any, **_options: object) -> Any:
+    """Replaces anyio's `to_thread.run_sync`. Other tasks get a turn first."""
+    await import_module("anyio.lowlevel").checkpoint()
+    return copy_context().run(function, *args)
+
+
+def pbkdf2_hmac(name: str, password: bytes, salt: bytes, iterations: int) -> bytes:
+    """One block of PBKDF2 (RFC 8018, section 5.2), which is what seed words need."""
+    block, total = salt + (1).to_bytes(4), 0
+    for _ in range(iterations):
+        block = hmac.digest(password, block, name)
+        total ^= int.from_bytes(block)
+    return total.to_bytes(len(block))
+
+
+def _no_lasting_file(*_: object) -> NoReturn:
+    """The SDK links a file to store a new key, which the next reload would delete."""
+    raise _unavailable("a wallet on disk", "use net.wallet(name) on grail.local()")
+
+
+class _Missing(type):
+    """Any name of the package `cryptography`. Importing it works, and calling it raises."""
+
+    def __getattr__(cls, name: str) -> _Missing:
+        return _missing(name)
+
+    def __call__(cls, *_: object, **__: object) -> NoReturn:
+        raise _unavailable(
+            "the package cryptography, which attestations, passkeys and keystores need,",
+            "use grail.local() without them",
+        )
+
+
+def _missing(name: str) -> _Missing:
+    if name.startswith("_"):
+        raise AttributeError(name)
+    return _Missing(name, (Exception,), {})  # an exception, because `except` names some of them
+
+
+class _NoCryptography:
+    """Lets the SDK's modules import `cryptography`, whose makers have no wheel for Pyodide.
+
+    So these modules, which the enclave shares, need no special case.
+    """
+
+    def find_spec(self, name: str, *_: object, **__: object) -> ModuleSpec | None:
+        if name.partition(".")[0] != "cryptography":
+            return None
+        return ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]  # a loader too
+
+    def create_module(self, _spec: ModuleSpec) -> None:
+        """Ask for an ordinary module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        vars(module)["__getattr__"] = _missing
