@@ -7,7 +7,8 @@
     course.fee.solution()    # one way to do it
 
 A check that sends transactions uses a separate network, so your network stays as it is.
-`course.collect("handed-in")` shows a teacher which student solved which exercise.
+`course.hand_in("Ann Lee")` makes a file for the teacher, and `course.collect("handed-in")` shows
+him which student solved which exercise.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from grail.course.own_app import jar, stall
 from grail.course.quorums import dark, design, survives, trust
 from grail.course.raw import amounts, sats
 from grail.course.ready import ready
-from grail.course.results import collect
+from grail.course.results import collect, hand_in
 from grail.course.signing import join, liars
 from grail.course.thefts import fewest, locks
 
@@ -39,6 +40,7 @@ __all__ = [
     "fee",
     "fewest",
     "forge",
+    "hand_in",
     "jar",
     "join",
     "liars",

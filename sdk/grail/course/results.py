@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import json
 import os
+import re
+from base64 import b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -15,11 +17,20 @@ from pathlib import Path
 from string import digits
 from typing import Any
 
+from grail import browser
 from grail.connection.classmates import send_results
-from grail.display import Cell, Table, notebook
-from grail.errors import InvalidInput
+from grail.display import Cell, Renderable, Table, notebook
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput, Unavailable
+from grail.markup import Html, tag
 
 FILE = "course-results.json"
+
+FILES = "*course-results*.json"
+"""The names of files with results. Browsers and learning platforms add to the name of a file."""
+
+LONGEST_NAME = 50
+"""Maximum number of characters in a student's name."""
 
 
 def keep(name: str, *, solved: bool, hints: int) -> None:
@@ -29,7 +40,12 @@ def keep(name: str, *, solved: bool, hints: int) -> None:
     """
     path = Path(FILE)
     try:
-        known = _read(path)
+        known = _read(path)[1]
+        if not known and browser.forgets(path):
+            notebook.note(
+                "this page cannot store your results, because it has no HTTPS or its window is "
+                'private: run course.hand_in("your name") before you close or reload it'
+            )
         before = known.get(name, {})
         known[name] = {
             "solved": solved or before.get("solved", False),
@@ -37,25 +53,90 @@ def keep(name: str, *, solved: bool, hints: int) -> None:
             "hints": max(hints, before.get("hints", 0)),
             "last": datetime.now(UTC).isoformat(timespec="seconds"),
         }
-        fresh = path.with_name(f"{FILE}.{os.getpid()}")
-        fresh.write_text(json.dumps(known, indent=1), encoding="utf-8")
-        fresh.replace(path)
+        _write(path, json.dumps(known, indent=1))
     except (OSError, ValueError) as error:
         notebook.note(f"your result was not saved in {FILE}: {error}")
     else:
         send_results(known)
 
 
-def _read(path: Path) -> dict[str, Any]:
-    """The results in a file. Raises `ValueError` if it is malformed; a missing file is empty."""
+def _write(path: Path, text: str) -> None:
+    fresh = path.with_name(f"{path.name}.{os.getpid()}")
+    fresh.write_text(text, encoding="utf-8")
+    fresh.replace(path)
+
+
+def _read(path: Path) -> tuple[str, dict[str, Any]]:
+    """The student's name, if the file was handed in, and the results. A missing file is empty.
+
+    Raises `ValueError` if the file is malformed.
+    """
     if not path.exists():
-        return {}
+        return "", {}
     found = json.loads(path.read_bytes())  # an editor may have saved it with a byte order mark
+    student = ""
+    if isinstance(found, dict) and isinstance(found.get("student"), str):
+        student, found = found["student"][:LONGEST_NAME], found.get("results")
     if not isinstance(found, dict) or not all(
         isinstance(each, dict) and isinstance(each.get("tries", 0), int) for each in found.values()
     ):
         raise ValueError(f"{path} does not hold results of the course")
-    return found
+    return student, found
+
+
+@dataclass(frozen=True, repr=False)
+class HandedIn(Renderable):
+    """A student's results in one file. A notebook shows a link that downloads the file."""
+
+    path: Path
+    student: str
+    results: dict[str, Any]
+
+    def _text(self) -> str:
+        return json.dumps({"student": self.student, "results": self.results}, indent=1)
+
+    def _title(self) -> str:
+        solved = sum(bool(each.get("solved")) for each in self.results.values())
+        return f"{self.student}: {solved} solved, of {len(self.results)} tried"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return ()
+
+    def _told(self) -> Sequence[Sequence[Cell]]:
+        return [("give your teacher", str(self.path))]
+
+    def _picture(self) -> Html:
+        address = f"data:application/json;base64,{b64encode(self._text().encode()).decode()}"
+        link = tag("a", f"Download {self.path.name}", href=address, download=self.path.name)
+        return tag("p", link, ", and give the file to your teacher.")
+
+
+def hand_in(name: str) -> HandedIn:
+    """Write your name and your results into one file, for your teacher's `course.collect`.
+
+    Raises `InvalidInput` for an unusable name, or if no exercise was checked in this folder. Raises
+    `Unavailable` if the results cannot be read, or the file cannot be written.
+    """
+    student = " ".join(name.split()) if isinstance(name, str) else ""
+    if not 0 < len(student) <= LONGEST_NAME or not student.isprintable():
+        raise InvalidInput(
+            f"name: got {as_given(name)}, expected a text of 1 to {LONGEST_NAME} characters",
+            hint='write course.hand_in("Ann Lee")',
+        )
+    path = Path("-".join([Path(FILE).stem, *re.findall(r"\w+", student)]) + ".json").resolve()
+    try:
+        handed = HandedIn(path, student, _read(Path(FILE))[1])
+        if handed.results:
+            _write(path, handed._text())  # noqa: SLF001 -- a class of this module
+            return handed
+    except (OSError, ValueError) as error:
+        raise Unavailable(
+            f"your results were not handed in: {error}", hint=f"show {FILE} to your teacher"
+        ) from error
+    raise InvalidInput(
+        f"no exercise was checked in {Path.cwd()}",
+        hint="run the check of an exercise first, and hand in from a lesson's notebook",
+    )
 
 
 @dataclass(frozen=True, repr=False)
@@ -106,18 +187,24 @@ def _progress(done: dict[str, Any]) -> tuple[bool, int]:
 def collect(folder: str | Path) -> ClassResults:
     """The results of all students.
 
-    Each subfolder of `folder` is named after a student, and may have results at any depth. Raises
-    `InvalidInput` if none has results. A student without results gets an empty row.
+    `folder` has the files of `course.hand_in`, or subfolders. Each subfolder is named after a
+    student, and may have results at any depth. Raises `InvalidInput` if there are no results. A
+    student without results gets an empty row. Two files with one student's name get two rows.
     """
     students, unread = dict[str, dict[str, Any]](), dict[str, str]()
-    paths = sorted(Path(folder).rglob(FILE))
+    folders = {each.name for each in Path(folder).glob("*/")}
+    paths = sorted(each for each in Path(folder).rglob(FILES) if not each.name.startswith("._"))
     for path in paths:
         name = (*path.parent.relative_to(folder).parts, path.resolve().parent.name)[0]
         try:
-            found = _read(path)
+            student, found = _read(path)
         except (OSError, ValueError) as error:
             unread[str(path)] = str(error)
             continue
+        if path.parent == Path(folder) and path.name != FILE:
+            name = student or path.stem
+            if name in students or name in folders:
+                name = f"{name} ({path.name})"
         done = students.setdefault(name, {})
         for exercise, result in found.items():
             # The furthest result counts. A sum would count the tries of a copied folder twice.
@@ -125,7 +212,7 @@ def collect(folder: str | Path) -> ClassResults:
     if not students and not unread:
         raise InvalidInput(
             f"no {FILE} below {str(folder)!r:.200}",
-            hint="put each student's folder there: a check writes this file beside the notebook",
+            hint="put the files of course.hand_in there, or each student's folder",
         )
     if (Path(folder) / FILE) in paths:  # one student's own folder: its subfolders are no students
         return ClassResults(students, unread)
