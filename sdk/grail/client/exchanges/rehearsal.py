@@ -40,13 +40,16 @@ _proves: WeakKeyDictionary[Session, dict[tuple[tuple[bytes, str], ...], bool]] =
 
 
 class Rehearsals:
-    """The rehearsals of one search."""
+    """The rehearsals of one search.
+
+    `passed_over` says which better path was left out though the user may be able to take it.
+    """
 
     def __init__(
         self, session: Session, apps: Mapping[Contract, AsyncDeployedApp], budget: Budget
     ) -> None:
         self._session, self._apps, self._budget = session, apps, budget
-        self._room = ROOM
+        self._room, self._doubt, self.passed_over = ROOM, "", ""
 
     async def best(
         self, markets: Sequence[Market], search: Callable[[Sequence[Market]], PathQuote]
@@ -58,12 +61,18 @@ class Rehearsals:
         first = found = search(markets)
         while (decoy := await self._decoy(found)) is not None:
             markets = [each for each in markets if each.contract != decoy]
-            if self._room <= 0:
+            if self._room <= 0 and any(map(self._budget.limits, markets)):
                 markets = [each for each in markets if not self._budget.limits(each)]
+                self._doubt = self._doubt or "Too many exchanges without a name have failed"
             try:
                 found = search(markets)
             except InvalidInput:
                 return first
+        if self._doubt:
+            self.passed_over = (
+                f"{self._doubt}, so this may not be the best route: list the exchanges that you "
+                "trust in among=."
+            )
         return found
 
     async def _decoy(self, quote: PathQuote) -> Contract | None:
@@ -79,6 +88,8 @@ class Rehearsals:
                 built = self._drafted(hop, fill)
         except Exception:  # noqa: BLE001 -- the exchange's author has written what this follows
             self._room -= SMALLEST
+            if {self._gets_quote(hop, fill, each) for each in self._senders()} == {True, False}:
+                self._note(hop, "not to every wallet of this machine")
             return False
         known = _proves.setdefault(self._session, {})
         keys = tuple((act.contract.vk, act.action) for act in built.acts)
@@ -88,24 +99,40 @@ class Rehearsals:
                 await anyio.to_thread.run_sync(lambda: built.prove().check())
             except GrailError as exc:
                 self._room -= max(built.constraints, SMALLEST)
-                if not isinstance(exc, Unavailable):  # a host may come back
+                if isinstance(exc, Unavailable):  # a host may come back
+                    self._note(hop, "no host has its keys now")
+                else:
                     known[keys] = False
                 return False
             known[keys] = True
         return known[keys]
 
+    def _note(self, hop: Hop, but: str) -> None:
+        self._doubt = self._doubt or f"{hop.market.name} quotes a better price, but {but}"
+
+    def _senders(self) -> list[bytes]:
+        return [*scripts(self._session.store, self._session.network.chain)] or [p2tr(NUMS)]
+
+    def _gets_quote(self, hop: Hop, fill: Fill, sender: bytes) -> bool:
+        market, side = hop
+        try:
+            with self._budget.measuring([market]):
+                own = market_of(self._apps[market.contract], sender).between(*market.pair)
+                got = own.sell(side, fill.offered)
+        except Exception:  # noqa: BLE001 -- as in `_works`
+            return False
+        return got.taken >= fill.taken - fill.taken * SLIPPAGE // 10_000 and got.paid <= fill.paid
+
     def _drafted(self, hop: Hop, fill: Fill) -> Assembled:
         """Return the trade's transaction on credit. Raises if a wallet would not get the quote."""
         session, (market, side) = self._session, hop
-        app = self._apps[market.contract]
-        senders = [*scripts(session.store, session.network.chain)] or [p2tr(NUMS)]
+        app, senders = self._apps[market.contract], self._senders()
         call = app.prepared(*call_of(app, side, hop.give, fill.offered, market))
         purse, simulated = Purse((), senders[0], 1), session.apps.token.simulated
         [planned] = draft_app_calls([call], purse, simulated=simulated, on_credit=True)
         check_payees(planned.built)
         planned.built.check_unproven()
         for sender in senders if Name.SIGNER in planned.outcome.way.reads else ():
-            own = market_of(app, sender).between(*market.pair).sell(side, fill.offered)
-            if own.taken < fill.taken - fill.taken * SLIPPAGE // 10_000 or own.paid > fill.paid:
+            if not self._gets_quote(hop, fill, sender):
                 raise InvalidInput(f"{market.name} gives a wallet less than it quotes")
         return planned.built

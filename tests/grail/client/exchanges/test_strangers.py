@@ -14,6 +14,7 @@ import grail
 from grail import U64, Call, Owner, Token, action
 from grail.client.apps import others
 from grail.client.exchanges import listing, on_chain, rehearsal
+from grail.client.name_clashes import AppWarning
 from grail.contract import shipped_cache
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput
@@ -181,7 +182,7 @@ def _as_a_strangers(net, monkeypatch, decoys):
     net.mine()
 
 
-@pytest.mark.filterwarnings("ignore:.*is not an app of the class")
+@pytest.mark.filterwarnings("ignore:.*is not an app of the class", "ignore:.*not to every wallet")
 @pytest.mark.parametrize("kind", DECOYS)
 def test_L12_a_decoy_that_quotes_best_and_cannot_trade_is_left_out(net, monkeypatch, kind):
     alice = net.wallet("alice")
@@ -194,8 +195,22 @@ def test_L12_decoys_that_use_up_the_rehearsals_leave_the_trusted_exchanges(net, 
     _as_a_strangers(net, monkeypatch, [DECOYS["refuses the user"](alice) for _ in range(3)])
     monkeypatch.setattr(rehearsal, "ROOM", rehearsal.SMALLEST)
     monkeypatch.setattr(rehearsal, "draft_app_calls", drafted)
-    assert net.route("A", "B", 1_000).taken == 1_000
+    with pytest.warns(AppWarning):
+        assert net.route("A", "B", 1_000).taken == 1_000
     assert drafted.call_count == 1
+
+
+def test_a_route_says_that_it_leaves_out_a_better_exchange_that_bars_another_wallet(
+    net, monkeypatch
+):
+    alice = net.wallet("alice")
+    club = alice.deploy(Club(**BETTER, barred=net.wallet("bob")), name="CLUB")
+    _as_a_strangers(net, monkeypatch, [club])
+    with pytest.warns(AppWarning, match="CLUB"):
+        route = net.route("A", "B", 1_000)
+    assert "CLUB" in route.warning
+    assert "CLUB" in str(route)
+    assert alice.swap(net.route("A", "B", 1_000, among=[club])).got == 2_000
 
 
 def test_an_exchange_that_refuses_one_wallet_is_still_the_route_if_there_is_no_other(
