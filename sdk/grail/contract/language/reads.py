@@ -71,16 +71,26 @@ class OtherMap:
         return str(self._look(repr))
 
 
-def _on_present(name: str) -> Any:
+def _on_present(name: str, *, of_lists: bool = False) -> Any:
     def method(self: OtherList, *given: object) -> object:
-        others = (tuple(each) if isinstance(each, OtherList) else each for each in given)
-        return getattr(self._look(tuple), name)(*others)
+        # In 0.5.0 this was a plain tuple, which never equals a list.
+        lists = (OtherList, list) if of_lists and Correction.FRESH_READS.applies else OtherList
+        others = (tuple(each) if isinstance(each, lists) else each for each in given)
+        return _copy(getattr(self._look(tuple), name)(*others))
 
     return method
 
 
+def _copy(value: Any) -> Any:
+    """Return a slice or a sum of another app's list as such a list, which no call changes."""
+    return OtherList(value, lambda use: use(value)) if type(value) is tuple else value
+
+
 class OtherList(tuple[Any, ...]):  # noqa: SLOT001 -- a tuple's subclass cannot have slots
-    """A list field of another app, or of its coin. It acts as a tuple of the present items."""
+    """A list field of another app, or of its coin: a tuple of the present items.
+
+    It equals a list with the same items, as the field does in Python.
+    """
 
     _look: Look
 
@@ -91,18 +101,20 @@ class OtherList(tuple[Any, ...]):  # noqa: SLOT001 -- a tuple's subclass cannot 
         return found
 
     def __getitem__(self, at: Any) -> Any:
-        return self._look(lambda items: tuple(items)[at])
+        return _copy(self._look(lambda items: tuple(items)[at]))
 
     def __radd__(self, other: Any) -> Any:
-        return other + tuple(self)
+        # A list's `+=` asks here first, and must extend that list in place.
+        return _copy(other + tuple(self)) if isinstance(other, tuple) else NotImplemented
 
     __iter__, __contains__, __hash__, __repr__, index, count = map(
         _on_present, ("__iter__", "__contains__", "__hash__", "__repr__", "index", "count")
     )
-    __eq__, __ne__, __lt__, __le__, __gt__, __ge__ = (
-        _on_present(f"__{name}__") for name in ("eq", "ne", "lt", "le", "gt", "ge")
+    __eq__, __ne__, __lt__, __le__, __gt__, __ge__, __add__ = (
+        _on_present(f"__{name}__", of_lists=True)
+        for name in ("eq", "ne", "lt", "le", "gt", "ge", "add")
     )
-    __add__, __mul__, __rmul__ = map(_on_present, ("__add__", "__mul__", "__rmul__"))
+    __mul__, __rmul__ = map(_on_present, ("__mul__", "__rmul__"))
 
 
 class Fields:
