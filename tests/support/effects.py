@@ -227,6 +227,37 @@ class Caller(PooledApp):
         return tx.collect(self.gold)
 
 
+class Passer(PooledApp, any_token=True):
+    """Passes any token to and from the app A. It is an owner, and holds its own token."""
+
+    offers: Offers
+    keeper: Owner = grail.NOBODY
+
+    def start(self, tx):
+        tx.mint(100, to=self)
+
+    @action
+    def offer(self, tx, sells: Token, wants: Token):
+        tx.pay_in(sells, 30)
+        tx.call(self.offers.offer(sells, wants))
+
+    @action
+    def take(self, tx, offer: Offers.Offer):
+        tx.pay_in(offer.wants, 70)
+        tx.call(self.offers.take(offer))
+        tx.pay_out(offer.sells, self.holds(offer.sells))
+
+    @action
+    def own_out(self, tx):
+        tx.pay_out(self.token, 40)
+
+    @action
+    def keep(self, tx):
+        tx.mint(5, to=self)
+        self.keeper = self
+        return self
+
+
 @dataclass(frozen=True)
 class NoteOf:
     """An argument: the caller's note with this number."""
@@ -315,6 +346,10 @@ EFFECTS = [
     Effect("returns hash", "W", "digest"),
     Effect("open any token", "A", "offer", {"sells": "GOLD", "wants": "EUR"}, {"GOLD": -30}, -1),
     Effect("pay any token", "A", "take", {"offer": 1}, {"EUR": 10, "GOLD": -70}, closes=-1),
+    Effect("any token in", "P", "offer", {"sells": "GOLD", "wants": "EUR"}, {"GOLD": -30}, -1),
+    Effect("any token through", "P", "take", {"offer": 1}, {"EUR": 10, "GOLD": -70}, closes=-1),
+    Effect("pay_out own token", "P", "own_out", {}, {"P": 40}),
+    Effect("self as an owner", "P", "keep"),
     Effect("fill an order", "X", "clear", {"orders": OrderOf("bob")}, {"sats": 3_000}),
     Effect(
         "fill own order", "X", "clear", {"orders": OrderOf("alice")}, {"EUR": 996, "sats": 4_000}
@@ -329,7 +364,7 @@ EFFECTS = [
     Effect("signed message", "W", "cash", {"key": ByBob(), "cheque": ByBob(900)}, {"sats": 900}),
 ]
 
-TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A", "C")
+TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A", "C", "P")
 
 
 @dataclass
@@ -353,6 +388,7 @@ class Stage:
         bob.deploy(Other, name="O")
         offers = bob.deploy(Offers, name="A")
         caller = bob.deploy(Caller(gold=gold, money=money), name="C")
+        bob.deploy(Passer(offers=offers), name="P")
         net.mine()
         bob.use(money.token_to(caller))
         bob.use(offers.offer(eur, gold))

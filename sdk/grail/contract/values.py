@@ -19,7 +19,7 @@ from grail.contract.compiling.public_names import described, mistyped, type_name
 from grail.contract.language import powers, signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
-from grail.contract.language.running import any_tokens, by_kind, guard
+from grail.contract.language.running import any_tokens, as_owner, by_kind, guard
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
 from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
 from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
@@ -444,8 +444,8 @@ class Id:
 
     TYPE: ClassVar[FieldType] = "id"
 
-    def __init__(self, field: Field, ref: FieldRef | None = None) -> None:
-        """For a token, `ref` says which field of the app's state holds its id."""
+    def __init__(self, field: Field, ref: FieldRef | str | None = None) -> None:
+        """For a token, `ref` says which field of the app's state holds its id, or is `OWN`."""
         self.field = field
         self.ref = ref
 
@@ -457,7 +457,7 @@ class Id:
     @classmethod
     def assigned(cls, value: object) -> Self:
         """Return the value of a new coin's field. Raises `InvalidInput` for another type."""
-        if not isinstance(value, cls):
+        if not isinstance(value := as_owner(value) if cls is Owner else value, cls):
             misused(*mistyped(value, type_name(cls)))
         return value
 
@@ -503,7 +503,7 @@ class Owner(Id):
                 return other is NOBODY or NotImplemented
             if self._is_plain and not isinstance(other, Id):
                 return other in (0, "nobody")
-            return super().__eq__(other)
+            return super().__eq__(as_owner(other))
 
         def __ne__(self, other: object) -> Condition | bool:
             same = self == other

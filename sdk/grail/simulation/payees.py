@@ -8,6 +8,7 @@ from typing import Any
 
 from grail.client.apps.payees import collected_fields, report_loss
 from grail.contract.language.list_parameters import Items
+from grail.contract.own_tokens import identity
 from grail.contract.plain.around import reached
 from grail.contract.pooled_compiler import describe
 from grail.display import amount
@@ -52,8 +53,9 @@ def _is_stored(owner: int, plan: Plan) -> bool:
 def _collects(state: AppState, token: int) -> bool:
     if (names := _collected(state.app)) is None:
         return True
-    fields = state.app.plain.kinds[0].fields
-    return token in {SATS_NUMBER if n is None else state.pool.fields[fields[n][0]] for n in names}
+    fields = zip(state.app.plain.kinds[0].names, state.pool.fields, strict=True)
+    tokens = {None: SATS_NUMBER, identity.TOKEN: state.tokens[0], **dict(fields)}
+    return token in map(tokens.get, names)
 
 
 @lru_cache(maxsize=64)

@@ -89,7 +89,7 @@ class Deployed(Immutable):
         self.owner = script_fe(self.script)
         note_removing(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
-        self.plain.own_token = contract.token.fe
+        self.plain.own_token, self.plain.own_address = contract.token.fe, self.owner
         self.plain.divisions.with_other_apps = with_other_apps
         self.outline = outline(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)

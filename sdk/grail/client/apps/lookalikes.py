@@ -52,7 +52,8 @@ def _has_rules(app: Description, about: bytes) -> bool:
 
 
 def foreign_tokens(name: str, app: AppOnChain) -> Iterator[str]:
-    """Yield a message for each own token, at any depth, that others than its app could mint."""
+    """Yield a message for each own token or address, at any depth, that is not its app's alone."""
+    yield from _false_identity(name, app)
     names = [field for field, _ in app.description.coins[0].fields]
     for field, expected in app.description.apps.items():
         other, path = app.peers.get(names.index(field)), f"{name}.{field}"
@@ -60,6 +61,12 @@ def foreign_tokens(name: str, app: AppOnChain) -> Iterator[str]:
             yield from foreign_tokens(path, other) if other else ()
         elif fault := _minter_fault(app, field, other):
             yield f"{path} {fault}, so others than {name} could mint it"
+
+
+def _false_identity(name: str, app: AppOnChain) -> Iterator[str]:
+    for field, at in app.description.identity.items() if app.pool else ():
+        if app.pool_fields[at] != app.identity[field]:
+            yield f"{name} was deployed with a false {field}, so its deployer could rob its users"
 
 
 def _minter_fault(app: AppOnChain, field: str, minter: AppOnChain | None) -> str:
@@ -76,6 +83,7 @@ def _minter_fault(app: AppOnChain, field: str, minter: AppOnChain | None) -> str
 def doubts(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a warning for each field, at any depth, whose app may have other rules."""
     names = [field for field, _ in app.description.coins[0].fields]
+    yield from _false_identity(name, app)
     risk = f"its author could take what {name} gives it, or show false prices"
     for field, expected in app.description.apps.items():
         other, path = app.peers.get(names.index(field)), f"{name}.{field}"

@@ -11,6 +11,7 @@ from grail import native
 from grail.bitcoin.script import PAYABLE, ScriptType, classify
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
+from grail.contract.own_tokens import identity
 from grail.display import amount
 from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.draft.assembled import Assembled
@@ -102,9 +103,13 @@ def _collected(bundle: Bundle) -> set[AppRef | None]:
 
 
 def collected_fields(bundle: Bundle) -> frozenset[str | None]:
-    """Return the names of the fields whose tokens a compiled class collects. None means sats."""
+    """Return the names of the fields whose tokens a compiled class collects. None means sats.
+
+    The app's own token has the name `identity.TOKEN`.
+    """
     fields, refs = bundle.kinds[0].fields, _collected(bundle)
-    return frozenset(fields[ref.field][0] if isinstance(ref, FieldRef) else None for ref in refs)
+    named = (fields[ref.field][0] for ref in refs if isinstance(ref, FieldRef))
+    return frozenset({*named, *[identity.TOKEN] * (OWN in refs), *[None] * (None in refs)})
 
 
 def _collects(ledger: Ledger, app: Contract, script: bytes, token: App | None) -> bool:

@@ -12,6 +12,7 @@ from grail.client.trade_limits import stale
 from grail.contract.abi.results import mapped
 from grail.contract.abi.scalars import Integer
 from grail.contract.description import Method
+from grail.contract.language.other_apps import ONE_ACTION
 from grail.display import Renderable
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
@@ -54,8 +55,7 @@ def check_apps(apps: Sequence[NamedApp]) -> None:
             raise InvalidInput(
                 f"{app.name} is used twice, but a transaction holds one action of an app: it "
                 "spends the app's coin once, and one proof covers the change of that coin",
-                hint="send the second action in another transaction, or give the app one action "
-                "that does both",
+                hint=ONE_ACTION,
             )
     if len(apps) > MAX_STEPS:
         raise InvalidInput(
@@ -71,7 +71,7 @@ def check_acting(acting: Iterable[tuple[Contract, str]]) -> None:
         if contract in seen:
             raise InvalidInput(
                 f"{name} would have two actions in one transaction",
-                hint="an app that another app calls cannot also be a step, or have a second caller",
+                hint=f"a callee can have no other caller, and be no step: {ONE_ACTION}",
             )
         seen.add(contract)
 

@@ -8,6 +8,7 @@ from typing import Any, cast
 
 from grail.client.app_results import spent_coins
 from grail.client.apps.past_calls import callers
+from grail.contract.any_token.amounts import Other, widened
 from grail.contract.debug.recorded import Recorded
 from grail.draft.draft import CARRIER
 from grail.payments.session import Session
@@ -27,8 +28,10 @@ def flattened(call: Recorded) -> list[Recorded]:
             callee if found is None else replace(callee, python=found.app, around=found.around)
         )
         assert first.effects is not None
-        gets = zip(_tokens(first), first.effects.gets(), strict=True)
-        received += [(_place(own, token), units) for token, units in gets if token in own]
+        assert first.description is not None
+        more, effects = first.effects.with_all_tokens(first.description.amounts)
+        gets = zip(widened(_tokens(first), more), effects.gets(), strict=True)
+        received += [(_place(own, t) if t in own else Other(t), n) for t, n in gets if n]
         below += [first, *others]
     return [replace(call, effects=call.effects._replace(received=received)), *below]
 

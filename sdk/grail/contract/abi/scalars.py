@@ -352,6 +352,7 @@ HASH, PUBLIC_KEY, BYTES32 = _Hash("Hash"), _PublicKey("PublicKey"), _Bytes32("By
 ORACLE_KEY, SEAL = _OracleKey("OracleKey"), _Seal("Seal")
 ROOT, SIZE = Internal("Root", "id"), Internal("Size", "u64")
 JOURNAL, HIGH = Internal("Journal", "u128"), Internal("High", "u128")
+IDENTITY = Internal("Identity", "id")
 
 SCALARS: dict[str, Scalar] = {
     each.name: each for each in vars().values() if isinstance(each, Scalar)

@@ -64,11 +64,15 @@ class Amounts(NamedTuple):
         return widened(coin[2], more) if any(more) else coin[2]
 
     def moved(
-        self, coins: Iterable[CoinNumbers], paid: Iterable[tuple[int, Place, int]] = ()
+        self,
+        coins: Iterable[CoinNumbers],
+        paid: Iterable[tuple[int, Place, int]] = (),
+        received: Iterable[tuple[Place, int]] = (),
     ) -> Moved:
         """Return the common order of amounts for the coins and payments of one call."""
         held = [token for coin in coins for token in self.others(coin)]
         held += [place.token for _, place, units in paid if units and isinstance(place, Other)]
+        held += [place.token for place, _ in received if isinstance(place, Other)]
         return Moved(self, tuple(dict.fromkeys(held)))
 
 
@@ -86,11 +90,14 @@ class Moved(NamedTuple):
 
     def paid(self, paid: Iterable[tuple[int, Place, int]]) -> list[tuple[int, int, int]]:
         """Return payments with their places in this order."""
+        return [(owner, self.place(place) if units else 0, units) for owner, place, units in paid]
+
+    def place(self, place: Place) -> int:
+        """Return a place in this order."""
         sats = self.amounts.width - 1
-        places: dict[Place, int] = {Other(t): at for at, t in enumerate(self.tokens, sats)}
-        places.update({at: at for at in range(sats)})
-        places[sats] = sats + len(self.tokens)
-        return [(owner, places[place] if units else 0, units) for owner, place, units in paid]
+        if isinstance(place, Other):
+            return sats + self.tokens.index(place.token)
+        return place + len(self.tokens) * (place == sats)
 
 
 def widened(holds: Sequence[int], more: Iterable[int]) -> Numbers:

@@ -42,14 +42,16 @@ class AnyPlaces(Places):
     `tokens` begins with the pool's. `own` is the app's own token, or 0 if that is not known.
     """
 
-    def __init__(self, tokens: Sequence[PlainToken], amounts: Amounts, own: int) -> None:
-        super().__init__(tokens)
+    def __init__(
+        self, tokens: Sequence[PlainToken], amounts: Amounts, own: int, *, holds_own: bool = False
+    ) -> None:
+        super().__init__(tokens, own if holds_own else None)
         self._tokens = own, *(each.number for each in tokens)
-        self._of_pool = {*range(1, 1 + len(amounts.token_fields[0])), len(self._tokens)}
+        self._of_pool = {*range(not holds_own, 1 + len(amounts.token_fields[0])), len(self._tokens)}
         self._amounts = amounts._replace(width=2 + len(tokens))
 
     def __missing__(self, token: object) -> Any:
-        if not isinstance(token, PlainToken):
+        if not isinstance(token, PlainToken) or self.find(token) is not None:
             return super().__missing__(token)
         return 0 if token.number and token.number == self._tokens[0] else Other(token.number)
 
@@ -89,7 +91,7 @@ class AnyPlaces(Places):
         for at, held in enumerate(tx.live):
             others = {place.token: int(n) for place, n in held._units.others.items()}  # noqa: SLF001
             tx.after[at] = tx.after[at]._replace(holds=amounts.holding(tx.after[at], others))
-        moved = amounts.moved((*tx.before, *tx.after), tx.paid)
+        moved = amounts.moved((*tx.before, *tx.after), tx.paid, tx.received)
         if moved.tokens or any(isinstance(place, Other) for _, place, _ in tx.paid):
             if tx.answered:
                 raise refusals.with_escrows(tx.inputs[1])

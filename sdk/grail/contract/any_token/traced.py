@@ -8,15 +8,15 @@ may hold any token; `AnyTokens.finish` adds the rules for what stays.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any
 
 from grail.contract.any_token import refusals
-from grail.contract.held import Held, Layout, fields_of, units_of
+from grail.contract.held import Held, Layout, fields_of, units_of, value_of
 from grail.contract.language.chosen_tokens import Chosen, Units
-from grail.contract.values import Number, Token
+from grail.contract.values import Number, Token, mark_used
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name
 from grail.zk import location
@@ -40,7 +40,7 @@ class AnyToken(Chosen):
     def equals(self, other: AnyToken) -> Bool:
         """Return whether two tokens are the same. Each pair is compared only once."""
         if other not in self._equal:
-            self._equal[other] = other._equal[self] = equal(self.value, other.value)
+            self._equal[other] = other._equal[self] = is_same(self.value, other.value)
         return self._equal[other]
 
     def otherwise(self, units: Units) -> UInt:
@@ -66,11 +66,16 @@ class AnyTokens:
     """The tokens of one run, beside those of the pool.
 
     - `named`: the fields of guarded coins by which the action's facts count tokens.
+    - `gained`: what the pool has got from its callees, beside its own tokens; negative if it paid.
     - `is_used`: whether the method has moved, counted or hashed such a token.
     """
 
-    def __init__(self, layout: Layout, pool: Callable[[], Held]) -> None:
-        self._layout, self._pool = layout, pool
+    def __init__(
+        self, layout: Layout, pool: Callable[[], Held], own: Callable[[], Token | None]
+    ) -> None:
+        self._layout, self._pool, self._own_token = layout, pool, own
+        self._taken: list[dict[AnyToken, Number]] = []
+        self.gained: list[tuple[Field, Field]] = []
         self._known: dict[frozenset[tuple[int, int]], AnyToken] = {}
         self._kept: dict[int, list[tuple[Field, Number]]] = {}
         self._paying: set[int] = set()
@@ -101,10 +106,14 @@ class AnyTokens:
     def _of(self, token: Token) -> AnyToken:
         wires = frozenset(token.field.terms.items())
         if wires not in self._known:
-            pool = _tokens(self._pool()).values()
-            among = tuple((each.ref, equal(token.field, each.field)) for each in pool if each.ref)
+            pool = self._of_pool()
+            among = tuple((each.ref, is_same(token.field, each.field)) for each in pool if each.ref)
             self._known[wires] = AnyToken(wires, among, token.field)
         return self._known[wires]
+
+    def _of_pool(self) -> list[Token]:
+        own = self._own_token()
+        return [*_tokens(self._pool()).values(), *([] if own is None else [own])]
 
     def _own(self, coin: Held) -> dict[int, AnyToken]:
         """Return the tokens that a guarded coin names, by the numbers of their fields."""
@@ -119,6 +128,25 @@ class AnyTokens:
             units_of(coin).others[token] = Number.read(
                 fact(Name.UNITS, IN, kind, j, ref).named(name)
             )
+        self._taken.append({**units_of(coin).others})
+
+    def released(
+        self, live: Iterable[Held], paid: Iterable[Units]
+    ) -> Iterator[tuple[Field, Field]]:
+        """Yield tokens with amounts whose sums the sender gets, beside the pool's tokens."""
+        yield from self.gained
+        left = [
+            {token: Number(token.otherwise(units_of(coin))) for token in self._own(coin).values()}
+            for coin in (live if self._layout.any_token else ())
+        ]
+        for sign, places in ((1, self._taken), (-1, [*left, *(each.others for each in paid)])):
+            for held in places:
+                for at, (token, amount) in enumerate(held.items()):
+                    counted = amount.element * sign
+                    earlier = (token.equals(each) for each in [*held][:at])
+                    for is_counted in (*(yes for _, yes in token.among), *earlier):
+                        counted *= 1 - is_counted.field
+                    yield token.value, counted
 
     def finish(
         self,
@@ -140,7 +168,7 @@ class AnyTokens:
         for units in paid:
             for token, amount in units.others.items():
                 line = units.lines[token]
-                if not self.named and not self._layout.tokens:
+                if not self.named and not self._of_pool():
                     _never(refusals.UNNAMED_PAYMENT, line)
                 self._among(amount.uint, token, self.named.values(), refusals.UNNAMED_PAYMENT, line)
 
@@ -148,7 +176,7 @@ class AnyTokens:
         units, own = units_of(coin), [*dict.fromkeys(self._own(coin).values())]
         holder = refusals.holder(type(coin).__name__, is_pool=coin is self._pool())
         last = [("", 0), *units.lines.values()][-1]
-        if units.lines and not (own or self._layout.tokens or id(coin) in self._paying):
+        if units.lines and not (own or self._of_pool() or id(coin) in self._paying):
             _never(refusals.unnamed(holder), last)
         for token, amount in units.others.items():
             line = units.lines.get(token, last)
@@ -166,7 +194,7 @@ class AnyTokens:
         if token in names or not amount.field.terms:
             return
         values = [each.value for each in dict.fromkeys(names)]
-        values += [each.field for each in _tokens(self._pool()).values()]
+        values += [each.field for each in self._of_pool()]
         circuit = circuit_of(amount.field, token.value, *values)
         with nullcontext() if circuit is None else circuit.statement_at(line, message):
             product = amount.field
@@ -181,17 +209,24 @@ class AnyTokens:
     def counted(self, units: Units, listed: Iterable[Any]) -> dict[Any, Number | None]:
         """Return what each token of a payment's fact must count. None stands for 0.
 
-        No circuit knows the id of the app's own token, and a coin's field may name it. So only a
-        payment of a chosen token is compared with these fields, and it is not compared with `OWN`.
+        A circuit need not know the app's own token, and a coin's field may name it. So only a
+        payment of a chosen token is compared with these fields, and with `OWN` only if it is known.
         """
         if not units.others:
             return {ref: units.get(ref) for ref in listed if ref not in self.named}
-        return {ref: units[self.named.get(ref, ref)] for ref in listed if ref != OWN}
+        known = (ref for ref in listed if ref != OWN or self._layout.holds_own)
+        return {ref: units[self.named.get(ref, ref)] for ref in known}
+
+
+def is_same(one: Field, other: Field) -> Bool:
+    """Compare two tokens. The author has not written this comparison, so it may have no effect."""
+    mark_used((found := equal(one, other)).field)
+    return found
 
 
 def _tokens(coin: Held) -> dict[int, Token]:
     fields = enumerate(fields_of(type(coin)).items())
-    return {at: vars(coin)[name] for at, (name, type_) in fields if type_ is Token}
+    return {at: value_of(coin, name) for at, (name, type_) in fields if type_ is Token}
 
 
 def _never(message: str, line: Line) -> None:

@@ -17,6 +17,7 @@ from grail.contract.description import Method, Outcome
 from grail.contract.held import CARRIER, stored_types
 from grail.contract.language.list_parameters import Items
 from grail.contract.maps.tree import Tree
+from grail.contract.own_tokens import identity
 from grail.contract.plain.stored import written
 from grail.contract.pooled_compiler import _asked, with_other_apps
 from grail.errors import InvalidInput, Unsatisfied
@@ -73,7 +74,7 @@ class Circuits:
             trees.append(Tree(each.shape))
             for key, values in content.items():
                 trees[-1].put(key, values)
-        private: dict[str, int] = {}
+        private = {identity.ADDRESS: int(chain.owner), identity.TOKEN: int(chain.token)}
         types = chain.plain.methods[deed.action].types
         for name, value in zip(types, chain.arguments(deed, state), strict=True):
             if isinstance(value, int):

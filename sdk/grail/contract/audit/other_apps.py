@@ -14,7 +14,9 @@ from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit.simulation import (
-    AppOwner,
+    APP,
+    OTHER_TOKENS,
+    OWN_TOKEN,
     Chain,
     Deed,
     Done,
@@ -23,19 +25,11 @@ from grail.contract.audit.simulation import (
     OtherState,
     State,
 )
-from grail.contract.held import Pooled, apps_of, fields_of
+from grail.contract.held import Layout, Pooled, apps_of, fields_of
 from grail.contract.plain.around import Around, Found, with_payment, without_collected
 from grail.contract.plain.call import PlainCall
 from grail.contract.pooled_compiler import with_other_apps
 from grail.contract.values import Token
-
-APP = AppOwner(150, "the app")
-"""The audited app as an owner."""
-
-OWN_TOKEN = Named(200, "shares")
-
-_OWNER_OF_TOKEN = 10_000
-"""Another app's number as an owner is this plus the number of its token."""
 
 
 class LeavingOut(Deed):
@@ -71,11 +65,10 @@ class ChainOfApps(Chain):
         numbers: Iterator[int] | None = None,
     ) -> None:
         """`own` is the app's own token. New tokens get the next of the `numbers`."""
-        super().__init__(app, whole, tokens)
+        super().__init__(app, whole, tokens, own)
         self.plain.divisions.with_other_apps = with_other_apps
-        self.token, self._all_tokens = own, (own, *self.tokens, 0)
-        self.owner = APP if own is OWN_TOKEN else AppOwner(_OWNER_OF_TOKEN + own, own.name)
-        self.named[self.owner], self.shares = self.owner, None if own is OWN_TOKEN else own
+        self._all_tokens = own, *self.tokens, 0
+        self.shares = None if own is OWN_TOKEN else own
         numbers = numbers or count(401)
         self.others = whole.others if whole else {f: self._forms(f, numbers) for f in apps_of(app)}
 
@@ -83,11 +76,7 @@ class ChainOfApps(Chain):
         """Return the chains of a field's app: one for each order of its tokens."""
         app, mine = apps_of(self.app)[field], {token.name: token for token in self.tokens}
         names = [name for name, type_ in fields_of(app).items() if type_ is Token]
-        given = {
-            name: token
-            for name, token in mine.items()
-            if name in self.names[0] and name not in apps_of(self.app)
-        }
+        given = {name: token for name, token in mine.items() if name not in apps_of(self.app)}
         free = [token for name, token in given.items() if name not in names]
         orders = [free, free[::-1]] if len(free) > 1 else [free]
         forms: list[Chain] = []
@@ -97,6 +86,9 @@ class ChainOfApps(Chain):
                 or Named(next(numbers), f"{field}.{name}")
                 for name in names
             ]
+            if Layout(app).any_token:  # users bring it the tokens that this app can have
+                more = [*left, *(Named(next(numbers), f"{field}.{n}") for n in OTHER_TOKENS)]
+                tokens += more[: len(OTHER_TOKENS)]
             forms.append(made := ChainOfApps(app, None, tokens, mine[field], numbers))
             made.named[self.owner] = self.owner
         return forms

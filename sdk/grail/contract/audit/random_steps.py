@@ -143,7 +143,7 @@ class Players:
             Text: self.texts,
             str: self.texts,
             Owner: OWNERS,
-            Token: chain.tokens,
+            Token: (*chain.tokens, *[chain.token] * chain.layout.holds_own),
             OracleKey: (*chain.keys, STRANGER),
             Note: NOTES,
         }

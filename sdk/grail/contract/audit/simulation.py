@@ -89,6 +89,12 @@ class AppOwner(Named):
     """An app as an owner."""
 
 
+APP = AppOwner(150, "the app")
+"""The audited app as an owner."""
+
+OWN_TOKEN = Named(200, "shares")
+
+
 class PlainText(Named):
     """The number of a text. It equals the text too, so that invariants can compare with a `str`."""
 
@@ -414,7 +420,11 @@ class Chain:
     """For the app in a field, its `Players`. They are slow to make."""
 
     def __init__(
-        self, app: type[Pooled], whole: Chain | None = None, tokens: Sequence[Named] | None = None
+        self,
+        app: type[Pooled],
+        whole: Chain | None = None,
+        tokens: Sequence[Named] | None = None,
+        own_token: Named = OWN_TOKEN,
     ) -> None:
         """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
         note_removing(app)
@@ -422,6 +432,10 @@ class Chain:
         if whole is not None:  # it would be slow to trace each copy
             self.plain.divisions = whole.plain.divisions
         self.layout = self.plain.layout
+        self.token, self.owner = own_token, APP
+        if own_token is not OWN_TOKEN:
+            self.owner = AppOwner(10_000 + own_token, own_token.name)
+        self.plain.own_token, self.plain.own_address = int(self.token), int(self.owner)
         self.types = [fields_of(each) for each in self.layout.classes]
         self.names = [list(each) for each in self.types]
         own = [name for name, type_ in self.types[0].items() if type_ is Token]
@@ -429,7 +443,7 @@ class Chain:
         own += [name for name in OTHER_TOKENS if self.layout.any_token]
         self.tokens = tuple(Named(201 + i, name) for i, name in enumerate(own))
         if tokens is not None:  # the app in another app's field
-            self.tokens = (*tokens, *(Named(50 + each, each.name) for each in self.tokens[count:]))
+            self.tokens = tuple(tokens)
         self.plain.more_tokens = tuple(map(int, self.tokens[count:]))
         self.units = ("shares", *(token.name for token in self.tokens), "sats")
         """What each number of `Coin.holds` counts."""
@@ -444,7 +458,8 @@ class Chain:
         self.views: dict[int, Any] = {}
         """The subclass of `View` for each kind of coin."""
         self.named = {each: each for each in self.id_types}
-        self._place_of = {token: at for at, token in enumerate([*self.tokens, SATS], 1)}
+        self.named |= {self.owner: self.owner, self.token: self.token}
+        self._place_of = {token: at for at, token in enumerate([self.token, *self.tokens, SATS])}
         self._serials = [each.index("serial") if "serial" in each else 0 for each in self.names]
         self._owners, self._signed = self._places_of(Owner), self._places_of(Signed)
         self._has_before = sum("before" in vars(base) for base in app.__mro__) > 1
@@ -642,6 +657,8 @@ class Chain:
 
     def _settled(self, deed: Deed, by: Named, state: State, tx: PlainCall) -> Done:
         """Return a run's result. The sender gets or pays whatever balances inputs and outputs."""
+        if tx.moved is not None:
+            raise Refusal("the call moves a token that the audit's users do not have")
         mine = tuple(tx.gets())
         gets: dict[int, Numbers] = {by: mine}
         paid: tuple[Numbers, ...] = ()

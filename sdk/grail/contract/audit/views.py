@@ -91,6 +91,14 @@ class View:
         """Return how many units of a token, or how many sats, the coin holds."""
         return self._coin.holds[self._chain.place(token)]
 
+    def __eq__(self, other: object) -> bool:
+        """The app is also an owner."""
+        is_owner = not self._coin.kind and isinstance(other, int) and other == self._chain.owner
+        return is_owner or other is self
+
+    def __hash__(self) -> int:
+        return object.__hash__(self) if self._coin.kind else hash(self._chain.owner)
+
     def __getattr__(self, name: str) -> Any:
         attribute = _attribute(self._chain, self._coin.kind, name)
         if not name.startswith("__"):
@@ -110,10 +118,10 @@ def _attribute(chain: Chain, kind: int, name: str) -> Any:
     held, types, shown = chain.layout.classes[kind], chain.types[kind], chain.shown
     if not kind and name in chain.others:
         return property(lambda view: _other_view(view._state, name))
-    if not kind and chain.shares and not has_member(chain.layout.app, name):
-        if name in {"token", "own_token"}:  # of an app in another app's field
-            return property(lambda _: chain.shares)
-        if name == "state":
+    if not kind and not has_member(chain.layout.app, name):
+        if name in {"token", "own_token"}:
+            return property(lambda _: chain.token)
+        if name == "state" and chain.shares:  # of an app in another app's field
             return property(lambda view: view)
     if name in types:
         at, type_ = chain.names[kind].index(name), types[name]

@@ -26,6 +26,7 @@ from grail.contract.key_cache import Cache
 from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.tree import Tree
+from grail.contract.own_tokens import identity
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.refusal import Refusal
@@ -63,7 +64,7 @@ def check(app: type[Pooled], described: Description) -> None:
             plain = PlainApp(app)
         except Exception:  # noqa: BLE001 -- such as a constant that refuses to be copied
             return  # the class cannot run as plain Python, so it has one meaning
-        samples = Samples(plain, any_token=described.any_token)
+        samples = Samples(plain, any_token=described.any_token, holds_own=described.holds_own)
         methods = [each for each in described.methods.values() if each.name in plain.methods]
         ran = {each.name: [*_ordered(plain, each, samples)] for each in methods}
     # These circuits may have been compared with these very results before.
@@ -151,6 +152,9 @@ def _by_circuit(
         c._replace(fields=stored_fields(described.coins[c.kind].means, c.fields)) for c in coins
     ]
     facts: dict[FactKey, int] = {Fact(Name.SELF, ()): 0, Fact(Name.NET, ()): 0}
+    own = {identity.ADDRESS: plain.own_address, identity.TOKEN: plain.own_token}
+    for name, place_ in described.identity.items():
+        facts[Fact(Name.STATE, (OUT if method.name == DEPLOY else IN, 0, 0, place_))] = own[name]
     if method.name == DEPLOY:  # it takes no pool, and reads the open fields from the new one
         facts[Fact(Name.FRESH, ())] = 1
         facts |= {Fact(Name.STATE, (OUT, 0, 0, i)): n for i, n in enumerate(coins.pop(0).fields)}

@@ -50,7 +50,8 @@ class Sample(NamedTuple):
 class Samples:
     """Makes up calls. It draws from few values, so that comparisons come out both ways."""
 
-    def __init__(self, app: PlainApp, *, any_token: bool = False) -> None:
+    def __init__(self, app: PlainApp, *, any_token: bool = False, holds_own: bool = False) -> None:
+        """Gives the app an address, and if it `holds_own` its own token."""
         self._app, self._random = app, Random(0)  # noqa: S311 -- no secret
         codes = (code for each in app.code.functions for code in source.codes(each.__code__))
         written = [each for code in codes for each in code.co_consts]
@@ -61,6 +62,8 @@ class Samples:
                 self._texts.append(values.text_number(text))
         self._tokens = [_FIRST_TOKEN + at for at, _ in enumerate(app.token_fields)]
         self._others = [_FIRST_TOKEN - 1, _FIRST_TOKEN - 2] if any_token else []
+        self._own = [_FIRST_TOKEN - 3] * holds_own
+        app.own_address, app.own_token = _FIRST_ID + 1, sum(self._own)
 
     def call(self, name: str) -> Sample:
         """Return the next sample of a method. Raises `NoSample`."""
@@ -104,7 +107,8 @@ class Samples:
                 fields[at] = token
             at = kind.names.index("last_block")
             fields[at] = min(fields[at], height)
-        holds = (0, *self._row([values.Number] * (len(self._tokens) + 1)))
+        shares = self._value(values.Number) if self._own else 0
+        holds = (shares, *self._row([values.Number] * (len(self._tokens) + 1)))
         others = {token: self._value(values.Number) for token in self._others}
         coin = Coin(kind.number, tuple(fields), holds)
         return coin._replace(holds=self._app.amounts.holding(coin, others))
@@ -128,7 +132,7 @@ class Samples:
                 [*(n for n in self._texts if not n >> 8 * size), int.from_bytes(b"x" * size)]
             )
         if class_ is values.Token:
-            return choice(self._tokens + self._others or [_FIRST_TOKEN])
+            return choice(self._tokens + self._others + self._own or [_FIRST_TOKEN])
         if class_ is PublicKey:
             return key_number(_key(choice((0, 0, 0, 1))).public)
         if class_ in _IDS:

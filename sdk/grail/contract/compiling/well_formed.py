@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from grail.contract.abi.scalars import HIGH, JOURNAL, ROOT, SIZE, Internal
+from grail.contract.abi.scalars import HIGH, IDENTITY, JOURNAL, ROOT, SIZE, Internal
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.description import SATS, Description, ExecutionPath, Method, TokenOf
+from grail.contract.own_tokens import identity
 from grail.errors import DecodeError
 from grail.protocol.charms.fact_list import LINKS, OWN, Fact, FieldRef
 
@@ -33,6 +34,7 @@ def check(app: Description) -> None:
 
 def _check_hidden(app: Description) -> None:
     pool, hidden = app.coins[0], dict.fromkeys(app.journal.fields if app.journal else (), JOURNAL)
+    hidden |= dict.fromkeys(identity.FIELDS, IDENTITY)
     for shape in app.maps:
         hidden |= {shape.root_field: ROOT, shape.size_field: SIZE}
     for coin in (*app.coins, *filter(None, [app.escrow])):

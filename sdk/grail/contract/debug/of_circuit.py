@@ -26,6 +26,7 @@ from grail.contract.description import (
 from grail.contract.held import CARRIER
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.tree import Tree, end_rank
+from grail.contract.own_tokens import identity
 from grail.contract.plain.around import Around
 from grail.errors import AmountTooLarge, Unsatisfied, escaped
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Fact, Name
@@ -124,7 +125,9 @@ class CircuitCall:
 
     def _around(self, *, has_maps: bool) -> Around | None:
         python, chain = self._description.python, self._chain
-        if python is None or chain is None or not (python.apps or chain.waiting):
+        if python is None or chain is None:
+            return None
+        if not (python.apps or chain.waiting or self._description.identity):
             return None
         return around_of(chain, python, has_maps=has_maps)
 
@@ -156,6 +159,7 @@ class CircuitCall:
     def _others(self, units: Mapping[int, int], pool: Numbers) -> dict[int, int]:
         """Leave out the tokens that the pool names."""
         named = {pool[at] for at in self._description.amounts.token_fields[0]}
+        named |= {pool[at] for n, at in self._description.identity.items() if n == identity.TOKEN}
         return {token: n for token, n in units.items() if token not in named}
 
     def _holding(self, coin: CoinNumbers, units: Mapping[int, int], pool: Numbers) -> CoinNumbers:

@@ -12,7 +12,7 @@ from grail.contract.bytes32.halves import whole_fields
 from grail.contract.held import CARRIER
 from grail.contract.plain.around import Around, Found, Waiting, with_payment
 from grail.contract.plain.coins import Coin
-from grail.protocol.charms.app import fe, script_fe
+from grail.protocol.charms.app import TOKEN, fe, script_fe
 from grail.protocol.charms.fact_list import OWN
 from grail.protocol.charms.state import element
 
@@ -45,6 +45,8 @@ def _numbers(chain: Any, coin: Any) -> Coin:
     kind, *stored = coin.charms[chain.contract.nft]
     held = chain.description.coins[kind]
     fields = whole_fields(held.means, map(element, (type_ for _, type_ in held.fields), stored))
-    tokens = map(chain.token, (OWN, *chain.description.tokens))
+    tokens = [*map(chain.token, (OWN, *chain.description.tokens))]
     units = (coin.units(token) if token else 0 for token in tokens)
-    return Coin(kind, fields, (*units, coin.sats - CARRIER))
+    found = Coin(kind, fields, (*units, coin.sats - CARRIER))
+    others = {t.fe: coin.units(t) for t in coin.charms if t.tag == TOKEN and t not in tokens}
+    return found._replace(holds=chain.description.amounts.holding(found, others))

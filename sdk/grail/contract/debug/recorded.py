@@ -13,6 +13,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from grail.calls import deferred
+from grail.contract.any_token.amounts import Amounts
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.plain.around import Around, reached
@@ -45,7 +46,17 @@ class Effects(NamedTuple):
     writes: Sequence[Content]
     events: Sequence[tuple[EventShape, Numbers]]
     answer: tuple[str, int] | None = None
-    received: Sequence[tuple[int, int]] = ()
+    received: Sequence[tuple[Any, int]] = ()
+
+    def with_all_tokens(self, amounts: Amounts) -> tuple[Numbers, Effects]:
+        """Return the tokens that the pool does not name, and the effects with a place for each."""
+        moved = amounts.moved((*self.before, *self.after), self.paid, self.received)
+        if not moved.tokens:
+            return (), self
+        sides = self.before, self.after
+        had, has = ([(*coin[:2], moved.holds(coin)) for coin in side] for side in sides)
+        paid, got = moved.paid(self.paid), [(moved.place(at), n) for at, n in self.received]
+        return moved.tokens, self._replace(before=had, after=has, paid=paid, received=got)
 
     def gets(self) -> list[int]:
         """Return what the sender gets, in the order of the pool's `holds`."""
@@ -59,7 +70,8 @@ class Effects(NamedTuple):
             if isinstance(place, int):
                 gets[place] -= units
         for place, units in self.received:
-            gets[place] += units
+            if isinstance(place, int):
+                gets[place] += units
         return gets
 
 

@@ -236,12 +236,8 @@ class Tracer:
             effects = Effects(before, before, [], [], 0, reads, [{} for _ in reads], [])
         refs: Any = self._description.tokens if effects.after else ()
         tokens = [self._value(TOKEN, effects.after[0][1][ref.field]) for ref in refs]
-        moved = self._description.amounts.moved((*effects.before, *effects.after), effects.paid)
-        if moved.tokens:
-            tokens += [self._value(TOKEN, token) for token in moved.tokens]
-            sides = (effects.before, effects.after)
-            had, has = ([(*coin[:2], moved.holds(coin)) for coin in side] for side in sides)
-            effects = effects._replace(before=had, after=has, paid=moved.paid(effects.paid))
+        more, effects = effects.with_all_tokens(self._description.amounts)
+        tokens += [self._value(TOKEN, token) for token in more]
         names = [self._name, *map(str, tokens), "sats"]
         method = self._description.methods[call.name]
         sender = str(self._value(OWNER, call.sender)) if method.is_action and call.sender else ""

@@ -49,6 +49,7 @@ class Correction(Enum):
     TOKEN_FIELD = Edition.CURRENT, "another app's field `token` is not taken for its shares"
     SAME_EVERYWHERE = Edition.CURRENT, "a class has the id that it has in a plain file"
     MERGED_BRANCHES = Edition.CURRENT, "branches merge if a method has too many execution paths"
+    PASSING_TOKENS = Edition.CURRENT, "`any_token=True` counts in a caller without such coins"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

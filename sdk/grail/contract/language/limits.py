@@ -12,6 +12,7 @@ from grail.contract.any_token.refusals import with_escrows
 from grail.contract.bytes32.halves import high_fields
 from grail.contract.held import (
     Held,
+    Layout,
     Pooled,
     coins_in,
     defaults_of,
@@ -80,6 +81,16 @@ def _check_fields(held: type[Held]) -> None:
             raise InvalidInput(f"{held.__name__}.{name}: {what}", hint=hint) from None
 
 
+def check_room(layout: Layout) -> None:
+    """Raise `InvalidInput` if the pool has no room for its own address and token."""
+    if layout.identity and (count := len(layout.kinds[0].fields)) > MAX_FIELDS:
+        raise InvalidInput(
+            f"{layout.app.__name__} has {count} fields, expected at most {MAX_FIELDS}: "
+            f"the SDK takes one for its {' and one for its '.join(layout.identity)}",
+            hint="keep more data in guarded coins",
+        )
+
+
 def check_runs(
     app: type[Pooled],
     actions: Mapping[str, Callable[..., object]],
@@ -88,7 +99,7 @@ def check_runs(
     """Raise `InvalidInput` for an action that does too much, and for too many execution paths."""
     for name, calls in runs.items():
         for call in calls:
-            if call.answered and call.tokens.named:
+            if call.answered and (call.tokens.named or call.tokens.gained):
                 raise with_escrows(f"{place(actions[name])}: {name}")
             for what, count, most in (
                 ("payments to others", len(call.paid), MAX_PAYS),

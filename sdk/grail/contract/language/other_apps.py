@@ -31,6 +31,13 @@ MAX_DEPTH = 4
 MAX_COLLECTED = 8
 """Maximum number of payments of one token that a wallet collects in a transaction."""
 
+ONE_ACTION = (
+    "send the second action in another transaction; or give that app's class one action that "
+    "calls both as methods: `def zap(self, tx, ..): self.sell(tx, ..); self.add(tx, ..)`. "
+    "docs/other-apps.md has an example"
+)
+"""The hint of each refusal of two actions of one app."""
+
 TOO_LITTLE = "{} asks for more than this app holds"
 UNNAMED_TOKEN = "{} moves a token that no field of this app names"  # noqa: S105 -- a message
 """The messages of a call's two rules. Each takes the name of the app field."""
@@ -125,7 +132,7 @@ def called_twice(field: str) -> NoReturn:
     """Raise `InvalidInput` for a second call of one app."""
     misused(
         f"{field} is called twice, but a transaction holds one action of an app",
-        "make the second call in another action",
+        ONE_ACTION,
     )
 
 

@@ -31,6 +31,12 @@ merging: ContextVar[Any] = ContextVar("merging", default=None)
 """While a method is traced whose branches merge, holds its `Flow`."""
 
 
+def as_owner(value: Any) -> Any:
+    """Return the running app as an owner, if the value is `self`; and else the value."""
+    convert = getattr(type(value), "_as_owner", None)
+    return value if convert is None else convert(value)
+
+
 def fork(effect: str) -> None:
     """Call this before an effect that cannot merge. Calls with the effect get their own circuit."""
     if (flow := merging.get()) is not None:

@@ -13,6 +13,7 @@ from grail.contract.bytes32.halves import halves
 from grail.contract.bytes32.long_texts import LongText, long_number, sized
 from grail.contract.bytes32.traced import Bytes32, Split, constant_number
 from grail.contract.compiling.public_names import described
+from grail.contract.language.running import as_owner
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.values import (
@@ -143,7 +144,7 @@ def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
     In a method the result is a `Hash`. Elsewhere it is an int of 253 bits, and an owner is given as
     a wallet. The hash covers values, not types: 1 and True have the same hash.
     """
-    parts = tuple(each for part in parts for each in _split(part))
+    parts = tuple(each for part in parts for each in _split(as_owner(part)))
     if not 1 <= len(parts) < MAX_INPUTS:
         most = MAX_INPUTS - 1
         misused(f"grail.hash got {len(parts)} values", f"give 1 to {most}; a Bytes32 counts twice")

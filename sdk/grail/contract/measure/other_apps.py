@@ -10,7 +10,7 @@ from grail.contract.held import apps_of
 from grail.contract.measure.recording import Ending, circuits_of, origin
 from grail.contract.pooled_compiler import describe
 from grail.contract.traced.call import TracedCall
-from grail.contract.traced.other_apps import _released
+from grail.contract.traced.settling import released
 from grail.protocol.charms.fact_list import FieldRef
 
 
@@ -37,7 +37,7 @@ def used_by(call: TracedCall) -> Iterator[Used]:
             ways = description.method(use.method).ways
             [path] = [way for way in ways if way.answers == tuple(run.went)]
             assert isinstance(path, ExecutionPath)
-            moved = [ref for ref in description.tokens if _released(run, ref).terms]
+            moved = [ref for ref in description.tokens if released(run, ref).terms]
             yield Used(of.name, description, run, path, moved)
         elif of.read is not None:
             yield Used(of.name, description, of.read[1], None)

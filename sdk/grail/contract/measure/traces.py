@@ -105,8 +105,8 @@ class Tracer:
     """The source of an app's class, and the traces of its methods."""
 
     def __init__(self, app: type[Pooled], description: Description) -> None:
-        self._layout = Layout(app, description.journal)
-        self._layout.any_token = description.any_token
+        self._layout = Layout(app, description.journal, description.identity)
+        self._layout.any_token = description.any_token or self._layout.passes_tokens
         with_other_apps(self._layout)
         self._codes: set[CodeType] = set()
         self._statements: dict[Place, Place] = {}

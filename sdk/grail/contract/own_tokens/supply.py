@@ -18,7 +18,7 @@ def mint(tx: Any, token: object, units: Any, to: object) -> None:
     ref, parts = _parts(tx, token, units)
     for name, part in parts.items():
         tx._set(tx.pool, name, getattr(tx.pool, name) + part)
-    tx._send(tx.pool, ref, units, to)
+    tx._deliver(tx.pool, ref, units, to)
 
 
 def burn(tx: Any, token: object, units: Any) -> None:

@@ -37,6 +37,7 @@ from grail.contract.held import (
 from grail.contract.language.list_parameters import ListType
 from grail.contract.language.other_apps import check_fields
 from grail.contract.maps.removing import maps_in
+from grail.contract.own_tokens import identity
 from grail.contract.plain import brought, other_apps
 from grail.contract.plain.around import Around
 from grail.contract.plain.call import ANSWERS, PlainCall
@@ -94,8 +95,8 @@ class PlainApp:
     a message, a secret and a note, its numbers by name.
     """
 
-    own_token = 0
-    """The app's own token, if it is known."""
+    own_token = own_address = 0
+    """The app's own token, and the app as an owner, if they are known."""
     more_tokens: tuple[int, ...] = ()
     """Tokens that have a place in every coin's `holds`, after those of the pool."""
 
@@ -189,19 +190,20 @@ class PlainApp:
         tx.answered.append(self.escrow.opened(coin, tx.places))
         return tx.answered[-1]
 
-    def places(self, pool: Coin) -> Places:
-        """Return the places of the tokens that a pool names."""
-        tokens = tuple(map(pool.fields.__getitem__, self.token_fields))
+    def places(self, pool: Coin, own: int = 0) -> Places:
+        """Return the places of the tokens that a pool names. `own` replaces `own_token`."""
+        tokens = own, *map(pool.fields.__getitem__, self.token_fields)
         if (found := self._places.get(tokens)) is None:
-            found = self._places[tokens] = self.places_of(tokens)
+            found = self._places[tokens] = self.places_of(tokens[1:], own)
         return found
 
-    def places_of(self, tokens: Sequence[int]) -> Places:
+    def places_of(self, tokens: Sequence[int], own: int = 0) -> Places:
         """Return the places for a pool that names these tokens."""
+        own, holds_own = own or self.own_token, self.layout.holds_own
         read = [*map(self.types[values.Token].read, (*tokens, *self.more_tokens))]
         if self.layout.any_token:
-            return AnyPlaces(read, self.amounts, self.own_token)
-        return Places(read)
+            return AnyPlaces(read, self.amounts, own, holds_own=holds_own)
+        return Places(read, own if holds_own else None)
 
     def first_pool(self, given: Mapping[str, int], height: int) -> Coin:
         """Return the pool before `start`. `given` has the stored numbers of its open fields."""
@@ -239,7 +241,9 @@ class PlainApp:
         """
         tx = PlainCall(self.types, self._has_wide, sender, height, scope)
         tx._deploys = deploys = name == DEPLOY  # noqa: SLF001 -- this is what runs it
-        tx.places, tx.shows, tx.inputs = self.places(pool), shows, (self, name, pool, arguments)
+        tx.own = (self.own_token, self.own_address) if around is None else around[:2]
+        tx.places, tx.shows = self.places(pool, tx.own[0]), shows
+        tx.inputs = self, name, pool, arguments
         outer = in_python.set(tx)
         try:
             held: Any = self._take(pool)
@@ -291,6 +295,8 @@ class PlainApp:
         tx.after = [each._kind.closed(each) for each in live]  # noqa: SLF001
         if self.escrow is not None:
             tx.payouts = [*map(self.escrow.closed, tx.answered)]
+            if self.layout.holds_own and any(each.holds[0] for each in tx.payouts):
+                raise Refusal(identity.IN_ESCROW)
         if isinstance(tx.places, AnyPlaces):
             tx.places.finish(tx)
         if tx.too_much_at[1]:
@@ -314,6 +320,7 @@ class PlainApp:
         """Return a call that has run nothing, and a coin whose methods can run in that call."""
         tx = PlainCall(self.types, self._has_wide, NO_SENDER, height, (0, 0))
         tx.places, tx.shows, tx.inputs = places, False, (self, STATE, coin, ())
+        tx.own = (self.own_token, self.own_address) if around is None else around[:2]
         held = self.kinds[coin.kind].opened(coin, places)
         both = zip(self.maps, maps, strict=False)
         tx.maps = [PlainEntries(type_, content, is_starting=False) for type_, content in both]

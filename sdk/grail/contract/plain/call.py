@@ -65,7 +65,7 @@ class PlainCall(Call):
     """The lists with which the action began, by the `id` of their coin and by their name."""
     pending: Sequence[other_apps.Pending] = ()
     collected: Mapping[int, int] = {}
-    received: Sequence[tuple[int, int]] = ()
+    received: Sequence[tuple[Any, int]] = ()
     too_much_at: tuple[str, int] = ("", 0)
     """The last line after which a coin held more than 64 bits of a token."""
     paid_at: Sequence[tuple[Place, tuple[str, int]]] = ()
@@ -79,6 +79,8 @@ class PlainCall(Call):
     """Whether the method's values are only looked at now: see `refusal.is_looking`."""
 
     places: Places
+    own: tuple[int, int] = 0, 0
+    """The app's own token, and the app as an owner."""
     shows: bool
     inputs: tuple[Any, str, Coin, Sequence[Any]]
     """The `PlainApp`, and the first three arguments of its `run`."""
@@ -111,7 +113,7 @@ class PlainCall(Call):
         for _, place, amount in paid:
             gets[place] -= amount
         for place, amount in self.received:
-            gets[place] += amount
+            gets[place if moved is None else moved.place(place)] += amount
         if self.changes_supply:
             gets[0] += int(self.minted) - int(self.burned)
         return gets
@@ -128,7 +130,7 @@ class PlainCall(Call):
         tokens = (own, *self.tokens()) if paid else ()
         return [(owner, tokens[place], units) for owner, place, units in paid]
 
-    def receive(self, place: int, amount: int) -> None:
+    def receive(self, place: Any, amount: int) -> None:
         """Change what the pool holds by an amount that the sender neither pays nor gets."""
         units = self._units(self.pool)
         units[place] = Unsigned(int(units[place]) + amount)
@@ -235,6 +237,15 @@ class PlainCall(Call):
                 (PlainOwner.assigned(to).number, 0 if ref == OWN else ref, int(amount))
             )
 
+    def _keep(self, ref: Any, amount: Any) -> None:
+        units, place = self._units(self.pool), 0 if ref == OWN else ref
+        held = Unsigned(int(units[place]) + int(numbers.used(amount)))
+        if ref == OWN:  # any pool can keep the shares that it has minted
+            list.__setitem__(units, 0, held)
+        else:
+            units[place] = held
+        self._moved(self.pool, place)
+
     def _call(self, action: Any) -> object:
         if not any(action is each for each in self.pending):
             other_apps.not_an_action()
@@ -244,7 +255,7 @@ class PlainCall(Call):
     def _collect(self, ref: int) -> Any:
         if type(ref) is not int:
             other_apps.unnamed_collect()
-        token = self.tokens()[ref - 1]
+        token = (self.own[0], *self.tokens())[ref]
         if self.around is None or token in self.collected:
             return ZERO
         taken = self.around.waiting.get(token, ())[: other_apps.MAX_COLLECTED]

@@ -22,7 +22,7 @@ from grail.contract.plain.ids import PlainOwner, PlainToken
 from grail.contract.plain.lists import ListField
 from grail.contract.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.plain.refusal import Refusal
-from grail.contract.values import in_python, misused
+from grail.contract.values import Owner, Token, in_python, misused
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -45,13 +45,17 @@ class Coin(NamedTuple):
 class Places(dict[object, int]):
     """The place of each of an app's tokens in `Coin.holds`."""
 
-    def __init__(self, tokens: Sequence[PlainToken]) -> None:
+    def __init__(self, tokens: Sequence[PlainToken], own: int | None = None) -> None:
+        """`own` is the app's own token, if the app can hold it."""
+        self.own = own
         super().__init__({token: at for at, token in enumerate([*tokens, SATS], 1)})
 
     def find(self, token: object) -> int | None:
         """Return a token's place, or None. Another app has its own object for the same token."""
         if not isinstance(token, PlainToken):
             return self.get(token)
+        if token.number == self.own:
+            return 0
         same = (at for each, at in self.items() if getattr(each, "number", None) == token.number)
         return next(same, None)
 
@@ -140,6 +144,20 @@ class _Height:
         return running.height
 
 
+class _OwnToken:
+    """`self.token` and `self.own_token`, unless the class has its own members of these names."""
+
+    def __set_name__(self, _: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, pool: object, _: object = None) -> Any:
+        running = in_python.get()
+        if pool is None or running is None or self._name not in running.inputs[0].layout.own_names:
+            said = f"{type(pool).__name__!r} object has no attribute {self._name!r}"
+            raise AttributeError(said, name=self._name, obj=pool)
+        return running.types[Token].read(running.own[0])
+
+
 class PlainHeld:
     """Takes the place of `Held` in the copy of an app's class."""
 
@@ -220,6 +238,13 @@ class PlainPool(PlainHeld):
     """Takes the place of `PooledApp`."""
 
     __slots__ = ()
+
+    token = _OwnToken()
+    own_token = _OwnToken()
+
+    def _as_owner(self) -> object:
+        running = in_python.get()
+        return self if running is None else running.types[Owner].read(running.own[1])
 
     def start(self, tx: object) -> None:
         """A hook, as in `PooledApp`."""

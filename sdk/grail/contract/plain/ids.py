@@ -9,6 +9,7 @@ from grail.contract import values
 from grail.contract.bytes32.long_texts import size_of
 from grail.contract.bytes32.traced import constant_number, only_whole
 from grail.contract.compiling.public_names import mistyped, type_name
+from grail.contract.language.running import as_owner
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, too_long
 from grail.contract.maps.hashes import Digest
 from grail.contract.plain.numbers import NO, YES
@@ -73,8 +74,8 @@ class PlainOwner(PlainId):
 
     @classmethod
     def assigned(cls, value: object) -> Self:
-        """As for other ids; `NOBODY` is an owner too."""
-        return cls(0) if value is NOBODY else super().assigned(value)
+        """As for other ids; `NOBODY` and `self` are owners too."""
+        return cls(0) if value is NOBODY else super().assigned(as_owner(value))
 
     def __repr__(self) -> str:
         return super().__repr__() if self.number else "nobody"

@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, cast
 
+from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import STATE, checked_result
 from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of, own_tokens_of
 from grail.contract.language import other_apps as rules
@@ -283,7 +284,9 @@ class OtherApp:
         for token, gets in zip((self._token, *tokens), run.gets(), strict=True):
             if not gets:
                 continue
-            if (place := caller.places.find(token)) is None:
+            places = caller.places
+            place = places[token] if isinstance(places, AnyPlaces) else places.find(token)
+            if place is None:
                 raise Refusal(rules.UNNAMED_TOKEN.format(self._field))
             if int(units[place]) + gets < 0:
                 message = rules.TOO_LITTLE.format(self._field)
@@ -313,7 +316,7 @@ class OtherCoin:
         if self._taken is not None:
             return self._taken[1]
         found = self._app._found()
-        return self._kind.opened(self._coin, found.app.places(found.pool))
+        return self._kind.opened(self._coin, found.app.places(found.pool, found.around.token))
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
@@ -428,5 +431,5 @@ def check_one_action(acting: Sequence[Found]) -> None:
             raise InvalidInput(
                 f"{each.app.types[Token].read(each.around.token)} would have two actions in one "
                 "transaction",
-                hint="make the second call in another transaction",
+                hint=rules.ONE_ACTION,
             )

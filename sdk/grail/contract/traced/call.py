@@ -67,6 +67,7 @@ from grail.contract.merging import hooks, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.flow import Flow, Log
 from grail.contract.merging.states import Attributes
+from grail.contract.own_tokens import identity
 from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
 from grail.contract.traced.refusals import refusal_of
 from grail.contract.values import (
@@ -86,7 +87,7 @@ from grail.contract.values import (
     rounded_up,
     state_that,
 )
-from grail.protocol.charms.fact_list import IN, OUT, AppRef, Fact, FieldRef, Name
+from grail.protocol.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
 from grail.protocol.charms.public_inputs import MAX_ROWS
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero, existing_circuit
@@ -221,7 +222,8 @@ class TracedCall(Call):
         """Whether the circuit proves the entries of maps."""
         maps = [each.shape for each in maps_in(layout).values()]
         self.recorder = Recorder(maps, facts.private_field)
-        self.tokens = AnyTokens(layout, lambda: self.pool)
+        self.tokens = AnyTokens(layout, lambda: self.pool, self.own_token)
+        self._own: dict[str, Token] = {}
 
     @contextmanager
     def entered(self) -> Iterator[None]:
@@ -258,6 +260,9 @@ class TracedCall(Call):
             for coin in self.live:
                 for several in several_of(type(coin)).values():
                     several.store(coin)
+            for coin in self.answered if self._layout.holds_own else ():
+                if (held := units_of(coin).pop(OWN).element).terms:
+                    enforce_zero(held, identity.IN_ESCROW)
             if self._layout.any_token:
                 paid = [units for _, units in self.paid]
                 self.tokens.finish(self.live, self.answered, paid)
@@ -407,6 +412,9 @@ class TracedCall(Call):
         if to is None or to is self._known.get(Fact(Name.SIGNER, (0,))):
             self._moved(coin, token, -1, amount)
 
+    def _keep(self, ref: TokenRef, amount: Number) -> None:
+        units_of(self.pool)[ref] += amount
+
     def _empty(self, coin: Guarded) -> None:
         self._moved(coin, SATS, 1, carrier_of(coin))  # these sats are no payment
         for ref, amount in (units_of(coin) | units_of(coin).others).items():
@@ -422,7 +430,7 @@ class TracedCall(Call):
         return self.others.carry_out(action)
 
     def _collect(self, ref: TokenRef) -> U64:
-        if not isinstance(ref, FieldRef | Sats):
+        if isinstance(ref, Chosen):
             other_apps.unnamed_collect()
         fork("tx.collect")
         fact = Fact(Name.RECEIVED, () if isinstance(ref, Sats) else (ref,))
@@ -446,10 +454,37 @@ class TracedCall(Call):
 
     # ---- for the compiler
 
+    def own(self, name: str) -> Field:
+        """Return the app's `identity.ADDRESS` or `identity.TOKEN`."""
+        layout = self._layout
+        if name == identity.ADDRESS:
+            layout.wanted.add(name)
+        if name not in self._own:
+            if layout.identity is None:  # the compiler will trace again, with the hidden field
+                found = self._facts.private_field(name)
+            elif name in layout.identity:
+                side = OUT if self._deploys else IN
+                found = self.fact(Name.STATE, side, 0, 0, layout.kinds[0].index(name))
+            else:
+                misused(f"this app does not know its {name}", "deploy its class again")
+            self._own[name] = Token(found.named(name.replace(" ", "_")), OWN)
+        return self._own[name].field
+
+    def own_token(self, name: str = "") -> Token | None:
+        """Return the app's own token if the app can hold it, or if the attribute means it."""
+        if not (name in self._layout.own_names if name else self._layout.holds_own):
+            return None
+        if name:
+            self._layout.wanted.add(identity.TOKEN)
+        self.own(identity.TOKEN)
+        return self._own[identity.TOKEN]
+
     def state_of(self, coin: Held) -> list[Field]:
-        """Return a coin's fields after the run. The pool's last fields are the journal."""
-        journal = self._layout.journal if coin is self.pool else None
-        return [*elements_of(coin), *(self.recorder.fields(journal) if journal else ())]
+        """Return a coin's fields after the run. The pool's last fields are hidden ones."""
+        if coin is not self.pool:
+            return elements_of(coin)
+        journal, own = self._layout.journal, map(self.own, self._layout.identity or ())
+        return [*elements_of(coin), *own, *(self.recorder.fields(journal) if journal else ())]
 
     def fact(self, number: Name, *args: int | AppRef) -> Field:
         """Return a fact of the transaction. Each fact is read only once."""
@@ -543,6 +578,8 @@ class TracedCall(Call):
                 vars(coin)["_carrier"] = Number(UInt(there * CARRIER, CARRIER))
             for ref, each in zip(refs, units, strict=True):
                 units_of(coin)[ref] = _left(each, self._what(ref, where))
+            if self._layout.holds_own:
+                units_of(coin)[OWN] = as_number(0)
             units_of(coin)[SATS] = _left(sats, f"sats of {where}")
             for name, term in zip(terms, rest[2 * len(refs) :], strict=True):
                 vars(coin)[name] = _left(term, name)
@@ -578,7 +615,7 @@ class TracedCall(Call):
     def _created(self, app: type[Pooled]) -> Pooled:
         self.fact(Name.FRESH).assert_equal(1, "an app begins where its identity does")
         pool = app.__new__(app)
-        ids: list[Field] = []
+        ids = [self.own(identity.TOKEN)] if self._layout.holds_own else []
         for i, (name, type_) in enumerate(fields_of(app).items()):
             if name in defaults_of(app):
                 set_field(pool, name, defaults_of(app)[name])

@@ -36,7 +36,6 @@ from grail.contract.held import (
     Layout,
     Pooled,
     Sats,
-    TokenRef,
     actions_of,
     apps_of,
     coins_of,
@@ -62,7 +61,8 @@ from grail.contract.merging.plan import Plan
 from grail.contract.own_tokens.fields import supply_field
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
 from grail.contract.traced.changes import Changes, elements
-from grail.contract.values import U64, Condition, Id, Number, Token, misused
+from grail.contract.traced.settling import released, settle
+from grail.contract.values import U64, Condition, Id, Token, misused
 from grail.protocol.charms.app import TOKEN
 from grail.protocol.charms.fact_list import (
     IN,
@@ -76,10 +76,8 @@ from grail.protocol.charms.fact_list import (
     width,
 )
 from grail.zk import location
-from grail.zk.circuit import Circuit, Field, assert_product, enforce_zero, existing_circuit
-from grail.zk.gadgets import wide
+from grail.zk.circuit import Circuit, Field, enforce_zero, existing_circuit
 from grail.zk.gadgets.bits import equal
-from grail.zk.gadgets.integers import UInt
 
 ZERO = Field.constant(0)
 
@@ -498,9 +496,9 @@ class _Field:
                 vars(coin)["_taken"] = run.changes, taken
         if self.name in own_tokens_of(self.call._layout.app):  # the sender gets or gives the units
             ref = cast(FieldRef, self.token.ref)
-            self.call.gained[ref] = _released(run, OWN) + self.call.gained.get(ref, ZERO)
+            self.call.gained[ref] = released(run, OWN) + self.call.gained.get(ref, ZERO)
         else:
-            self._settle(run)
+            settle(self.call, run, self.token, self.name)
         return mapped(run.answer, _foreign)
 
     def _passed(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
@@ -535,30 +533,6 @@ class _Field:
         kind = self.other.layout.number(held)
         self.coins.append((coin, kind, sum(kind == each for _, each, _ in self.coins)))
 
-    def _settle(self, run: _Inner) -> None:
-        """Give the caller's pool what the callee's sender would get, and take what he would pay."""
-        call, layout = self.call, self.other.layout
-        gets: dict[TokenRef, Field] = {SATS: _released(run, SATS)}
-        gets[cast(FieldRef, self.token.ref)] = _released(run, OWN)
-        for ref in layout.tokens:
-            if _is_zero(amount := _released(run, ref)):
-                continue
-            token, is_named = _token(run, ref), ZERO
-            with self.circuit.statement(rules.UNNAMED_TOKEN.format(self.name)):
-                for mine in (each for each in call._layout.tokens if each != self.token.ref):
-                    is_same = equal(token, _token(call, mine)).field
-                    gets[mine] = gets.get(mine, ZERO) + is_same * amount
-                    is_named += is_same  # a deploy proves that an app's tokens differ
-                assert_product(1 - is_named, amount, 0, rules.UNNAMED_TOKEN.format(self.name))
-        units, message = units_of(call.pool), rules.TOO_LITTLE.format(self.name)
-        for key, amount in gets.items():
-            if not _is_zero(amount):
-                least = CARRIER if key is SATS else 0
-                left = units[key].element + amount - least
-                checked = wide.narrowed(left, 64, message, left=left)
-                units[key] = Number(UInt(checked.field + least, checked.bound + least))
-                call.gained[key] = call.gained.get(key, ZERO) + amount
-
 
 def _other_apps(app: type[Pooled]) -> dict[str, type[Pooled]]:
     """Return the app fields that a method sees as apps. It sees an own token as a token."""
@@ -574,28 +548,6 @@ def _elements(name: str, value: Any) -> Iterable[tuple[str, Field]]:
 
 def _applied(entries: object, use: Callable[[Any], Any]) -> Any:
     return use(entries)
-
-
-def _is_zero(value: Field) -> bool:
-    return value.is_constant and not value.value
-
-
-def _token(call: TracedCall, ref: FieldRef) -> Field:
-    return call.fact(Name.STATE, IN, 0, 0, ref.field)
-
-
-def _released(run: _Inner, ref: Any) -> Field:
-    """Return how much of a token a callee gives its sender. Negative if the sender pays."""
-    carrier, found = CARRIER if ref is SATS else 0, run.gained.get(ref, ZERO)
-    for kind, count in run.taken.items():
-        for j in range(count):
-            name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
-            found += run.fact(name, IN, kind, j, *refs) - carrier
-    for coin in run.live:
-        found -= units_of(coin)[ref].element - carrier
-    for _, units in run.paid:
-        found -= units[ref].element if ref in units else ZERO
-    return found + run.minted.element - run.burned.element if ref == OWN else found
 
 
 class OtherApp:
@@ -772,10 +724,10 @@ class OtherApps:
             for fact, count in facts.widths():
                 if fact.number == Name.PAY:
                     to, units = run.paid[cast(int, fact.args[0])]
-                    sats, *paid = (
-                        units[ref].element if ref in units else ZERO for ref in (SATS, *fact.refs)
-                    )
-                    values = to.field, sats + CARRIER, *paid
-                    for given, value in zip(facts.parts(fact, count), values, strict=True):
-                        yield given, value, message
+                    script, sats, *paid = facts.parts(fact, count)
+                    yield script, to.field, message
+                    yield sats, (units[SATS].element if SATS in units else ZERO) + CARRIER, message
+                    listed = dict(zip(fact.refs, paid, strict=True))
+                    for ref, amount in run.tokens.counted(units, listed).items():
+                        yield listed[ref], ZERO if amount is None else amount.element, message
             yield from run.others.outcomes() if run.others else ()
