@@ -54,7 +54,7 @@ def _collects(state: AppState, token: int) -> bool:
     if (names := _collected(state.app)) is None:
         return True
     fields = zip(state.app.plain.kinds[0].names, state.pool.fields, strict=True)
-    tokens = {None: SATS_NUMBER, identity.TOKEN: state.tokens[0], **dict(fields)}
+    tokens = dict[str | None, int](fields) | {None: SATS_NUMBER, identity.TOKEN: state.tokens[0]}
     return token in map(tokens.get, names)
 
 

@@ -13,8 +13,8 @@ from itertools import count
 from typing import Any, cast
 
 from grail.contract import source
+from grail.contract.audit.simulation import APP as APP  # noqa: PLC0414 -- exports it
 from grail.contract.audit.simulation import (
-    APP,
     OTHER_TOKENS,
     OWN_TOKEN,
     Chain,

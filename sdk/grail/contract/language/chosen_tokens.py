@@ -27,7 +27,7 @@ class Chosen:
     """
 
     wires: frozenset[tuple[int, int]]
-    among: tuple[tuple[FieldRef, Bool], ...] = field(compare=False)
+    among: tuple[tuple[FieldRef | str, Bool], ...] = field(compare=False)
 
     @classmethod
     def of(cls, token: Token, named: Iterable[Token]) -> Chosen:

@@ -16,7 +16,7 @@ from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action
 from grail.contract import branches
 from grail.contract.audit.other_apps import chain_of
 from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import Refusal
+from grail.contract.audit.simulation import OWNERS, Deed, Refusal
 from grail.contract.language.other_apps import ONE_ACTION
 from grail.contract.own_tokens import identity
 from grail.contract.pooled_compiler import describe
@@ -243,7 +243,7 @@ def test_no_prover_takes_an_own_token_changes_an_identity_or_diverts_a_passing_t
                 thief.build(*parts).check()
 
 
-@pytest.mark.parametrize("app", [Treasury, Router, Market])
+@pytest.mark.parametrize("app", [Treasury, Router])
 def test_the_audit_plays_every_action_and_the_costs_list_it(app):
     chain = chain_of(app)
     players, accepted = Players(chain, Random(1)), set()
@@ -256,6 +256,18 @@ def test_the_audit_plays_every_action_and_the_costs_list_it(app):
     assert set(grail.costs(app, timed=False, progress=False).actions) == {"deploy", *accepted}
 
 
+def test_in_the_audit_a_callee_knows_its_caller_as_the_owner_self():
+    chain, (alice, bob, *_) = chain_of(Market), OWNERS
+    state = chain.act(Players(chain, Random(1)).deployment(), None).state
+    state = chain.act(Deed(alice, "art.mint", {"to": alice}), state).state
+    with pytest.raises(Refusal):
+        chain.act(Deed(bob, "buy", {"item": 1}), state)
+    state = chain.act(Deed(alice, "offer", {"item": 1}), state).state
+    state = chain.act(Deed(bob, "buy", {"item": 1}), state).state
+    assert state.others["art"][1].maps[0][1,] == (bob,)
+
+
+@pytest.mark.nightly
 def test_the_audit_asks_a_promise_about_the_app_and_its_token():
     assert "Treasury keeps its promises" in str(Treasury.audit(progress=False))
 

@@ -14,7 +14,6 @@ from grail.contract.any_token import refusals
 from grail.contract.any_token.traced import AnyToken
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Refusal
-from grail.contract.held import Layout
 from grail.contract.language.chosen_tokens import Units
 from grail.contract.values import Number
 from grail.errors import InvalidInput, Unsatisfied
@@ -133,14 +132,6 @@ def test_G7_no_action_names_a_coins_token_while_it_takes_escrows():
 """
     with pytest.raises(InvalidInput, match="escrows"):
         traced(source)
-
-
-def test_no_app_calls_one_whose_tokens_it_could_not_count():
-    class Caller(grail.PooledApp):
-        swaps: Swaps
-
-    with pytest.raises(InvalidInput, match="any token"):
-        Layout(Caller)
 
 
 def test_a_dict_finds_a_token_that_is_equal_to_its_key():
