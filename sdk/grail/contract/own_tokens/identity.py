@@ -16,8 +16,8 @@ from types import CodeType, FunctionType
 
 from grail.contract.language.edition import Correction
 
-ADDRESS, TOKEN = "own address", "own token"
-"""The names of the hidden fields. No field of a class can have them."""
+ADDRESS, TOKEN = "__own_address", "__own_token"
+"""The names of the hidden fields. Python renames such a field of a class, so none clashes."""
 
 FIELDS = (ADDRESS, TOKEN)
 
