@@ -33,7 +33,8 @@ class Simulated:
 
     @property
     def state(self):
-        return View(self.chain, self.chain.now(self._state).pool, self._state.height)
+        now = self.chain.now(self._state)
+        return View(self.chain, now.pool, now.height, now.maps)
 
     def holds(self, token):
         return self.state.holds(self.ids[token])

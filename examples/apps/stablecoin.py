@@ -1,0 +1,150 @@
+"""A stablecoin on zkBTC, like the first Dai: each unit is somebody's debt, and bitcoin covers it.
+
+The app's shares are the coin, and a price says how many of them one bitcoin is worth. Two of three
+oracles must sign it. If they fall silent, borrowers can still repay and leave.
+
+There is no interest and no redemption, so only borrowers and liquidators hold the peg. If bitcoin
+falls by over a quarter before anybody liquidates, a debt can outlast its collateral. Nobody repays
+that debt, and the coin's holders bear the loss.
+"""
+
+import grail
+from grail import I64, U64, Call, MedianPrice, OracleKey, Owner, Step, Token, action, invariant
+
+OPEN, SAFE = 170, 150
+"""The collateral, in percent of the debt, that a borrower must leave, and that prevents a sale."""
+
+BONUS = 110
+"""A liquidator gets collateral for so many percent of what he repays."""
+
+
+class Stable(grail.PooledApp):
+    """Lock zkBTC, and mint coins against it."""
+
+    btc: Token
+    oracle: OracleKey
+    least: U64  # the smallest debt: its bonus should pay for a liquidation's fee
+    priced: U64 = 0  # the height of the newest price that was used
+
+    class Loan(grail.Guarded):
+        """Holds one borrower's collateral."""
+
+        owner: Owner
+        debt: U64
+
+    def _accept(self, tx: Call, price: MedianPrice) -> None:
+        """Refuse an old price, so that nobody borrows at one price and is sold at an earlier one."""
+        price.require_signed(self.oracle, within=1)
+        tx.require(price.at >= self.priced, "a newer price was used")
+        self.priced = price.at
+
+    @action
+    def open(self, tx: Call) -> U64:
+        """Open an empty loan. Returns its number."""
+        return tx.open(self.Loan(owner=tx.sender, debt=0)).serial
+
+    @action
+    def adjust(self, tx: Call, loan: Loan, collateral: I64, debt: I64, price: MedianPrice) -> None:
+        """Add collateral and debt to your loan. Negative amounts withdraw and repay."""
+        tx.require(tx.sender == loan.owner, "this is somebody else's loan")
+        self._accept(tx, price)
+        if collateral > 0:
+            tx.pay_in(self.btc, collateral, to=loan)
+        elif collateral < 0:
+            tx.pay_out(self.btc, -collateral, out_of=loan)
+        if debt > 0:
+            tx.mint(debt)
+        elif debt < 0:
+            tx.burn(-debt)
+        loan.debt += debt
+        if debt > 0 or collateral < 0:  # a step that only lowers the risk is always allowed
+            worth = price.of(loan.holds(self.btc))
+            tx.require(worth * 100 >= loan.debt * OPEN, "too little collateral")
+        if debt != 0 and loan.debt > 0:
+            tx.require(loan.debt >= self.least, "nobody would liquidate so small a debt")
+
+    @action
+    def close(self, tx: Call, loan: Loan) -> None:
+        """Repay your whole debt and take the collateral. This needs no price."""
+        tx.require(tx.sender == loan.owner, "this is somebody else's loan")
+        tx.burn(loan.debt, allow_zero=True)
+        tx.close(loan)
+
+    @action
+    def liquidate(self, tx: Call, loan: Loan, most: U64, price: MedianPrice) -> tuple[U64, U64]:
+        """Repay up to `most` of an unsafe loan, for collateral. Returns both amounts."""
+        self._accept(tx, price)
+        worth = price.of(loan.holds(self.btc))
+        tx.require(worth * 100 < loan.debt * SAFE, "this loan is safe")
+        repaid = min(most, loan.debt, worth * 100 // BONUS)
+        sats = price.buys(repaid * BONUS) // 100
+        loan.debt -= repaid
+        tx.burn(repaid)
+        tx.pay_out(self.btc, sats, out_of=loan)
+        return repaid, sats
+
+    @invariant
+    def shares_keep_their_worth(self, step: Step) -> bool:
+        """Each coin is a debt, and all collateral lies in loans."""
+        debts = sum(loan.debt for loan in step.coins(self.Loan))
+        return bool(self.shares == debts and self.holds(self.btc) == 0)
+
+    @invariant
+    def loans_are_covered(self, step: Step) -> bool:
+        """`adjust` moves what was asked. More risk needs cover, and a new debt is not tiny."""
+        if step.action != "adjust":
+            return True
+        given = step.given
+        [now] = [each for each in step.coins(self.Loan) if each.serial == given.loan.serial]
+        worth = now.holds(self.btc) * given.price.value
+        return bool(
+            now.debt == given.loan.debt + given.debt
+            and step.gets(step.sender, self.btc) == -given.collateral
+            and (given.debt <= 0 <= given.collateral or worth * 100 >= now.debt * OPEN * 10**8)
+            and (given.debt == 0 or not 0 < now.debt < self.least)
+        )
+
+    @invariant
+    def owners_keep_their_coins(self, step: Step) -> bool:
+        """Others only liquidate an unsafe loan, and get the bonus, rounded down."""
+        if step.action != "liquidate":
+            return step.action not in {"adjust", "close"} or step.sender == step.given.loan.owner
+        loan, price = step.given.loan, step.given.price.value
+        repaid = step.before.shares - self.shares
+        return bool(
+            loan.holds(self.btc) * price // 10**8 * 100 < loan.debt * SAFE
+            and repaid <= step.given.most
+            and step.gets(step.sender, self.btc) == repaid * BONUS * 10**6 // price
+        )
+
+    @invariant
+    def prices_never_go_back(self, step: Step) -> bool:
+        """No price is older than one that was used before."""
+        if step.action not in {"adjust", "liquidate"}:
+            return True
+        return bool(self.priced == step.given.price.at >= step.before.priced)
+
+
+def main(net: grail.Connection) -> Stable:
+    """Alice and bob mint dollars, counted in cents. Bitcoin falls, and alice liquidates bob."""
+    alice, bob, oracles = net.wallet("alice"), net.wallet("bob"), grail.OracleGroup()
+    deposits = [wallet.deposit(10**7) for wallet in (alice, bob)]
+    net.mine(6)
+    for wallet, deposit in zip((alice, bob), deposits, strict=True):
+        wallet.peg_in(deposit)
+    stable = alice.deploy(Stable(btc=net.zkbtc, oracle=oracles, least=10_000), name="USD")
+    net.mine()
+    for wallet, sats in ((alice, 9 * 10**6), (bob, 10**6)):
+        loan = wallet.use(stable.open()).returned
+        minted = wallet.use(stable.adjust(loan, sats, 55_000, oracles.sign(stable, 10_000_000)))
+        print(f"{wallet.name} mints:", minted.gets)
+    net.mine()
+    sale = alice.use(stable.liquidate(loan, 55_000, oracles.sign(stable, 8_000_000)))
+    print("alice liquidates:", sale.gets)
+    print("bob takes the rest:", bob.use(stable.close(loan)).gets)
+    return stable
+
+
+if __name__ == "__main__":
+    with grail.local() as network:
+        main(network)
