@@ -36,10 +36,6 @@ class Book(grail.PooledApp):
         price: U64
         lots: U64
 
-    def start(self, tx: Call) -> None:
-        """Refuse a book that would sell nothing for money."""
-        tx.require(self.lot > 0, "a lot has at least one unit")
-
     @staticmethod
     def _key(order: Order) -> U64:
         """Sort by side, then the best price, then age. 2^32 serials last for 3,000 years."""
@@ -61,7 +57,7 @@ class Book(grail.PooledApp):
     def place(self, tx: Call, is_bid: bool, price: U64, lots: U64) -> U64:
         """Offer to buy or to sell lots at this price each. Returns the order's number."""
         tx.require(0 < price <= TOP, "a price is from 1 to 2^31 - 1")
-        tx.require(lots > 0, "an order has at least one lot")
+        tx.require(lots * self.lot > 0, "an order is for at least one unit")
         _, other = self._best(not is_bid)
         crosses = price >= other if is_bid else price <= other
         tx.require(other == 0 or not crosses, "another order offers this price: take it")

@@ -33,7 +33,7 @@ class Stable(grail.PooledApp):
         debt: U64
 
     def _accept(self, tx: Call, price: MedianPrice) -> None:
-        """Refuse an old price, so that nobody borrows at one price and is sold at an earlier one."""
+        """Refuse an old price, so that no loan is sold at one from before its last change."""
         price.require_signed(self.oracle, within=1)
         tx.require(price.at >= self.priced, "a newer price was used")
         self.priced = price.at

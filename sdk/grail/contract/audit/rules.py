@@ -157,6 +157,8 @@ def _left_out(node: ast.AST, maps: Collection[str]) -> Iterator[LeftOut]:
             yield node, ast.unparse(node), [_effects([value])]
         case ast.Expr(value=ast.Call(args=args, keywords=keywords)):
             yield node, ast.unparse(node), [_effects([*args, *(each.value for each in keywords)])]
+        case ast.Delete(targets=[ast.Subscript(value=ast.Attribute(attr=name))]) if name in maps:
+            yield node, ast.unparse(node), [ast.Pass()]
         case ast.Assert():
             yield node, ast.unparse(node), [ast.Pass()]
         case ast.Assign(targets=[ast.Attribute()], value=value):

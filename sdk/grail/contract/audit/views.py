@@ -24,7 +24,7 @@ from grail.contract.audit.simulation import (
     State,
 )
 from grail.contract.bytes32.long_texts import class_for
-from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, several_of
+from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, own_tokens_of, several_of
 from grail.contract.language.reads import has_member
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
@@ -116,7 +116,7 @@ class View:
 def _attribute(chain: Chain, kind: int, name: str) -> Any:
     """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
     held, types, shown = chain.layout.classes[kind], chain.types[kind], chain.shown
-    if not kind and name in chain.others:
+    if not kind and name in chain.others and name not in own_tokens_of(held):
         return property(lambda view: _other_view(view._state, name))
     if not kind and not has_member(chain.layout.app, name):
         if name in {"token", "own_token"}:

@@ -21,7 +21,6 @@ from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 from grail.zk.r1cs import MODULUS
 
-
 Uri = Annotated[str, MaxBytes(48)]
 URI = "https://example.org/a/text/of/over/31/bytes"
 
@@ -40,7 +39,9 @@ def test_every_witness_of_a_bit_operation_has_pythons_result(sign, bias):
     assert deviations(Gadget(build, plain, domain)) == []
 
 
-@pytest.mark.parametrize("payment", ["pay_out(self.coin, ", "pay_out(grail.SATS, ", "mint(", "burn("])
+@pytest.mark.parametrize(
+    "payment", ["pay_out(self.coin, ", "pay_out(grail.SATS, ", "mint(", "burn("]
+)
 def test_allow_zero_lets_no_prover_pay_a_negative_amount(payment):
     head = f"{HEAD}    @action\n    def go(self, tx, a: U64):\n"
     method = Compiled(f"{head}        tx.{payment}a, allow_zero=True)\n")
@@ -162,3 +163,4 @@ def test_on_a_chain_in_the_shell_and_in_the_page(monkeypatch):
 def test_in_the_audit():
     audit = Badges.audit(progress=False)
     assert audit.passed, str(audit)
+    assert "del self.uris[old]" in str(audit)
