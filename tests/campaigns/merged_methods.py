@@ -171,7 +171,7 @@ class Traced:
         if journal := journal_for(shapes, runs, len(stored_types(app))):
             layout.add_journal(journal)
         coins = tuple(
-            replace(each, fields=kind.fields, means=pooled_compiler._means(held, len(kind.fields)))
+            replace(each, fields=kind.fields, means=pooled_compiler._means(held, kind.fields))
             for each, kind, held in zip(whole.coins, layout.kinds, layout.classes, strict=True)
         )
         ways = pooled_compiler._asked(layout, found)
@@ -193,7 +193,8 @@ class Traced:
             try:
                 last[0] = follow(*given, **named)
             except Unsatisfied as refusal:
-                last[0] = refusal.line
+                # A path that refuses all calls has no circuit, so its fork gets the blame.
+                last[0] = None if refusal.ending[2] is None else refusal.line
                 raise
             return last[0]
 
@@ -231,7 +232,7 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
             ending, last = traced.ending(plain, sample)
             which = "merged" if traced is merged else "forked"
             assert ending == python, f"{which} {ending} {last}, Python {python} {place}: {sample}"
-        if isinstance(last, int) and place and not _ends_in_a_refusal(merged, last):
+        if isinstance(last, int) and place:
             assert last == place[1], f"refused by line {last}, in Python by {place}: {sample}"
         if not is_refused and (searched := searched - 1) >= 0:
             counts["witnesses searched"] += 1
@@ -240,11 +241,6 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
         "methods merged, forked and simulated" if forked else "methods merged and simulated"
     ] += 1
     return merged
-
-
-def _ends_in_a_refusal(traced, line):
-    """A path that refuses all calls has no circuit, so it cannot name an earlier rule."""
-    return any(getattr(way, "line", None) == line for way in traced.run.ways)
 
 
 def _calls(plain, run, samples, count):

@@ -122,7 +122,7 @@ class Compiled:
         self.source, self.name = source, name
         self.app = app_of(source)
         pooled_compiler.syntax.check(self.app)
-        self.layout, self.ways, self.entries = Layout(self.app), [], {}
+        self.layout, self.ways, self.recorders = Layout(self.app), [], {}
         self.found = branches.ways(self.layout, name)
         one, paths = Field.constant(1), list[ExecutionPath | FailingPath]()
         for each in self.found:
@@ -135,7 +135,7 @@ class Compiled:
             way = _noted(self.layout, call, circuit, tried.inputs, name)
             paths.append(way)
             self.ways.append((way, way.program, way.r1cs))
-            self.entries[way.answers] = call.recorder.entries
+            self.recorders[way.answers] = call.recorder
         self.method = Method(name, True, "", {}, {}, tuple(paths))
 
     @cached_property
@@ -293,9 +293,9 @@ def _read(
         for write in (each for each in outcome.writes if each.shape == tree.shape):
             tree.put(write.key, write.new)
         assert coins[0][0][tree.shape.root_field] == tree.root
-    events = []
-    for shape, words in method.entries[way.answers]:
-        if isinstance(shape, EventShape):
+    events, recorder = [], method.recorders[way.answers]
+    for (shape, words), when in zip(recorder.entries, recorder._conditions, strict=True):
+        if isinstance(shape, EventShape) and (when is None or value(tuple(when.terms.items()))):
             rest = (value(tuple(word.terms.items())) for word in words)
             parts = {
                 c.name: next(rest) << WORD_BITS | next(rest) if c.words == 2 else next(rest)
