@@ -21,6 +21,7 @@ from mixed_coins import issue_many, put_in_one_coin
 from page_world import Served
 
 import grail
+from grail.bitcoin import addresses
 from grail.client.maps.privacy import PrivacyWarning
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InsufficientFunds, TooManyTokens
@@ -89,6 +90,9 @@ def restored(table, effect):
         text = json.dumps(_told(wallet.use(table.stage.call(effect, there, wallet))))
     for name in (*TOKENS, *APPS):
         text = text.replace(str(net.token(name)), name)
+    app = net.app("P").inner
+    passer = addresses.to_address(app.guarded_script, app.session.network.chain.hrp)
+    text = text.replace('"Passer"', '"P"').replace(passer, "P")
     text = text.replace('"Money"', '"M"').replace(table.stage.bob.address, "bob")
     # without its class, a bool is returned as a number
     return json.loads(text.replace('"returned": 1}', '"returned": true}'))
@@ -269,10 +273,7 @@ class Table:
         pays_to_her = effect.name in ("sats to=sender", "signed message")
         if state == "exact sats" and ("together" in way or pays_to_her):
             return InsufficientFunds, "sats"  # a second step costs more; `to=` cannot pay a fee
-        is_33rd = "together" in way or effect.app in (
-            "A",
-            "C",
-        )  # her coin has the token of M already
+        is_33rd = "together" in way or effect.app in ("A", "C", "P")  # her coin has M already
         if state == "full coin" and is_33rd and min(effect.gets.values(), default=0) < 0:
             return TooManyTokens, "other tokens"
         return None

@@ -16,6 +16,7 @@ from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
+from grail.contract.abi import scalars
 from grail.contract.abi.composites import ListOf
 from grail.contract.abi.results import result_type
 from grail.contract.abi.scalars import OWNER, U64
@@ -24,6 +25,7 @@ from grail.contract.app_bytes import UNSTATED
 from grail.contract.bytes32.halves import whole_fields
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.maps.journal import Column
+from grail.contract.own_tokens import identity
 from grail.display import Cell, Renderable, Table, amount, text_of
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
@@ -203,7 +205,9 @@ class CoinViews:
                 type_ = OWNER
             elif isinstance(source, Fact) and source.number == Name.STATE:
                 _, kind, _, at = cast("tuple[int, ...]", source.args)
-                type_ = self._app.description.coins[kind].types[at]
+                coin = self._app.description.coins[kind]
+                own = {identity.ADDRESS: OWNER, identity.TOKEN: scalars.TOKEN}
+                type_ = own.get(coin.fields[at][0], coin.types[at])
             if isinstance(type_, Scalar) and type_.name in UNSTATED:
                 return type_
         return U64
