@@ -156,6 +156,14 @@ def test_G22_what_the_callees_callee_takes_counts():
     assert released(transaction((A, "invokes", Inputs((1,)), -25), *steps)) == {GOLD.fe: -25}
 
 
+def test_G22_a_callees_coins_are_added_up_once_however_many_callers_are_above_it(monkeypatch):
+    moved, asked = SpellCase._moved, []
+    monkeypatch.setattr(SpellCase, "_moved", lambda *given: asked.append(given[1]) or moved(*given))
+    steps = (B, "both", Inputs((*HASH, 2)), 5), (C, "external", called_by(1), 20)
+    transaction((A, "invokes", Inputs((1,)), -25), *steps).check()
+    assert sorted(asked) == sorted([B, C])
+
+
 def test_G22_what_the_callees_child_takes_and_mints_counts():
     draft = transaction(
         (A, "invokes", Inputs((1,)), 0), (B, "creates for a caller", Inputs(HASH), 0)
