@@ -23,6 +23,7 @@ from grail.protocol.charms import spell
 from grail.protocol.charms.anchor import check_anchor
 from grail.protocol.charms.app import App, Data
 from grail.protocol.charms.bundle import Bundle
+from grail.protocol.charms.guarded_coins import ROW
 from grail.protocol.charms.history import NO_CHARMS, Coin, Validator
 from grail.protocol.charms.spell import Spell
 from grail.protocol.requests.evidence import HistoryPart, TxEvidence
@@ -166,6 +167,15 @@ class History:
         """Return the parents of a transaction whose results decide the charms of its inputs."""
         return [txin.outpoint.txid for txin in tx.inputs if not self._is_past(txin.outpoint)]
 
+    def check_wallets_agree(self, resolved: Iterable[Txid]) -> None:
+        """Raise `Refused` HistoryInvalid if one of these results rests on a malformed bundle.
+
+        Wallets could not judge a spend of such an output, nor any later state of its apps.
+        """
+        for txid in resolved:
+            if self._verdicts[txid].malformed:
+                raise _invalid(txid, "its history has a malformed bundle, which no wallet can hold")
+
     def _is_past(self, outpoint: OutPoint) -> bool:
         """Return whether an output comes after those that its transaction's spell lists."""
         item = self._items.get(outpoint.txid)
@@ -221,7 +231,10 @@ class History:
     def _directly(self, txid: Txid) -> Verdict | None:
         """Return the result if it needs no ancestors, or None if a full check is needed."""
         cached = self._trusted.verdicts.known(txid, self._trusted.headers.height_of)
-        if cached is not None and (cached.whole or self._anchored):
+        item = self._items.get(txid)
+        is_anchor = self._anchored and item is not None and item.prevouts is not None
+        # A full check does not see whether a quorum or the owner has spent an escrow.
+        if cached and (cached.whole or self._anchored) and not (cached.malformed and is_anchor):
             return cached
         tx = self.tx(txid)
         self.height(txid)  # refuses a made-up transaction before its spell is read, which is slow
@@ -238,7 +251,7 @@ class History:
                 got=f"more than {most}",
                 expected=f"at most {most}",
             )
-        if not self._anchored or self._items[txid].prevouts is None:
+        if not is_anchor:
             return None
         try:  # the request claims that the quorum signed it
             self.check_signed(txid)
@@ -265,7 +278,13 @@ class History:
         known = tuple(charms for charms in judged.charms if charms is not None)
         if len(known) != len(judged.charms):
             raise _invalid(txid, str(judged.refusal))
-        return Verdict(known, whole=all(above[parent].whole for parent in self.sources(tx)))
+        parents = [above[parent] for parent in self.sources(tx)]
+        malformed = any(parent.malformed for parent in parents)
+        if judged.refusal is not None:
+            malformed |= judged.refusal.rule == "DescriptorInvalid"
+        elif judged.checked and any(spend.kind != ROW for spend in judged.checked.quorum_inputs):
+            malformed = False  # a quorum has signed it, and its coins must not be frozen
+        return Verdict(known, all(parent.whole for parent in parents), malformed)
 
     def _contradicts(self, txid: Txid, verdict: Verdict) -> bool:
         """Return whether a quorum signed the transaction although a full check found it incorrect.

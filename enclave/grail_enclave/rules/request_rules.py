@@ -232,7 +232,9 @@ def spell_invalid(case: RequestCase) -> Spell:
 def history_missing(case: RequestCase) -> Charmed:
     """Step 7: all inputs' charms are known, checked here or vouched for by a quorum's signature."""
     spent, tx = case.got(Spent), case.got(Extracted).tx
-    spent.history.resolve(spent.history.sources(tx))
+    sources = spent.history.sources(tx)
+    spent.history.resolve(sources)
+    spent.history.check_wallets_agree(sources)
     return Charmed(
         tuple(
             Prevout(out.sats, out.script, spent.history.charms(txin.outpoint))

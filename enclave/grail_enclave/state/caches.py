@@ -71,11 +71,13 @@ class Verdict:
     """The charms of a transaction's outputs.
 
     `whole` says that all ancestors were checked, back to the transactions that minted the charms,
-    without trusting any quorum's signature.
+    without trusting any quorum's signature. `malformed` says that the result rests on a malformed
+    bundle. No wallet can hold such a bundle, so wallets find these charms unknown.
     """
 
     charms: Charms
     whole: bool
+    malformed: bool = False
 
 
 class VerdictCache(Bounded[Txid, tuple[BlockHash, Verdict]]):
