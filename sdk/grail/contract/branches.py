@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 import traceback
+import warnings
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -61,9 +62,9 @@ A method with list parameters may have so many for each length.
 """
 
 MAX_TRIED = 1_024
-"""Maximum number of paths of one method and length, with those that refuse all calls.
+"""Maximum number of paths of a merged method and length, with those that refuse all calls.
 
-If a loop counts conditions and a rule then checks the count, nearly all of its paths refuse.
+Another method only gets a warning: its id depends on all these paths.
 """
 
 LENGTHS = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
@@ -339,9 +340,10 @@ def _ways(
             raise explained(exc, at) from exc
         waiting += [(*call.went[:at], False) for at in range(len(way), len(call.went))]
         runs[lengths := (len(call.answered), *call.lengths.values())] += 1
-        if runs[lengths] > MAX_TRIED and Correction.MERGED_BRANCHES.applies:
-            at = place(_method(layout, name))
-            raise too_many(f"{at}: {name} has more than {MAX_TRIED:,} execution paths", [call])
+        if runs[lengths] == MAX_TRIED + 1 and Correction.MERGED_BRANCHES.applies:
+            _too_many_tried(f"{place(_method(layout, name))}: {name}", call)
+        if isinstance(found[-1], FailingPath):
+            continue
         calls = [each[0] for each in found if not isinstance(each, FailingPath)]
         if len(calls) > MAX_ACTIONS:
             raise TooManyWays(
@@ -354,6 +356,17 @@ def _ways(
             at = place(_method(layout, name))
             raise too_many(f"{at}: {name} has more than {MAX_WAYS} execution paths", calls)
     return found
+
+
+def _too_many_tried(method: str, last: TracedCall) -> None:
+    what = f"{method} has more than {MAX_TRIED:,} execution paths"
+    if last.plan is not None:
+        raise too_many(what, [last])
+    warnings.warn(
+        f"{what}, and nearly all refuse. Each further `if` doubles the time to compile it. Check "
+        "each condition with tx.require at once, or count with where(condition, 1, 0)",
+        stacklevel=1,
+    )
 
 
 def _method(layout: Layout, name: str) -> Callable[..., object]:

@@ -2,6 +2,7 @@
 
 import inspect
 from collections import Counter
+from textwrap import indent
 
 import pytest
 from merged_methods import campaign, class_of, compare
@@ -9,9 +10,10 @@ from merged_methods import campaign, class_of, compare
 import grail
 from grail import U64, PooledApp, action
 from grail.contract import branches
-from grail.contract.held import Layout
+from grail.contract.language.edition import differing
 from grail.contract.measure.coverage import items_of
 from grail.contract.measure.recording import recording
+from grail.contract.pooled_compiler import describe, describe_as_released
 
 HEAD = """import grail
 from grail import I64, U64, Guarded, Map, Note, Owner, PooledApp, Token, action
@@ -104,11 +106,14 @@ def test_too_many_forks_name_their_effect():
         grail.costs(app(body + "\nreturn c + b"), timed=False, progress=False)
 
 
-def test_paths_that_refuse_are_not_all_tried(monkeypatch):
+def test_a_method_whose_paths_nearly_all_refuse_keeps_its_released_id(monkeypatch):
     monkeypatch.setattr(branches, "MAX_TRIED", 16)
-    body = "ok = True\nfor i in range(22):\n    if a == i:\n        ok = False\ntx.require(ok)"
-    [(call, _)] = branches.ways(Layout(app(body)), "run", trial=True)
-    assert len(call.merged.branches) == 22
+    flag = "ok = True\nfor i in range(5):\n    if a + b == c + i:\n        ok = False\nassert ok"
+    made = class_of(HEAD.format("").replace(", removes=True", "") + indent(flag, " " * 8))
+    with pytest.warns(UserWarning, match="nearly all refuse"):
+        described = describe(made)
+    assert len(described.methods["run"].ways) == 32
+    assert described.compiled.vk == describe_as_released(made, max(differing())).compiled.vk
 
 
 def test_random_methods():
