@@ -93,9 +93,28 @@ class Quoted:
             found = found.with_callee(name, _kept(each, _views_of(each, views), planned.sender))
         app = planned.app
         apps = (app, *(at_route(app, use.route) for use in planned.outcome.way.links.uses))
+        apps += tuple(each.app for each in planned.called)
         pools = {each.contract.nft: each.pool.outpoint for each in apps if each.pool}
         own, others = {**gets, **found.own}, {**paid, **found.others}
-        return replace(found, own=own, others=others, sender=planned.sender, pools=pools)
+        found = replace(found, own=own, others=others, sender=planned.sender, pools=pools)
+        new = (each.app for each in planned.called if each.app.pool is None)
+        return found.with_children({str(e.contract.token): e.description.name for e in new})
+
+    def with_children(self, classes: Mapping[str, str]) -> Quoted:
+        """Name new apps by their classes, given by their ids: a rebuilt call gives them others."""
+
+        def named(value: Any) -> Any:
+            if isinstance(value, Written):
+                return replace(value, value=named(value.value))
+            if isinstance(value, tuple | list):
+                return type(value)(map(named, value))
+            for id_, name in classes.items() if isinstance(value, str) else ():
+                value = value.replace(id_, f"the new {name}") if id_ in value else value
+            return value
+
+        parts = ("own", "others", "fields", "written") if classes else ()
+        renamed: Any = {p: {named(k): named(v) for k, v in getattr(self, p).items()} for p in parts}
+        return replace(self, **renamed)
 
     def with_callee(self, name: str, part: Quoted) -> Quoted:
         """Add what the callee `name` does to its coins and its maps."""
@@ -197,7 +216,8 @@ def _kept(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
     before = {serial_of(coin): coin.holds for coin in map(views.of, call.asked.coins)}
     pool, *coins = views.after(call.outcome)
     own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
-    if call.outcome.way.calls and call.app.pool is not None:  # the app may trade badly
+    links = call.outcome.way.links
+    if (links.calls or links.requests) and call.app.pool is not None:  # the app may trade badly
         had, has = views.of(call.app.pool).holds, pool.holds
         others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
     fields: dict[tuple[str, str], Value] = {}

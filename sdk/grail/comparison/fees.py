@@ -147,7 +147,7 @@ def _state(venue: Venue) -> PlainCall:
         height=world.height,
         sender=TRADER,
         scope=app.scope,
-        around=around_of(world, state) if state.waiting or app.plain.apps else None,
+        around=around_of(world, state) if state.waiting or app.plain.uses_others else None,
     )
 
 

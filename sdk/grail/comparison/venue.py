@@ -141,7 +141,7 @@ class Venue:
     def _renew(self) -> None:
         old, holds, (one, other) = self.market, self.state.pool.holds, self._places
         reserves = holds[one], holds[other]
-        self._reads_height = bool(self.state.app.plain.apps)
+        self._reads_height = self.state.app.plain.uses_others
         self.market = Market(
             old.contract, old.name, old.pair, old.names, reserves, old.shares, self._run
         )

@@ -369,7 +369,7 @@ def assembled(
     """Return the app that has these circuits. Raises as `compile_app` does."""
     kinds = {number: kind.described() for number, kind in app.kinds().items()}
     actions = {spec.number: replace(spec, vk=circuits[spec.name].vk) for spec in app.actions()}
-    bundle = Bundle(kinds, actions, seed_setup(seed), app.backed)
+    bundle = Bundle(kinds, actions, seed_setup(seed), app.backed, children=app._children)  # noqa: SLF001
     return CompiledApp(app.__name__, Bundle.parse(bundle.serialize()), circuits)
 
 

@@ -4,14 +4,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Protocol, Self, TypeVar, cast
+from typing import Any, Protocol, Self, TypeVar, cast
 
 from grail.contract.bytes32 import halves
-from grail.contract.compiling.links import Use
+from grail.contract.compiling.links import Request, Use
 from grail.contract.description import Description, ExecutionPath, FactKey, Outcome
 from grail.contract.language import other_apps as rules
 from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import OfOther
+from grail.contract.maps.witness import Access, OfOther
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.charms.app import App, Contract
@@ -36,6 +36,8 @@ class OnChain(Protocol):
     def waiting(self) -> Sequence[Coin]: ...
     @property
     def trees_at(self) -> Callable[[Coin | None], Sequence[Tree]]: ...
+    @property
+    def transit(self) -> Any: ...
     def token(self, ref: AppRef) -> App | None: ...
     def _facts(self, coins: Sequence[Coin], sender: bytes) -> dict[FactKey, int]: ...
 
@@ -58,11 +60,11 @@ def at_route(app: AnApp, route: Sequence[int]) -> AnApp:
 def passed(foreign: Mapping[str, Coin], use: Use) -> tuple[Coin, ...]:
     """Return the coins that a call passes to its callee. Raises `InvalidInput`."""
     if not foreign.keys() >= {*use.coins}:
-        raise _contradiction(use.method)
+        raise contradiction(use.method)
     return tuple(foreign[name] for name in use.coins)
 
 
-def arguments(outcome: Outcome, use: Use) -> dict[str, int]:
+def arguments(outcome: Outcome, use: Use | Request) -> dict[str, int]:
     """Return the values that a call passes to its callee, by the names of its parameters."""
     found: dict[str, int] = {}
     for name, terms in use.arguments:  # the high half of a `Bytes32` comes before the low one
@@ -98,7 +100,7 @@ def _elements(app: OnChain, link: Fact, coins: Sequence[Coin] = ()) -> list[int]
     if link.number == Name.READ:
         return [facts.get(fact, 0) for fact in pool_facts(bundle.kinds[0])]
     if (action := bundle.actions.get(cast(int, link.args[3]))) is None:
-        raise _contradiction(app.description.name)
+        raise contradiction(app.description.name)
     values: list[int] = []
     for fact in action.facts:
         is_link = fact.number in LINKS
@@ -108,15 +110,20 @@ def _elements(app: OnChain, link: Fact, coins: Sequence[Coin] = ()) -> list[int]
 
 def _trees(app: OnChain, use: Use) -> Sequence[Tree]:
     other = at_route(app, use.route)
-    maps = other.description.maps
-    for access in use.accesses:
-        shape = maps[access.map] if 0 <= access.map < len(maps) else None
-        if not shape or access.conditions(shape) not in {0, 1}:
-            raise _contradiction(app.description.name)
+    check_accesses(other.description, use.accesses, app.description.name)
     return other.trees_at(other.pool)
 
 
-def _contradiction(name: str) -> InvalidInput:
+def check_accesses(other: Description, accesses: Sequence[Access], name: str) -> None:
+    """Raise `InvalidInput` if the app `name` uses maps that another app does not have."""
+    for access in accesses:
+        shape = other.maps[access.map] if 0 <= access.map < len(other.maps) else None
+        if not shape or access.conditions(shape) not in {0, 1}:
+            raise contradiction(name)
+
+
+def contradiction(name: str) -> InvalidInput:
+    """Return the error for a description whose parts do not fit together."""
     return InvalidInput(f"{name}: the app's description contradicts itself")
 
 
@@ -124,8 +131,11 @@ def check_order(calls: Sequence[tuple[OnChain, ExecutionPath]]) -> None:
     """Raise `InvalidInput` if the reads of all actions of a transaction fit no order."""
     acting = {app.contract: (app, way) for app, way in calls}
     callers = dict[Contract, Contract | None].fromkeys(acting)
-    reads = []
+    reads, invoked = [], []
     for app, way in calls:
+        if app.transit is not None and app.transit.callers:
+            callers[app.contract] = app.transit.callers[-1]
+            invoked += [app.contract] * app.transit.is_invoked
         for use in (use for use in way.links.uses if len(use.route) == 1):
             other = at_route(app, use.route).contract
             if use.method:
@@ -137,7 +147,7 @@ def check_order(calls: Sequence[tuple[OnChain, ExecutionPath]]) -> None:
         app, way = acting[contract]
         return f"{app.description.name}.{way.action.partition('.')[0]}"
 
-    rules.check_order(callers, reads, action_of)
+    rules.check_order(callers, reads, action_of, invoked)
 
 
 def add_read(draft: Draft, calls: Iterable[tuple[OnChain, ExecutionPath]]) -> None:

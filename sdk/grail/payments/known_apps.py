@@ -17,7 +17,7 @@ import anyio
 from grail.bitcoin.tx import Tx
 from grail.contract import compression
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.protocol.charms.bundle import Bundle
+from grail.protocol.charms.bundle import Bundle, is_second_version
 from grail.protocol.charms.spell import vks
 from grail.protocol.requests import apps
 from grail.quorum.transport import HostTransport
@@ -175,6 +175,14 @@ class KnownApps:
         The user waits for a receipt meanwhile, so the timeout is short. A full disk is ignored: the
         upload is then repeated at the next use of the app.
         """
+        taken = await self._offer(vk, txid, hosts)
+        raw = self._store.read(f"{APPS}/{vk.hex()}.bundle") or b""
+        with contextlib.suppress(GrailError):  # others cannot use a factory without its children
+            for child in Bundle.parse(raw).children if is_second_version(raw) else ():
+                await self._offer(child, txid, hosts)
+        return taken
+
+    async def _offer(self, vk: bytes, txid: Txid, hosts: HostTransport) -> int:
         name, taken = f"{APPS}/{vk.hex()}", list[int]()
         with contextlib.suppress(Unavailable), anyio.move_on_after(OFFER_SECONDS):
             offered = self._store.read(f"{name}.offered") is not None

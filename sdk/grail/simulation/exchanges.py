@@ -26,7 +26,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.history import logged
 from grail.simulation.log import Log
-from grail.simulation.other_apps import state_in
+from grail.simulation.other_apps import state_in, state_with
 from grail.simulation.plans import Plan, Trial
 from grail.simulation.together import SimulatedSum
 from grail.simulation.world import AppState, Deployed, World
@@ -54,7 +54,7 @@ def plan_of(world: World, state: AppState, fill: Fill) -> Plan:
     """Return the call of a trade that was quoted for the present state."""
     trial = fill.run.then
     assert isinstance(trial, _Trial)
-    if state.app.plain.apps:
+    if state.app.plain.uses_others:
         return Plan(world, state, trial.name, trial.arguments, trial.sender, shows=False)
     plan = Plan.__new__(Plan)  # the same run, for the app itself in place of its copy
     plan.__dict__ = {**trial.__dict__, "world": world, "state": state}
@@ -86,8 +86,14 @@ def _kept(state: AppState) -> AppState:
 def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
     """Return the apps that an app's fields name, at any depth."""
     found = dict[bytes, AppState]()
-    for other in (state_in(world, state, name) for name in state.app.plain.apps):
-        found |= {other.app.key: other, **_named_by(world, other)}
+    for each in (waiting := [state]):
+        plain = each.app.plain
+        others = [state_in(world, each, name) for name in plain.apps]
+        values = (state_with(world, token) for token in plain.amounts.named(0, each.pool.fields))
+        for other in (*others, *filter(None, values)):
+            if other.app.key not in found and other is not state:
+                found[other.app.key] = other
+                waiting.append(other)
     return found
 
 
@@ -188,7 +194,7 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
         CARRIER * (len(plan.coins) + len(plan.others)),
         bool(rest),
     )
-    if not state.app.plain.apps:
+    if not state.app.plain.uses_others:
         return run
     tokens = {token for each in (plan, *plan.called) for token in each.tx.read_apps}
     return run._replace(

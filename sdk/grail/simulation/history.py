@@ -3,7 +3,8 @@
 A row of an app's log has the call's height, the action, the sender and the journal; then
 the pool's fields and holdings after the call; then what the sender got; then the arguments. The
 journal is None, or has the writes to each map, the events, the answer, and what the sender got of
-tokens that the pool does not name. A fifth part says that a chain would not show the sender.
+tokens that the pool does not name. A fifth part says that a chain would not show the sender. A
+sixth has the pool's shares of the apps in its fields.
 """
 
 from __future__ import annotations
@@ -57,6 +58,7 @@ def logged(state: AppState, at: int) -> Logged:
     writes, events, answer, others = (
         journal[:4] if journal else ([{}] * len(state.maps), (), None, {})
     )
+    pool = pool._replace(holds=state.app.plain.amounts.holding(pool, _kept(journal)))
     count = len(state.app.plain.methods[action].types)
     got, of = widened(gets, others.values()), widened(state.tokens, others)
     return Logged(height, action, sender, writes, events, answer, pool, got, arguments[:count], of)
@@ -69,9 +71,13 @@ class SimulatedEvent(Simulated, AppEvent):
         return {}
 
 
+def _kept(journal: Sequence[Any] | None) -> dict[int, int]:
+    return journal[5] if journal and journal[5:] else {}
+
+
 def is_hidden(journal: Sequence[Any] | None) -> bool:
     """Whether the journal of a row says that a chain would not show the sender."""
-    return journal is not None and bool(journal[4:])
+    return journal is not None and any(journal[4:5])
 
 
 def receipts_of(world: World, *, is_funded: bool) -> Receipts:
@@ -139,6 +145,11 @@ class LoggedRows:
         published, events = self._journal(log.column(3))
         at = FIRST_FIELD + len(self._state.pool.fields)
         held = {f"holds {name}": log.column(at + i) for i, name in enumerate(tokens)}
+        for row, journal in enumerate(log.column(3)):
+            for token, units in _kept(journal).items():
+                if (name := f"holds {self._views.shown(token)}") not in held:
+                    held[name] = [0] * len(log)
+                held[name][row] = units
         columns = beside(
             first | published, self._fields(), {n: c for n, c in held.items() if any(c)}
         )

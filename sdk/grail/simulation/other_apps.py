@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
+from typing import NamedTuple
 
 from grail.contract.description import Description
+from grail.contract.interfaces.signatures import app_fields_of, check_offers
 from grail.contract.own_tokens.fields import MINTER, own_tokens_in
+from grail.contract.plain.app import PlainApp
 from grail.contract.plain.around import Around, Found
+from grail.contract.plain.maps import Stored
 from grail.errors import InvalidInput
 from grail.simulation.compiling import is_edited
-from grail.simulation.world import AppState, Deployed, World
+from grail.simulation.world import SATS_NUMBER, AppState, Deployed, World, new_contract
 
 
 def state_in(world: World, state: AppState, field: str) -> AppState:
@@ -20,12 +25,46 @@ def state_in(world: World, state: AppState, field: str) -> AppState:
 
 def around_of(world: World, state: AppState) -> Around:
     """Return what a call of an app finds beside the app's own coins."""
-    apps = {}
-    for field in state.app.plain.apps:
-        other = state_in(world, state, field)
-        app, around = other.app, around_of(world, other)
-        apps[field] = Found(app.plain, other.pool, other.maps, app.scope, around)
-    return Around(state.tokens[0], state.app.owner, state.waiting, apps)
+    plain = state.app.plain
+    apps = {field: _found(world, state_in(world, state, field)) for field in plain.apps}
+    beyond = _Beyond(world) if plain.layout.is_open else None
+    return Around(state.tokens[0], state.app.owner, state.waiting, apps, beyond)
+
+
+def _found(world: World, state: AppState) -> Found:
+    return Found(state.app.plain, state.pool, state.maps, state.app.scope, around_of(world, state))
+
+
+def state_with(world: World, token: int) -> AppState | None:
+    """Return the app whose own token has this number, or None."""
+    known = world.directory.tokens.get(token)
+    return None if known is None else world.apps.get(known.identity)
+
+
+class _Beyond(NamedTuple):
+    """The apps of a simulation. A child joins it only when its transaction is carried out."""
+
+    world: World
+
+    def find(self, token: int, /) -> Found | None:
+        state = state_with(self.world, token)
+        return None if state is None else _found(self.world, state)
+
+    def child(self, app: PlainApp, /) -> Found:
+        directory = self.world.directory
+        new = Deployed(app.rules, new_contract(), directory)
+        token = directory.add_token(replace(new.contract.token, name=new.outline.name))
+        directory.apps[new.owner], directory.owners[new.owner] = new.key, new.outline.name
+        maps = [Stored(()) for _ in new.plain.maps]
+        return Found(new.plain, None, maps, new.scope, Around(token, new.owner, {}, {}), new)
+
+
+def state_of(world: World, found: Found) -> AppState:
+    """Return the state of a callee. That of a child is as before its `start`."""
+    if found.new is None:
+        return world.apps[world.directory.tokens[found.around.token].identity]
+    named = (found.pool.fields[at] for at in found.app.token_fields)
+    return AppState(found.new, (found.around.token, *named, SATS_NUMBER), found.pool, found.maps)
 
 
 def blocks_before(app: Description, world: World) -> int:
@@ -35,16 +74,16 @@ def blocks_before(app: Description, world: World) -> int:
 
 
 def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
-    """Raise `InvalidInput` unless each app field gets a deployed app of exactly its class."""
+    """Raise `InvalidInput` unless each app field gets a deployed app of its class or interface."""
+    for field, declared in app_fields_of(app.plain.layout.app).items():
+        if fields.get(field):
+            other = state_with(world, fields[field])
+            offers = [o.text for o in other.app.plain.layout.offers.values()] if other else None
+            check_offers(f"deploy: {field}", declared, world.shown(fields[field]), offers)
     for field, wanted in app.plain.apps.items():
         if app.outline.apps[field] == MINTER:  # the deploy makes it
             continue
         what, name = f"deploy: {field}", wanted.__name__
-        if field not in fields:
-            raise InvalidInput(
-                f"{what}: an app field can have no default",
-                hint=f"write `{field}: {name}`, and give a deployed {name} to the deploy",
-            )
         other = world.apps.get(world.directory.tokens[fields[field]].identity)
         if other is None:
             raise InvalidInput(

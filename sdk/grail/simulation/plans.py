@@ -8,10 +8,10 @@ from contextlib import suppress
 from typing import Any
 
 from grail.contract.any_token.amounts import widened
-from grail.contract.call import STATE
+from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import CARRIER
 from grail.contract.maps.hashes import NOTE_PART
-from grail.contract.plain.around import callees, reached, with_payment, without_collected
+from grail.contract.plain.around import Found, callees, reached, with_payment, without_collected
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.maps import reads_of, writes_of
@@ -23,7 +23,7 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.arguments import Coins, position
 from grail.simulation.changes import Balances, Effect, Flow, balances_after
 from grail.simulation.log import Row
-from grail.simulation.other_apps import around_of, state_in
+from grail.simulation.other_apps import around_of, state_in, state_of
 from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
 
@@ -84,7 +84,7 @@ class Plan:
                 sender=sender,
                 scope=app.scope,
                 shows=shows,
-                around=around_of(world, state) if state.waiting or app.plain.apps else None,
+                around=around_of(world, state) if state.waiting or app.plain.uses_others else None,
             )
         except Refusal as refusal:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
@@ -103,7 +103,8 @@ class Plan:
     def show(self) -> None:
         """Run the call again with its prints and breakpoints, if it has any."""
         others = (each.app for each in reached(around_of(self.world, self.state)))
-        if any(each.code.has_looks for each in (self.state.app.plain, *others)):
+        apps = self.state.app.plain, *others
+        if any(each.code.has_looks or each.layout.is_open for each in apps):
             Plan(self.world, self.state, self.name, self.arguments, self.sender)
 
     @property
@@ -150,9 +151,7 @@ class Plan:
     def _add_other_coins(self) -> None:
         """Count the coins beside the pool. The sender pays the sats that carry each new one."""
         tx, gets, state = self.tx, self.gets, self.state
-        self.called = [
-            _Called(self.world, each.found.around.token, each.tx) for each in callees(tx)
-        ]
+        self.called = [_Called(self.world, each.found, each.tx) for each in callees(tx)]
         plans = self, *self.called
         more = [*{t: 0 for plan in plans for t in plan.tokens if t not in self.tokens}]
         self.tokens, zeros = (*self.tokens[:-1], *more, SATS_NUMBER), [0] * len(more)
@@ -161,9 +160,10 @@ class Plan:
             (order.owner, (*left.holds[:-1], *zeros, left.holds[-1]))
             for order, left in zip(self.orders.values(), tx.payouts, strict=True)
         ]
-        closed = sum(owner == self.sender for owner, _ in payments) - tx._deploys  # noqa: SLF001
+        closed = sum(owner == self.sender for owner, _ in payments)
         for run in (plan.tx for plan in plans):
             closed += len(run.before) - len(run.after) + sum(run.collected.values())
+            closed -= run._deploys  # noqa: SLF001
         gets[-1] += CARRIER * closed
         for plan, (owner, token, units) in [(p, each) for p in plans for each in p.payments()]:
             if not owner:
@@ -188,6 +188,12 @@ class Plan:
             )
             for key, coin in zip(keys, tx.after[1:], strict=True)
         }
+
+    @property
+    def children(self) -> dict[str, str]:
+        """The ids of the apps that the call deploys, each with the name of its class."""
+        new = (each.state.app for each in self.called if each.name == DEPLOY)
+        return {str(each.contract.token): each.outline.name for each in new}
 
     def payments(self) -> list[tuple[int, int, int]]:
         """Return the owner, the token and the units of each payment `to=` somebody."""
@@ -225,11 +231,15 @@ class Plan:
             more = slice(len(state.tokens) - 1, -1)
             others = dict(zip(self.tokens[more], gets[more], strict=True))
             gets = [*gets[: more.start], gets[-1]]
-        if tx.maps or tx.events or tx.answer is not None or others:
+        kept = state.app.plain.amounts.others(pool) if len(pool.holds) > len(gets) else {}
+        if kept:
+            pool = pool._replace(holds=(*pool.holds[: len(gets) - 1], pool.holds[-1]))
+        if tx.maps or tx.events or tx.answer is not None or others or kept:
             answer = None if tx.answer is None else state.app.plain.answer_of(tx)
             journal = [*map(writes_of, tx.maps)], tx.events, answer, others
-            if not self._are_numbers and self.pays_own_fee and self.is_private:
-                journal = *journal, True
+            is_hidden = not self._are_numbers and self.pays_own_fee and self.is_private
+            if is_hidden or kept:
+                journal = *journal, is_hidden, kept
         if not self._are_numbers:
             arguments = [*map(self._logged, arguments, tx.arguments.values())]
         first = self.height, self.name, self.sender, journal
@@ -287,8 +297,8 @@ class Trial(Plan):
 class _Called(Plan):
     """The part of a plan that an app has called. Its sender is that app."""
 
-    def __init__(self, world: World, token: int, tx: PlainCall) -> None:
-        self.world, self.state = world, world.apps[world.directory.tokens[token].identity]
+    def __init__(self, world: World, found: Found, tx: PlainCall) -> None:
+        self.world, self.state, token = world, state_of(world, found), found.around.token
         self.name, self.sender, self.height = tx.inputs[1], tx.sender_number, world.height
         self.arguments, self._are_numbers = [0] * len(tx.arguments), True  # no replay needs them
         self.tx, self.tokens, self.gets = tx, (token, *tx.tokens()), tx.gets()
@@ -310,6 +320,11 @@ def effects_of(plans: Sequence[Plan]) -> list[Effect]:
                 before = waiting.get(key, world.apps[key].waiting)
                 waiting[key] = with_payment(before, token, units)
     stored: list[Effect] = [(setattr, (world.apps[k], "waiting", w)) for k, w in waiting.items()]
+    for child in (each.state for plan in plans for each in plan.called if each.name == DEPLOY):
+        stored += (
+            (world.apps.__setitem__, (child.app.key, child)),
+            (world.tokens.add, child.tokens[:1]),
+        )
     return [*(each.effect() for each in acting), *stored]
 
 

@@ -327,7 +327,8 @@ def quoted(plan: Plan) -> Quoted:
     found = _kept(plan, plan.sender)
     for each in plan.called:
         found = found.with_callee(each.app_name, _kept(each, plan.sender))
-    return replace(found, own={**gets, **found.own}, others={**paid, **found.others})
+    found = replace(found, own={**gets, **found.own}, others={**paid, **found.others})
+    return found.with_children(plan.children)
 
 
 def _kept(plan: Plan, sender: int) -> Quoted:
@@ -335,7 +336,7 @@ def _kept(plan: Plan, sender: int) -> Quoted:
     views, tx = Views(plan.world, plan.state), plan.tx
     own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
     if plan.called:  # a bad trade of the app is refused as one of the sender's would be
-        had, has = (views.units(coins[0].holds) for coins in (tx.before, tx.after))
+        had, has = (views.units(*views.held(coins[0])) for coins in (tx.before, tx.after))
         others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
     before = {(coin.kind, coin.fields[0]): views.coin(coin).holds for coin in tx.before[1:]}
     fields, new = dict[tuple[str, str], Any](), 0

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.client.app_history import history as real_history
 from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.connection.connection import Connection
-from grail.contract.abi.scalars import ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
+from grail.contract.abi.scalars import APP, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
 from grail.contract.call import DEPLOY
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, SATS, coins_of
@@ -46,7 +46,8 @@ from grail.errors import (
     Unavailable,
 )
 from grail.payments.hints import RECOVERY
-from grail.protocol.charms.app import fe, script_fe
+from grail.protocol.charms import spell
+from grail.protocol.charms.app import fe, identity_of, script_fe
 from grail.simulation.compiling import is_edited, is_replaced, refusal
 from grail.simulation.history import Logged, LoggedRows, logged
 from grail.simulation.log import Row
@@ -245,9 +246,8 @@ class _Sender:
     def _send(self, step: Row) -> None:
         what, net = step[0], self._net
         if what == "use":
-            self._use([self._world.apps[key] for key in step[1:] if isinstance(key, bytes)])
-            for key in next((each for each in step if isinstance(each, tuple)), ()):
-                self._sent[key] += 1  # an app that the step has called
+            called = next((each for each in step if isinstance(each, tuple)), ())
+            self._use([self._world.apps[key] for key in step[1:] if isinstance(key, bytes)], called)
             return
         if what == DEPLOY:
             self._deploy(self._world.apps[step[1]], *step[2:5])
@@ -369,6 +369,8 @@ class _Sender:
             return self._wallet(wallet).public_key(app) if app else number
         if type_ is ORACLE_KEY:
             return self._oracle(state, number)
+        if type_ is APP:
+            return self._tokens[number] if number else NOBODY
         return self._tokens[number] if type_ is TOKEN else type_.to_python(number)
 
     def _arguments(self, state: AppState, row: Logged) -> dict[str, Any]:
@@ -469,7 +471,28 @@ class _Sender:
         receipt = self._retried(lambda: who.place(app, holding, delay=delay, **terms))
         self._coins[at] = self._placed(app, receipt)
 
-    def _use(self, states: Sequence[AppState]) -> None:
+    def _children(self, receipt: Any) -> list[Any]:
+        """Return the apps that a transaction has deployed."""
+        net = self._net
+        tx = net.portal.call(net.session.known, receipt.txid)
+        acted, identity = spell.parse(tx), identity_of(tx.inputs[0].outpoint)
+        return [
+            net.app(c.token) for c in (acted.contracts if acted else ()) if c.identity == identity
+        ]
+
+    def _count(self, called: Sequence[bytes], receipt: Any) -> None:
+        """Count the action of each callee, and find the counterpart of each child."""
+        if new := [self._world.apps[key] for key in called if not self._sent[key]]:
+            made = {self._class_of(each): each for each in self._children(receipt)}
+            for state in new:
+                self._apps[state.app.key] = child = made[state.app.outline.name]
+                self._tokens[state.tokens[0]] = child.token
+        self._sent.update(called)
+
+    def _class_of(self, app: Any) -> str:
+        return str(app.inner.description.name)
+
+    def _use(self, states: Sequence[AppState], called: Sequence[bytes]) -> None:
         apps = [self._apps[state.app.key] for state in states]
         rows = [logged(state, self._sent[state.app.key]) for state in states]
         self._reach(rows[0].height)
@@ -500,6 +523,7 @@ class _Sender:
             hint = POORER if isinstance(exc, InsufficientFunds) else exc.hint or self._hint()
             raise SimulationDiffers(said, hint=hint) from exc
         self.receipts.append(receipt)
+        self._count(called, receipt)
         for state, row, real in zip(
             states, rows, getattr(receipt, "steps", [receipt]), strict=True
         ):
@@ -536,12 +560,9 @@ class _Sender:
                     self._units(row.gets, row.tokens),
                     self._real_units(real.gets, row.tokens),
                 )
-                self._compare(
-                    what,
-                    "what the pool holds",
-                    self._units(row.pool.holds, state.tokens),
-                    self._real_units(real.state.holds, state.tokens),
-                )
+                holds, tokens = views.held(row.pool)
+                both = self._units(holds, tokens), self._real_units(real.state.holds, tokens)
+                self._compare(what, "what the pool holds", *both)
                 for name, value in pool.fields.items():
                     self._compare(what, name, value, real.state.fields[name])
                 self._compare(what, "the events", views.events(row.events), real.events)
@@ -693,6 +714,15 @@ class _Twin(_Sender):
 
     def _state(self, app: Any) -> tuple[World, AppState]:
         return self._net.world, self._net.world.apps[app.contract.identity]
+
+    def _children(self, receipt: Any) -> list[Any]:
+        plans = (each for step in getattr(receipt, "steps", [receipt]) for each in step.plan.called)
+        return [
+            self._net.app(each.state.app.contract.token) for each in plans if each.name == DEPLOY
+        ]
+
+    def _class_of(self, app: Any) -> str:
+        return self._state(app)[1].app.outline.name
 
     def _history(self, app: Any) -> Iterable[Any]:
         rows = LoggedRows(*self._state(app))

@@ -21,6 +21,7 @@ from grail.client.together.receipts import (
 )
 from grail.client.together.steps import Limits, sum_of
 from grail.client.trade_limits import Quoted
+from grail.contract.interfaces.plain import check_children
 from grail.contract.plain.other_apps import check_order
 from grail.display import Cell
 from grail.errors import InsufficientFunds
@@ -115,6 +116,7 @@ def _sum(steps: Sequence[Any]) -> Gets:
 def _check_acting(plans: Sequence[Plan]) -> None:
     acting = (each for plan in plans for each in (plan, *plan.called))
     check_acting((each.state.app.contract, each.app_name) for each in acting)
+    check_children([each.tx for plan in plans for each in plan.called])
     check_order({plan.state.tokens[0]: plan.tx for plan in plans})
 
 

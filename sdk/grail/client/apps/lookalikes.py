@@ -26,7 +26,7 @@ def is_of_class(other: Description, app: Description, field: str) -> bool:
 
     A bundle only states its description's hash. Keys from a ceremony are not checked.
     """
-    bundle, circuits = other.compiled.bundle, other.compiled.circuits
+    bundle = other.compiled.bundle
     at = [name for name, _ in app.coins[0].fields].index(field)
     by_action = [
         [fact for fact in action.facts if fact.number in LINKS and fact.args[0] == at]
@@ -37,9 +37,29 @@ def is_of_class(other: Description, app: Description, field: str) -> bool:
         _has_rules(other, app.app_rules[field])
         and all(link.args[1] == bundle.class_id for links in by_action for link in links)
         and (bundle.may_be_read or not is_only_read)
-        and bundle.backed is None
+        and _has_its_keys(other)
+    )
+
+
+def is_child(child: Description, factory: Description, index: int) -> bool:
+    """Whether an app has the rules that a factory's description names, and keys as good."""
+    has_rules = child.compiled.bundle.about == factory.children[index][1]
+    return has_rules and _has_its_keys(child) and not _has_weaker_keys(child, factory)
+
+
+def _has_its_keys(app: Description) -> bool:
+    bundle, circuits = app.compiled.bundle, app.compiled.circuits
+    return (
+        bundle.backed is None
         and circuits.keys() == {action.name for action in bundle.actions.values()}
         and not (is_seeded(bundle) and any(c.vk != seed_vk(c) for c in circuits.values()))
+    )
+
+
+def _has_weaker_keys(other: Description, app: Description) -> bool:
+    ours, theirs = app.compiled.bundle, other.compiled.bundle
+    return (
+        is_seeded(theirs) > is_seeded(ours) or theirs.setup.single_party > ours.setup.single_party
     )
 
 
@@ -72,8 +92,7 @@ def _false_identity(name: str, app: AppOnChain) -> Iterator[str]:
 def _minter_fault(app: AppOnChain, field: str, minter: AppOnChain | None) -> str:
     if minter is None or not is_of_class(minter.description, app.description, field):
         return "lacks the rules of an own token"
-    ours, theirs = (each.description.compiled.bundle for each in (app, minter))
-    if is_seeded(theirs) > is_seeded(ours) or theirs.setup.single_party > ours.setup.single_party:
+    if _has_weaker_keys(minter.description, app.description):
         return "has weaker keys than its app"
     names = [name for name, _ in minter.description.coins[0].fields]
     is_owned = minter.pool_fields[names.index("owner")] == script_fe(app.script)

@@ -39,7 +39,7 @@ def _faults(app: AppOnChain) -> Iterator[str]:
     paths = [(name, way) for name in app.description.methods for way in _paths(app, name)]
     if any(claim.message == SAME_APP for _, way in paths for claim in way.claims):
         return
-    for name, way in (each for each in paths if each[1].links.uses):
+    for name, way in (each for each in paths if each[1].links.uses and not each[1].links.requests):
         top = _Run(app, way, _facts(way))
         for what in (*_coins(top), *_maps(app, way), *_apps(top)):
             yield f"after a call, {name} still sees the old value of {what}"

@@ -13,6 +13,8 @@ import anyio
 from grail.client.apps import lookalikes
 from grail.contract import shipped_cache
 from grail.contract.description import Description
+from grail.contract.held import Pooled
+from grail.contract.interfaces.signatures import app_fields_of, check_offers
 from grail.contract.language.other_apps import MAX_COLLECTED
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
@@ -34,6 +36,12 @@ def named_apps(
     return {at: token.contract for at, token in tokens.items() if token is not None}
 
 
+def app_values(session: Session, description: Description, fields: Sequence[int]) -> list[Contract]:
+    """Return the apps that are the values of a pool's fields now, if they are known."""
+    tokens = (session.ledger.token(fields[at]) for at in description.amounts.app_fields)
+    return [token.contract for token in tokens if token is not None]
+
+
 def stored(session: Session, contract: Contract) -> Description | None:
     """Return an app's description, if this machine has it."""
     about, bundle = session.known_apps.description(contract.vk), session.ledger.bundles
@@ -42,16 +50,22 @@ def stored(session: Session, contract: Contract) -> Description | None:
     return shipped_cache.read(about, bundle[contract.vk].serialize())
 
 
-async def fetch(session: Session, contract: Contract) -> Description | None:
+async def fetch(
+    session: Session, contract: Contract, *, or_bundle: bool = False
+) -> Description | None:
     """Return an app's description, from a host if need be. None if it has none.
 
-    Raises `Unavailable` if no host has it.
+    With `or_bundle`, a missing bundle is fetched too. Raises `Unavailable` if no host has it.
     """
+    hosts = session.ranked(session.context().roster.keys)
+    if or_bundle and contract.vk not in session.ledger.bundles:
+        for found in await session.known_apps.fetch_bundles([contract.vk], hosts):
+            session.ledger.learn(found)
+        await session.refresh()
     bundle = session.ledger.bundles.get(contract.vk)
     if bundle is None or bundle.about is None:
         return None
     if session.known_apps.description(contract.vk) is None:
-        hosts = session.ranked(session.context().roster.keys)
         await session.known_apps.fetch_description(bundle, hosts)
     for script in session.known_apps.owners(contract.vk):
         session.ledger.meet(script)
@@ -81,6 +95,17 @@ async def check_deploy(session: Session, app: Description, given: Mapping[str, i
     new = AppOnChain(app, Contract(bytes(32), app.compiled.vk), session.context(), None, {})
     opened = await _opened(session, peers, iter(range(2 * MAX_CONTRACTS)))
     warn_of_other_rules(app.name, replace(new, peers=opened), session)
+
+
+async def check_values(session: Session, app: type[Pooled], given: Mapping[str, int]) -> None:
+    """Raise `InvalidInput` unless each app value of a deploy offers the actions of its type."""
+    for name, declared in app_fields_of(app).items():
+        if number := given.get(name):
+            await session.refresh()
+            token = session.ledger.token(number)
+            found = token and await fetch(session, token.contract, or_bundle=True)
+            shown = session.labels.show(token) if token else f"{number:064x}"
+            check_offers(f"deploy: {name}", declared, shown, found.offers if found else None)
 
 
 async def _opened(
@@ -136,7 +161,10 @@ def in_block(session: Session, app: AppOnChain) -> AppOnChain:
         charms = block_state.charms_at(session, at)
         pool = replace(pool, outpoint=at, output=tx.outputs[at.vout], charms=charms)
     peers = {field: in_block(session, other) for field, other in app.peers.items()}
-    return replace(app, pool=pool, peers=peers)
+    if (opener := app.opener) is not None:
+        now = opener.app
+        opener = opener._replace(app=lambda n: (found := now(n)) and in_block(session, found))
+    return replace(app, pool=pool, peers=peers, opener=opener)
 
 
 def _payments(session: Session, app: AppOnChain) -> list[tuple[App | None, int, Coin]]:

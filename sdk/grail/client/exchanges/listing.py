@@ -121,10 +121,13 @@ async def _with_named_apps(
 
 def _named(session: Session, contract: Contract, description: Description | None) -> list[Contract]:
     """The apps that an app's fields name."""
-    if description is None or not description.apps:
+    if description is None or not (description.apps or description.amounts.app_fields):
         return []
     scripts = session.ledger.record.guarded(contract, session.network)
     pools = (c for c in session.ledger.holders(contract.nft, 0) if c.output.script in scripts)
     chains = (AppOnChain(description, contract, session.context(), pool, {}) for pool in pools)
-    named = (others.named_apps(session, description, chain.pool_fields) for chain in chains)
-    return [each for by_field in named for each in by_field.values()]
+    found: list[Contract] = []
+    for fields in (chain.pool_fields for chain in chains):
+        found += others.named_apps(session, description, fields).values()
+        found += others.app_values(session, description, fields)
+    return found

@@ -166,12 +166,14 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
         gets.subtract(each)
     sats = sum(outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in others])
     sats, outputs = sats - pool.sats, len(coins) - 1 + len(others)
-    if outcome.way.calls or Name.RECEIVED in outcome.way.reads:  # the pool has other sources
+    links, reached = outcome.way.links, list[Contract]()
+    if links.calls or links.requests or Name.RECEIVED in outcome.way.reads:  # it has other sources
         planned = _drafted(chain, asked, sender)
         gets, sats = Counter(planned.flows), -planned.sats - planned.carrier
         called = (each.outcome.way for each in planned.called)
+        reached = [each.app.contract for each in planned.called]
         outputs += sum(len(each.coins) - 1 + len(each.payments) for each in called)
-    uses = [(at_route(chain, use.route).contract, use.method) for use in outcome.way.links.uses]
+    uses = [(at_route(chain, use.route).contract, use.method) for use in links.uses]
     return Run(
         (gets[pair[0]], gets[pair[1]]),
         (held[0].get(pair[0], 0), held[0].get(pair[1], 0)),
@@ -179,7 +181,7 @@ def _run(  # noqa: PLR0917 -- all but the last two are bound
         sats=max(sats, 0),
         carriers=CARRIER * outputs,
         takes_more=any(n < 0 for token, n in gets.items() if token not in pair),
-        called=frozenset(other for other, method in uses if method),
+        called=frozenset(reached),
         read=frozenset(other for other, method in uses if not method),
     )
 

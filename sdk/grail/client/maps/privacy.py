@@ -71,7 +71,7 @@ def warn_of_leak(what: str, leak: str) -> None:
 def warn_if_named(session: Session, planned: Planned, what: str) -> None:
     """Warn before a private call spends a user's coin, or pays somebody who has used the app."""
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
-    if not planned.outcome.way.is_private:
+    if not planned.outcome.way.is_private(planned.outcome, planned.app.description.maps):
         return
     if pays_in and not finds_a_hash(planned.outcome, planned.app.description.maps):
         return  # a deposit, which has no earlier call to hide

@@ -234,6 +234,22 @@ class _Token(_Id):
         return (names and names.token(number)) or f"{number:064x}"
 
 
+class _App(_Token):
+    """An app as a value. It is stored as its own token, and nobody as 0."""
+
+    written, expected, given_as = "App", "an app", "an app, or its name"
+
+    def from_python(self, value: object, resolver: Resolver) -> int:
+        is_nobody = value == "nobody" if isinstance(value, str) else getattr(value, "_is_plain", 0)
+        return 0 if is_nobody else resolver.token(value)
+
+    def to_python(self, number: int, names: Names | None = None) -> str:
+        return super().to_python(number, names) if number else OWNER.to_python(0, names)
+
+    def brief(self, number: int, name_of: NameOf) -> str:
+        return TOKEN.brief(number, name_of) if number else "nobody"
+
+
 class _Digits(_Id):
     """A hash or a key. A number below `least` is probably the value that should be hashed."""
 
@@ -352,7 +368,7 @@ HASH, PUBLIC_KEY, BYTES32 = _Hash("Hash"), _PublicKey("PublicKey"), _Bytes32("By
 ORACLE_KEY, SEAL = _OracleKey("OracleKey"), _Seal("Seal")
 ROOT, SIZE = Internal("Root", "id"), Internal("Size", "u64")
 JOURNAL, HIGH = Internal("Journal", "u128"), Internal("High", "u128")
-IDENTITY = Internal("Identity", "id")
+APP, IDENTITY = _App("AppId"), Internal("Identity", "id")
 
 SCALARS: dict[str, Scalar] = {
     each.name: each for each in vars().values() if isinstance(each, Scalar)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from grail.contract.abi.parsing import field_types
-from grail.contract.abi.scalars import TOKEN
+from grail.contract.abi.scalars import APP, TOKEN
 from grail.protocol.charms.fact_list import IN, Fact, FieldRef, Name
 
 Numbers = tuple[int, ...]
@@ -28,27 +28,32 @@ Place = int | Other
 
 
 class Amounts(NamedTuple):
-    """An app's `holds`: their least length, and each kind's fields that name a token."""
+    """An app's `holds`: their least length, and each kind's fields that name a token.
+
+    The pool holds the shares of the apps in its `app_fields` as a guarded coin holds its tokens.
+    """
 
     width: int
     token_fields: Sequence[Sequence[int]]
+    app_fields: Sequence[int] = ()
 
     @classmethod
     def of(cls, types: Iterable[Iterable[str]]) -> Amounts:
         """Read the names of each kind's types, as `CoinClass.means` has them."""
-        fields = [
-            [at for at, type_ in enumerate(field_types(tuple(names))) if type_ is TOKEN]
-            for names in types
-        ]
-        return cls(2 + len(fields[0]), fields)
+        kinds = [[*enumerate(field_types(tuple(names)))] for names in types]
+        fields = [[at for at, type_ in each if type_ is TOKEN] for each in kinds]
+        return cls(2 + len(fields[0]), fields, [at for at, type_ in kinds[0] if type_ is APP])
+
+    def _own(self, kind: int) -> Sequence[int]:
+        return self.token_fields[kind] if kind > 0 else () if kind else self.app_fields
 
     def named(self, kind: int, fields: Numbers) -> list[int]:
-        """Return the tokens that a guarded coin names. The pool and escrows name no others."""
-        return [fields[at] for at in self.token_fields[kind]] if kind > 0 else []
+        """Return the tokens that a coin names beside the pool's fixed ones."""
+        return [fields[at] for at in self._own(kind)]
 
     def facts(self, kind: int, j: int, fields: Numbers) -> dict[Fact, int]:
         """Return the facts that count a spent coin's own tokens, each with its token."""
-        refs = (FieldRef(kind, j, at) for at in self.token_fields[kind] if kind)
+        refs = (FieldRef(kind, j, at) for at in self._own(kind))
         return {Fact(Name.UNITS, (IN, kind, j, ref)): fields[ref.field] for ref in refs}
 
     def others(self, coin: CoinNumbers) -> dict[int, int]:

@@ -74,11 +74,11 @@ class AnyPlaces(Places):
         named = {token for coin in tx.before for token in amounts.named(*coin[:2])}
         for coin in tx.after:
             spent[coin.kind] -= 1
-            if spent[coin.kind] < 0:
+            if spent[coin.kind] < 0 or not coin.kind:
                 named.update(amounts.named(*coin[:2]))
         for held, coin in zip((*tx.live, *tx.answered), (*tx.after, *tx.payouts), strict=True):
             holder = refusals.holder(type(held).__name__, is_pool=held is tx.pool)
-            for token, line in self._changed(held._units):  # noqa: SLF001 -- see `PlainHeld`
+            for token, line in self._changed(held._units, is_pool=held is tx.pool):  # noqa: SLF001
                 if token not in amounts.named(*coin[:2]):
                     raise Refusal(refusals.unnamed(holder)).at(line)
                 if token not in named:
@@ -100,8 +100,12 @@ class AnyPlaces(Places):
     def _token(self, place: Place) -> int:
         return place.token if isinstance(place, Other) else self._tokens[place]
 
-    def _changed(self, units: Holdings) -> Iterator[tuple[int, Line]]:
+    def _changed(self, units: Holdings, *, is_pool: bool) -> Iterator[tuple[int, Line]]:
         """Yield the tokens, beside the pool's, of which a method has left some in a coin."""
-        for place, line in units.lines.items():
+        lines = units.lines
+        if is_pool and self._amounts.app_fields:  # a field may have named the token until now
+            held: list[Place] = [*units.others, *range(1, len(self._tokens))]
+            lines = dict.fromkeys(held, [("", 0), *lines.values()][-1]) | lines
+        for place, line in lines.items():
             if place not in self._of_pool and int(units[place]):
                 yield self._token(place), line

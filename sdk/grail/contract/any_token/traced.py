@@ -15,10 +15,11 @@ from typing import Any
 
 from grail.contract.any_token import refusals
 from grail.contract.held import Held, Layout, fields_of, units_of, value_of
+from grail.contract.interfaces.values import AppId
 from grail.contract.language.chosen_tokens import Chosen, Units
 from grail.contract.values import Number, Token, mark_used
 from grail.errors import InvalidInput
-from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name
+from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name, NextRef
 from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, equal
@@ -116,8 +117,8 @@ class AnyTokens:
         return [*_tokens(self._pool()).values(), *([] if own is None else [own])]
 
     def _own(self, coin: Held) -> dict[int, AnyToken]:
-        """Return the tokens that a guarded coin names, by the numbers of their fields."""
-        named = {} if coin is self._pool() else _tokens(coin)
+        """Return a guarded coin's tokens, or the shares of the pool's app values, by field."""
+        named = _shares(coin) if coin is self._pool() else _tokens(coin)
         return {at: self._of(token) for at, token in named.items()}
 
     def take(self, coin: Held, kind: int, j: int, fact: Callable[..., Field]) -> None:
@@ -160,7 +161,9 @@ class AnyTokens:
             kind = self._layout.number(type(coin))
             for at, token in self._own(coin).items():
                 # if a spent coin has this number too, the operators read that coin's field
-                self.named.setdefault(FieldRef(kind, count[kind], at), token)
+                spent = self.named.setdefault(FieldRef(kind, count[kind], at), token)
+                if not kind and spent != token:
+                    self.named[NextRef(0, 0, at)] = token
             count[kind] += 1
         self.named = dict(sorted(self.named.items(), key=lambda p: (p[0].kind, p[0].j, p[0].field)))
         for coin in (*live, *escrows):
@@ -227,6 +230,11 @@ def is_same(one: Field, other: Field) -> Bool:
 def _tokens(coin: Held) -> dict[int, Token]:
     fields = enumerate(fields_of(type(coin)).items())
     return {at: value_of(coin, name) for at, (name, type_) in fields if type_ is Token}
+
+
+def _shares(pool: Held) -> dict[int, Token]:
+    fields = enumerate(fields_of(type(pool)).items())
+    return {at: vars(pool)[name].token for at, (name, type_) in fields if issubclass(type_, AppId)}
 
 
 def _never(message: str, line: Line) -> None:

@@ -9,11 +9,20 @@ from typing import Any
 from grail.contract.maps.journal_bytes import MAX_TERMS, write_accesses
 from grail.contract.maps.witness import MAX_ACCESSES, Access
 from grail.errors import DecodeError
+from grail.protocol.charms.app import fe
 
 Terms = tuple[tuple[int, int], ...]
 
 MAX_USES = 64
 """Maximum number of calls and reads on one execution path, at all depths."""
+
+SALT = "@salt"
+"""The private input that hides the arguments of a call through an interface."""
+
+
+def signature_number(text: str) -> int:
+    """Return the first input of a call's hash, for a text such as `on_swap(Number)Number`."""
+    return fe(b"signature" + text.encode())
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +54,52 @@ def prefix(field: int, called: bool) -> str:
     return f"#{field}{'!' if called else '?'}"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
+class Request:
+    """A point of an execution path at which a wallet must run another app before it goes on.
+
+    - `route`: the app fields whose calls lead to the app that makes the request.
+    - `number`: its place among that app's requests of this class.
+    - `first`: the first constraint that depends on the other app.
+    - `arguments`: the other app's private inputs by name.
+    """
+
+    route: tuple[int, ...]
+    number: int
+    first: int
+    arguments: tuple[tuple[str, Terms], ...]
+
+    @property
+    def prefix(self) -> str:
+        """The start of the names of the private inputs that answer the request."""
+        above = "".join(prefix(at, called=True) for at in self.route)
+        return f"{above}@{type(self).__name__}{self.number} "
+
+
+@dataclass(frozen=True)
+class Invoke(Request):
+    """A call through an interface. `tokens`, and sats if it `has_sats`, are those of its bounds."""
+
+    what: str
+    signature: str
+    app: Terms
+    tokens: tuple[Terms, ...]
+    has_sats: bool
+
+
+@dataclass(frozen=True)
+class Child(Request):
+    """A `tx.deploy`. `child` is an index in the bundle's children."""
+
+    child: int = 0
+    accesses: tuple[Access, ...] = ()
+
+
+@dataclass(frozen=True)
 class Links:
-    """The `uses` of an execution path at all depths.
+    """The `uses` and `requests` of an execution path at all depths.
+
+    `offers` is the signature of an external action, which other apps call through an interface.
 
     `spans` has the range of the constraints of each call and each question. The first constraint
     of a range does nothing but record the caller's line.
@@ -55,6 +107,17 @@ class Links:
 
     uses: tuple[Use, ...] = ()
     spans: tuple[tuple[int, int], ...] = ()
+    requests: tuple[Invoke | Child, ...] = ()
+    offers: str = ""
+
+    def __bool__(self) -> bool:
+        return bool(self.uses or self.requests or self.offers)
+
+    def __setstate__(self, state: Any) -> None:
+        """Release 0.5 pickled a list of the first two fields."""
+        vars(self).update(
+            zip(("uses", "spans"), state, strict=True) if type(state) is list else state
+        )
 
     @property
     def calls(self) -> tuple[Use, ...]:
@@ -66,21 +129,44 @@ NO_LINKS = Links()
 
 
 def write_links(links: Links) -> list[Any]:
-    """Return `[uses, spans]` as plain CBOR values."""
+    """Return `[uses, spans]` as plain CBOR values; then requests and offer, if there are any."""
     uses = [
         [u.route, u.method, u.arguments, u.coins, write_accesses(u.accesses)] for u in links.uses
     ]
-    return [uses, links.spans]
+    more = [[*map(_written, links.requests)], links.offers]
+    return [uses, links.spans, *(more if any(more) else ())]
+
+
+def _written(each: Invoke | Child) -> list[Any]:
+    head = [each.route, each.number, each.first, each.arguments]
+    if isinstance(each, Child):
+        return [*head, each.child, write_accesses(each.accesses)]
+    return [*head, each.what, each.signature, each.app, each.tokens, each.has_sats]
 
 
 def read_links(value: Any, terms: Callable[[Any], Terms]) -> Links:
     """The reverse of `write_links`. `terms` reads a sum of wires. Raises `DecodeError`."""
-    uses, spans = value
-    if len(uses) > MAX_USES:
+    uses, spans, requests, offers = [*value, [], ""] if len(value) == 2 else value
+    if len(uses) + len(requests) > MAX_USES:
         raise DecodeError("got too many calls and reads of other apps")
     return Links(
-        tuple(_use(each, terms) for each in uses), tuple((int(a), int(b)) for a, b in spans)
+        tuple(_use(each, terms) for each in uses),
+        tuple((int(a), int(b)) for a, b in spans),
+        tuple(_request(each, terms) for each in requests),
+        str(offers),
     )
+
+
+def _request(value: Sequence[Any], terms: Callable[[Any], Terms]) -> Invoke | Child:
+    route, number, first, arguments, *rest = value
+    accesses = rest[1] if len(rest) == 2 else []
+    use = _use([[*route, 0], "", arguments, [], accesses], terms)
+    head = use.route[:-1], int(number), int(first), use.arguments
+    if len(rest) == 2:
+        return Child(*head, int(rest[0]), use.accesses)
+    what, signature, app, tokens, has_sats = rest
+    listed = tuple(map(terms, tokens))
+    return Invoke(*head, str(what), str(signature), terms(app), listed, has_sats is True)
 
 
 def _use(value: Sequence[Any], terms: Callable[[Any], Terms]) -> Use:

@@ -26,7 +26,7 @@ _CLASSES = {
     "list": "Cells PlainCells",
     "tx": "Call PlainCall TracedCall _Inner",
     "coin": "Held PlainHeld",
-    "app": "Pooled PlainPool OtherApp",
+    "app": "Pooled PlainPool OtherApp AppId PlainAppId",
 }
 _PUBLIC = {own: public for public, classes in _CLASSES.items() for own in classes.split()}
 _IN_PYTHONS_ERRORS = re.compile(r"(?<=')\w+(?=')|^\w+(?=\.\w+\()|(?<=iterable )\w+(?= object)")

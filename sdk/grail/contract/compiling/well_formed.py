@@ -60,6 +60,9 @@ def _check_path(app: Description, method: Method, way: ExecutionPath) -> None:
     fields = [name for name, _ in app.coins[0].fields]
     named = {fields.index(name) for name in app.apps}
     _expect(all(use.route[0] in named for use in way.links.uses), "a use of an unnamed app")
+    for each in way.links.requests:
+        _expect(bool(way.action) and {*each.route[:1]} <= named, "a request of an unnamed app")
+        _expect(any(first <= each.first for first in firsts), "a request without a rule")
     for fact in _facts(way):
         parts = ((a.kind, a.j, a.field) if isinstance(a, FieldRef) else (a,) for a in fact.args)
         _expect(all(type(n) in {int, str} for each in parts for n in each), "a malformed fact")

@@ -27,7 +27,7 @@ from grail.contract.held import CARRIER
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.tree import Tree, end_rank
 from grail.contract.own_tokens import identity
-from grail.contract.plain.around import Around
+from grail.contract.plain.around import Around, Met
 from grail.errors import AmountTooLarge, Unsatisfied, escaped
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Fact, Name
 from grail.zk import location
@@ -40,6 +40,7 @@ class CircuitCall:
     """A call whose circuit is about to run. `app` identifies the app on its network.
 
     `chain` is its `AppOnChain`, and `foreign` has the arguments that are coins of other apps.
+    `met` gets the answers of the apps that it calls through an interface.
     """
 
     def __init__(
@@ -53,8 +54,9 @@ class CircuitCall:
         app: object,
         chain: Any = None,
         foreign: Mapping[str, Any] | None = None,
+        met: Met | None = None,
     ) -> None:
-        self._chain, self._foreign = chain, foreign or {}
+        self._chain, self._foreign, self._met = chain, foreign or {}, met or Met({}, {})
         self._description, self._method, self._facts = description, method, facts
         self._private, self._trees, self._app = private, trees, app
         self._refs: tuple[AppRef, ...] = (OWN, *description.tokens)
@@ -127,9 +129,9 @@ class CircuitCall:
         python, chain = self._description.python, self._chain
         if python is None or chain is None:
             return None
-        if not (python.apps or chain.waiting or self._description.identity):
+        if not (python.uses_others or chain.waiting or self._description.identity):
             return None
-        return around_of(chain, python, has_maps=has_maps)
+        return around_of(chain, python, self._met, has_maps=has_maps)
 
     def _collected(self, way: ExecutionPath) -> Iterator[tuple[int, int]]:
         """Yield the place and the amount of each token that an execution path collects."""

@@ -10,14 +10,14 @@ from typing import Any
 from grail.contract.abi.composites import ForeignCoin
 from grail.contract.bytes32.halves import whole_fields
 from grail.contract.held import CARRIER
-from grail.contract.plain.around import Around, Found, Waiting, with_payment
+from grail.contract.plain.around import Around, Found, Met, Waiting, with_payment
 from grail.contract.plain.coins import Coin
 from grail.protocol.charms.app import TOKEN, fe, script_fe
 from grail.protocol.charms.fact_list import OWN
 from grail.protocol.charms.state import element
 
 
-def around_of(chain: Any, app: Any, *, has_maps: bool) -> Around:
+def around_of(chain: Any, app: Any, met: Met, *, has_maps: bool) -> Around:
     """Return what a call of the `PlainApp` finds. Without `has_maps`, others' maps are empty."""
     apps = {}
     for at, other in chain.peers.items():
@@ -27,12 +27,13 @@ def around_of(chain: Any, app: Any, *, has_maps: bool) -> Around:
         trees = other.trees_at(other.pool) if has_maps else ()
         maps = [{**tree.entries} for tree in trees] or [{} for _ in plain.maps]
         scope = other.contract.fe, fe(other.context.network.id)
-        apps[field] = Found(plain, pool, maps, scope, around_of(other, plain, has_maps=has_maps))
+        around = around_of(other, plain, met, has_maps=has_maps)
+        apps[field] = Found(plain, pool, maps, scope, around)
     waiting: Waiting = {}
     for coin in chain.waiting:
         paid = [(token.fe, coin.units(token)) for token in coin.charms]
         waiting = with_payment(waiting, *(paid[0] if paid else (0, coin.sats - CARRIER)))
-    return Around(chain.contract.token.fe, script_fe(chain.script), waiting, apps)
+    return Around(chain.contract.token.fe, script_fe(chain.script), waiting, apps, met)
 
 
 def foreign_coin(chain: Any, type_: ForeignCoin, coin: Any) -> Coin:

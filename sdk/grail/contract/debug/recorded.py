@@ -16,7 +16,7 @@ from grail.calls import deferred
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import EventShape, Numbers
-from grail.contract.plain.around import Around, reached
+from grail.contract.plain.around import Around, Found, Met, reached
 
 if TYPE_CHECKING:
     from grail.contract.description import Description
@@ -182,7 +182,15 @@ def inputs_of(tx: Any) -> Recorded:
     maps = [Seen(each._reads, len(each._content)) for each in tx.maps]  # noqa: SLF001 -- public names belong to the app's methods
     arguments = dict(zip(names, given, strict=False))
     first = name, pool, arguments, maps, int(tx.height), tx.sender_number, tx.scope, app
-    return Recorded(*first, around=tx.around and _as_seen(tx.around, [*_runs_in(tx)]))
+    if tx.around is None:
+        return Recorded(*first)
+    runs, met = [*_runs_in(tx)], Met({}, {})
+    for found in (each for run in (tx, *(run for _, run in runs)) for each in run.met):
+        if found.new is None:
+            met.apps[found.around.token] = _seen(found, runs, met)
+        else:
+            met.children[found.app.layout.app.__name__] = found
+    return Recorded(*first, around=_as_seen(tx.around, runs, met))
 
 
 def _runs_in(tx: Any) -> Iterator[tuple[int, Any]]:
@@ -191,14 +199,16 @@ def _runs_in(tx: Any) -> Iterator[tuple[int, Any]]:
         yield from _runs_in(run)
 
 
-def _as_seen(around: Around, runs: Sequence[tuple[int, Any]]) -> Around:
+def _as_seen(around: Around, runs: Sequence[tuple[int, Any]], met: Met) -> Around:
     """Return the other apps with only those entries of their maps that these runs have read."""
-    apps = {}
-    for name, found in around.apps.items():
-        own = [run.maps for token, run in runs if token == found.around.token]
-        maps = [
-            Seen({key: n for each in own for key, n in each[at]._reads.items()}, len(content))  # noqa: SLF001
-            for at, content in enumerate(found.maps)
-        ]
-        apps[name] = found._replace(maps=maps, around=_as_seen(found.around, runs))
-    return around._replace(apps=apps)
+    apps = {name: _seen(found, runs, met) for name, found in around.apps.items()}
+    return around._replace(apps=apps, beyond=around.beyond and met)
+
+
+def _seen(found: Found, runs: Sequence[tuple[int, Any]], met: Met) -> Found:
+    own = [run.maps for token, run in runs if token == found.around.token]
+    maps = [
+        Seen({key: n for each in own for key, n in each[at]._reads.items()}, len(content))  # noqa: SLF001
+        for at, content in enumerate(found.maps)
+    ]
+    return found._replace(maps=maps, around=_as_seen(found.around, runs, met))

@@ -81,4 +81,4 @@ def _with_keys_of(own: Bundle, other: Bundle) -> Bundle | None:
     if vks.keys() != {action.name for action in own.actions.values()}:
         return None
     actions = {number: replace(each, vk=vks[each.name]) for number, each in own.actions.items()}
-    return replace(own, actions=actions, setup=other.setup)
+    return replace(own, actions=actions, setup=other.setup, children=other.children)

@@ -6,10 +6,11 @@ An *app field* is a field whose type is another app's class. It stores that app'
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
+from grail.contract.compiling.public_names import described
 from grail.contract.held import (
     FIELD_CLASSES,
     Pooled,
@@ -51,6 +52,11 @@ class Pending:
     name: str
     given: dict[str, Any]
     line: tuple[str, int]
+
+    @property
+    def written(self) -> str:
+        """The action, for messages."""
+        return f"self.{self.field}.{self.name}"
 
 
 def check_fields(app: type[Pooled], above: tuple[type[Pooled], ...] = ()) -> None:
@@ -119,9 +125,26 @@ def not_an_action() -> NoReturn:
     misused("tx.call takes an action of another app", "write tx.call(self.pool.swap(..))")
 
 
+def unknown_child(given: object) -> NoReturn:
+    """Raise `InvalidInput` for a first argument of `tx.deploy` that is no app to deploy."""
+    misused(
+        f"tx.deploy got {getattr(given, '__name__', described(given))}, expected a new app of "
+        "another class, which this app's code names",
+        "write tx.deploy(Pair(token0=a, token1=b), amount=5)",
+    )
+
+
+def bounds_of_known() -> NoReturn:
+    """Raise `InvalidInput` for `pay=` or `get=` in a call of an app whose class is fixed."""
+    misused(
+        "pay= and get= are for a call through an interface, but this app's code is known",
+        "leave them out, and compare self.holds(token) before and after the call",
+    )
+
+
 def never_called(pending: Pending) -> NoReturn:
     """Raise `InvalidInput` for an action of another app that `tx.call` did not get."""
-    call = f"self.{pending.field}.{pending.name}(..)"
+    call = f"{pending.written}(..)"
     raise InvalidInput(
         f"{location.place(*pending.line)}: {call} is never carried out",
         hint=f"write tx.call({call})",
@@ -140,12 +163,20 @@ def check_order(
     callers: Mapping[AnApp, AnApp | None],
     reads: Iterable[tuple[AnApp, AnApp]],
     action_of: Callable[[AnApp], str],
+    invoked: Collection[AnApp] = (),
 ) -> None:
     """Raise `InvalidInput` for a transaction that enclaves refuse as NoSerialOrder.
 
-    See `reads_in_no_order` for the first arguments. `action_of` names an app with its action.
+    See `reads_in_no_order` for the other arguments. `action_of` names an app with its action.
     """
-    if cycle := reads_in_no_order(callers, reads):
+    if len(cycle := reads_in_no_order(callers, reads, invoked)) == 1:
+        reader, read = map(action_of, cycle[0])
+        raise InvalidInput(
+            f"{reader} reads the app of {read}, which is one of its callers, or which a call "
+            "through an interface may have changed",
+            hint="pass the value as an argument, or let the callee return it",
+        )
+    if cycle:
         said = (f"{action_of(a)} reads the state before {action_of(b)}" for a, b in cycle)
         raise InvalidInput(
             f"these actions fit no order: {', and '.join(said)}",

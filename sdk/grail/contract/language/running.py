@@ -20,6 +20,9 @@ in_python: ContextVar[Any] = ContextVar("in_python", default=None)
 any_tokens: ContextVar[Any] = ContextVar("any_tokens", default=None)
 """While a method is traced whose app has coins of any token, holds its `AnyTokens`."""
 
+with_apps: ContextVar[Any] = ContextVar("with_apps", default=None)
+"""While a method is traced, holds its `OpenApps`, if it has any."""
+
 skipping: ContextVar[bool] = ContextVar("skipping", default=False)
 """True while `grail.contract.branches` tests whether padding a list of orders with zeros changes
 what a method does. During that test, `x - 0` and `0 // x` add no constraints."""

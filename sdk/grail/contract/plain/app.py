@@ -34,6 +34,8 @@ from grail.contract.held import (
     parameters,
     questions_of,
 )
+from grail.contract.interfaces import plain as interfaces
+from grail.contract.interfaces.signatures import children_of, read_into
 from grail.contract.language.list_parameters import ListType
 from grail.contract.language.other_apps import check_fields
 from grail.contract.maps.removing import maps_in
@@ -99,6 +101,9 @@ class PlainApp:
     """The app's own token, and the app as an owner, if they are known."""
     more_tokens: tuple[int, ...] = ()
     """Tokens that have a place in every coin's `holds`, after those of the pool."""
+    action = staticmethod(interfaces.action)
+    invoke = staticmethod(interfaces.invoke)
+    deploy = staticmethod(interfaces.deploy)
 
     def __init__(
         self,
@@ -117,8 +122,13 @@ class PlainApp:
         self.apps, self._name_of = apps_of(app), name_of
         own = (each for each in app.__mro__[1:] if each.__module__.startswith("grail.contract."))
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
-        frozen, self._prices = Frozen({**_BASES, **pools}, constants), prices
         self.layout, self.types, self._messages = Layout(app), field_types(name_of), messages
+        read_into(self.layout)
+        self.children = {each: PlainApp(each, name_of) for each in children_of(app)}
+        """The classes that the app deploys, with the rules that they have now."""
+        self.uses_others = bool(self.apps) or self.layout.is_open
+        same = {each: each for each in self.children}
+        frozen, self._prices = Frozen({**_BASES, **pools, **same}, constants), prices
         self.kinds = [
             Kind(number, each, frozen.of(each), self.types)
             for number, each in enumerate(self.layout.classes)
@@ -131,7 +141,9 @@ class PlainApp:
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
-        self.rules, self.code = Rules(app, frozen.constants, _digest(frozen)), frozen.code()
+        digest = _digest(frozen) + b"".join(each.rules.code for each in self.children.values())
+        self.rules: Rules = Rules(app, frozen.constants, digest)
+        self.code = frozen.code()
         if code not in (None, self.rules.code):
             said = f"{app.__name__} was edited after it was deployed: its new methods run here"
             warnings.warn(said, stacklevel=2)
@@ -267,6 +279,8 @@ class PlainApp:
                 tx.answer = function(*[held, tx][own], **given)
                 if tx.answer is not None:
                     tx.answer = checked_result(tx.answer, ANSWERS, function, tx)
+                if name in self.layout.offers:
+                    tx.answer = interfaces.answer(tx, self.layout.offers[name])
             if around is not None:
                 other_apps.check_ending(tx)
             self._finish(tx)

@@ -17,7 +17,7 @@ from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.recorder import check_names, no_value
 from grail.contract.plain import brought, numbers
-from grail.contract.plain.around import Around, Called, Seen
+from grail.contract.plain.around import Around, Called, Found, Seen
 from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
 from grail.contract.plain.field_types import FieldTypes, class_of
 from grail.contract.plain.ids import PlainId, PlainOwner
@@ -59,6 +59,8 @@ class PlainCall(Call):
     around: Around | None = None
     called: Sequence[Called] = ()
     inner: Sequence[tuple[int, PlainCall]] = ()
+    met: Sequence[Found] = ()
+    """The apps that it has called through an interface, or deployed."""
     read_apps: frozenset[int] = frozenset()
     seen: Sequence[Seen] = ()
     first_lists: Mapping[tuple[int, str], Any] = {}
@@ -123,6 +125,10 @@ class PlainCall(Call):
         app, _, pool, _ = self.inputs
         named = (pool.fields[at] for at in app.token_fields)
         return *named, *app.more_tokens, *(self.moved.tokens if self.moved else ()), 0
+
+    def released(self) -> dict[int | None, int]:
+        """Return `gets` by the numbers of the tokens. None stands for sats."""
+        return dict(zip((self.own[0], *self.tokens()[:-1], None), self.gets(), strict=True))
 
     def payments(self, own: int) -> list[tuple[int, int, int]]:
         """Return `paid` with the number of each token, given that of the app's `own`."""
@@ -247,10 +253,20 @@ class PlainCall(Call):
         self._moved(self.pool, place)
 
     def _call(self, action: Any) -> object:
+        self._take_pending(action)
+        return vars(self.pool)[action.field]._call(action)  # noqa: SLF001
+
+    def _invoke(self, action: object, pay: object, get: object) -> object:
+        self._take_pending(action)
+        return self.inputs[0].invoke(self, action, pay, get)
+
+    def _take_pending(self, action: object) -> None:
         if not any(action is each for each in self.pending):
             other_apps.not_an_action()
         self.pending = [each for each in self.pending if each is not action]
-        return vars(self.pool)[action.field]._call(action)  # noqa: SLF001
+
+    def _deploy(self, app: object, parameters: Mapping[str, object]) -> object:
+        return self.inputs[0].deploy(self, app, parameters)
 
     def _collect(self, ref: int) -> Any:
         if type(ref) is not int:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from grail.contract import values
 from grail.contract.bytes32.long_texts import LongText, class_for, sized
 from grail.contract.bytes32.traced import Bytes32
+from grail.contract.interfaces.values import AppId
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.plain import ids, numbers
@@ -37,7 +38,13 @@ FieldTypes = Mapping[type, FieldType]
 class _Table(dict[type, FieldType]):
     """A class without a row computes as its base class does."""
 
+    name_of: ids.NameOf
+
     def __missing__(self, type_: type) -> FieldType:
+        if issubclass(type_, AppId):
+            app = ids.plain_app_type(type_.OF)
+            row = FieldType(partial(app, name_of=self.name_of), app.assigned, attrgetter("number"))
+            return self.setdefault(type_, row)
         if issubclass(type_, LongText):
             read, assigned = ids.PlainLongText.of, ids.PlainLongText.fitted
             size, number = type_.SIZE, attrgetter("number")
@@ -75,7 +82,9 @@ def field_types(name_of: ids.NameOf) -> FieldTypes:
         Root: FieldType(int, int, int),  # a run without trees leaves these two as they are
         Size: FieldType(int, int, int),
     }
-    return _Table(rows)
+    table = _Table(rows)
+    table.name_of = name_of
+    return table
 
 
 _OF_IDS: Mapping[type, type] = {
@@ -98,6 +107,8 @@ def class_of(value: object) -> type | None:
         return values.Signed if numbers.is_signed(value) else values.Number
     if isinstance(value, bytes):
         return Bytes32
+    if isinstance(value, ids.PlainAppId):
+        return AppId
     if isinstance(value, ids.PlainLongText):
         return sized(value.SIZE)
     if isinstance(value, str):

@@ -36,7 +36,7 @@ from grail.contract.plain.numbers import Member
 
 _LIBRARY = sysconfig.get_path("stdlib")
 
-_NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__"})
+_NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
 
 Constants = Mapping[tuple[str, str], object]
 """The plain data that a class reads, by the name of its class, module or function, and its own."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cache
 from typing import Any, ClassVar, Self
 
 from grail.contract import values
 from grail.contract.bytes32.long_texts import size_of
 from grail.contract.bytes32.traced import constant_number, only_whole
 from grail.contract.compiling.public_names import mistyped, type_name
+from grail.contract.interfaces.values import app_in, member
 from grail.contract.language.running import as_owner
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, too_long
 from grail.contract.maps.hashes import Digest
@@ -87,6 +89,50 @@ class PlainToken(PlainId):
     __slots__ = ()
     TYPE = "Token"
     __hash__ = object.__hash__
+
+
+class PlainAppId(PlainId):
+    """An app as a value. See `AppId`."""
+
+    __slots__ = ()
+    TYPE = "Token"
+    OF: ClassVar[type] = object
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """Convert another app of a fitting class, or `NOBODY`. Raises `InvalidInput`."""
+        if type(value) is cls:
+            return value
+        if value is NOBODY:
+            return cls(0)
+        found = app_in(value, cls.OF)
+        return cls(found.number, found._name_of)  # noqa: SLF001 -- a class of this module
+
+    def _as_app(self) -> tuple[type, PlainId]:
+        return self.OF, self
+
+    def __eq__(self, other: object) -> Any:
+        if isinstance(other, str) and is_looking():
+            return repr(self) == other
+        return YES if self.number == PlainAppId.assigned(other).number else NO
+
+    __hash__ = PlainId.__hash__
+
+    def __getattr__(self, name: str) -> Any:
+        run = values.in_python.get()
+        if run is not None and name in {"token", "own_token"}:
+            return run.types[values.Token].read(self.number)
+        return member(self, name, run and run.inputs[0])
+
+    def __repr__(self) -> str:
+        return super().__repr__() if self.number else "nobody"
+
+
+@cache
+def plain_app_type(declared: type) -> type[PlainAppId]:
+    """Return the class of the values whose annotation is an app's class or an interface."""
+    about = {"OF": declared, "__slots__": (), "__module__": __name__}
+    return type(PlainAppId.__name__, (PlainAppId,), about)
 
 
 class PlainKey(PlainId):

@@ -59,6 +59,9 @@ class OtherApp:
     def __repr__(self) -> str:
         return repr(self._token)
 
+    def _as_app(self) -> tuple[type, PlainToken]:
+        return self._class, self._token
+
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__"):
             raise AttributeError(name)
@@ -125,36 +128,10 @@ class OtherApp:
             caller.read_apps |= {found.around.token}
         if self._run is not None:
             return self._run
-        run = self._inner(found._replace(around=found.around._replace(apps={})), STATE, ())
+        alone = found._replace(around=found.around._replace(apps={}))
+        run = run_inner(caller, alone, STATE, ())
         object.__setattr__(self, "_run", run)
         return run
-
-    def _inner(self, found: Found, name: str, arguments: Sequence[Any]) -> PlainCall:
-        caller = self._caller
-        assert caller.around is not None
-        try:
-            run: PlainCall = found.app.run(
-                name,
-                found.pool,
-                arguments,
-                found.maps,
-                height=int(caller.height),
-                sender=caller.around.owner,
-                scope=found.scope,
-                shows=caller.shows and name != STATE,
-                around=found.around,
-            )
-        except Refusal as refusal:
-            raise self._passed_on(refusal, found) from None
-        caller.inner = [*caller.inner, (found.around.token, run)]
-        return run
-
-    def _passed_on(self, refusal: Refusal, found: Found) -> Refusal:
-        """Make the other app's refusal that of the caller."""
-        caller = self._caller
-        caller.inner = [*caller.inner, (found.around.token, refusal.call)]
-        refusal.call, refusal.callers = caller, (*refusal.callers, location.app_line())
-        return refusal
 
     def _holds(self, token: object) -> Any:
         def read(run: Any) -> Any:
@@ -218,9 +195,9 @@ class OtherApp:
             return checked_result(result, ANSWERS, method.function, tx)
         except AssertionError as exc:
             refusal = Refusal(str(exc) or "does not hold").with_traceback(exc.__traceback__)
-            raise self._passed_on(refusal, found) from None
+            raise _passed_on(self._caller, refusal, found) from None
         except Refusal as refusal:
-            raise self._passed_on(refusal, found) from None
+            raise _passed_on(self._caller, refusal, found) from None
         finally:
             in_python.reset(outer)
 
@@ -248,14 +225,16 @@ class OtherApp:
 
         if any(each.field == self._field for each in caller.called):
             rules.called_twice(self._field)
-        run = self._inner(found, pending.name, [taken(*each) for each in pending.given.items()])
+        run = run_inner(
+            caller, found, pending.name, [taken(*each) for each in pending.given.items()]
+        )
         for name, value in pending.given.items():
             if isinstance(value, PlainPrice) and (signed_for := run.arguments[name].signed_for):
                 value.passed_on(run.arguments[name])
                 value.signed_for = (*signed_for, found.around.token)[:3]
         earlier = {each.found.around.token: each.tx for each in callees(caller)}
         caller.called = [*caller.called, Called(self._field, found, run)]
-        check_one_action([each.found for each in callees(caller)])
+        check_one_action(caller)
         if earlier:
             self._check_reads(run, earlier)
             check_order({each.found.around.token: each.tx for each in caller.called})
@@ -264,7 +243,7 @@ class OtherApp:
         if self._field in own_tokens_of(caller.inputs[0].layout.app):  # the sender gets the units
             caller.received = [*caller.received, (caller.places[self._token], run.gets()[0])]
         else:
-            self._settle(run)
+            settle(caller, run.released(), self._field)
         return run.answer
 
     def _check_reads(self, run: PlainCall, earlier: dict[int, PlainCall]) -> None:
@@ -276,22 +255,48 @@ class OtherApp:
                         continue
                 raise Refusal(reads.STALE.format(callee=self._field, what=what))
 
-    def _settle(self, run: PlainCall) -> None:
-        """Make the caller's pool pay and get what the sender of a run would."""
-        caller = self._caller
-        units = caller.pool._units  # type: ignore[attr-defined]
-        tokens = (PlainToken(number) if number else SATS for number in run.tokens())
-        for token, gets in zip((self._token, *tokens), run.gets(), strict=True):
-            if not gets:
-                continue
-            places = caller.places
-            place = places[token] if isinstance(places, AnyPlaces) else places.find(token)
-            if place is None:
-                raise Refusal(rules.UNNAMED_TOKEN.format(self._field))
-            if int(units[place]) + gets < 0:
-                message = rules.TOO_LITTLE.format(self._field)
-                raise Refusal(message, compared=(-gets, "at most", units[place]))
-            caller.receive(place, gets)
+
+def run_inner(caller: PlainCall, found: Found, name: str, arguments: Sequence[Any]) -> PlainCall:
+    """Run a method of another app, whose sender is the caller's app."""
+    assert caller.around is not None
+    try:
+        run: PlainCall = found.app.run(
+            name,
+            found.pool,
+            arguments,
+            found.maps,
+            height=int(caller.height),
+            sender=caller.around.owner,
+            scope=found.scope,
+            shows=caller.shows and name != STATE,
+            around=found.around,
+        )
+    except Refusal as refusal:
+        raise _passed_on(caller, refusal, found) from None
+    caller.inner = [*caller.inner, (found.around.token, run)]
+    return run
+
+
+def _passed_on(caller: PlainCall, refusal: Refusal, found: Found) -> Refusal:
+    """Make the other app's refusal that of the caller."""
+    caller.inner = [*caller.inner, (found.around.token, refusal.call)]
+    refusal.call, refusal.callers = caller, (*refusal.callers, location.app_line())
+    return refusal
+
+
+def settle(caller: PlainCall, released: Mapping[int | None, int], name: str) -> None:
+    """Make the caller's pool pay and get what the sender of its callee `name` would."""
+    units, places = caller._units(caller.pool), caller.places
+    for number, gets in released.items():
+        if not gets:
+            continue
+        token = SATS if number is None else PlainToken(number)
+        place = places[token] if isinstance(places, AnyPlaces) else places.find(token)
+        if place is None:
+            raise Refusal(rules.UNNAMED_TOKEN.format(name))
+        if int(units[place]) + gets < 0:
+            raise Refusal(rules.TOO_LITTLE.format(name), compared=(-gets, "at most", units[place]))
+        caller.receive(place, gets)
 
 
 class OtherCoin:
@@ -402,6 +407,8 @@ def check_ending(tx: PlainCall) -> None:
         if int(supply) != before.fields[plain.kinds[0].names.index(supply_field(field))]:
             minter = OtherApp(tx, field, plain.apps[field], getattr(tx.pool, field))
             minter._call(Pending(field, "set_supply", {"supply": int(supply)}, ("", 0)))
+    if tx.called and plain.layout.is_open:
+        check_order({tx.own[0]: tx})
     for pending in tx.pending:
         rules.never_called(pending)
     for name, coin in tx.arguments.items():
@@ -412,24 +419,26 @@ def check_ending(tx: PlainCall) -> None:
 def check_order(steps: Mapping[int, PlainCall]) -> None:
     """Raise `InvalidInput` if the reads of these runs, by their apps' tokens, fit no order."""
     runs, callers = dict(steps), dict[int, int | None].fromkeys(steps)
+    invoked: list[int] = []
     for token in (found := [*steps]):
         for each in runs[token].called:
             found.append(callee := each.found.around.token)  # the loop reaches it later
             runs[callee], callers[callee] = each.tx, token
+            invoked += [callee] * (not each.field)
     rules.check_order(
         callers,
         [(token, read) for token, run in runs.items() for read in sorted(run.read_apps)],
         lambda token: f"{runs[token].inputs[0].layout.app.__name__}.{runs[token].inputs[1]}",
+        invoked,
     )
 
 
-def check_one_action(acting: Sequence[Found]) -> None:
-    """Raise `InvalidInput` if an app is called twice, as by two other apps."""
-    tokens = [each.around.token for each in acting]
-    for each in acting:
-        if tokens.count(each.around.token) > 1:
+def check_one_action(caller: PlainCall) -> None:
+    """Raise `InvalidInput` if an app acts twice in a run, as when two other apps call it."""
+    tokens = [caller.own[0], *(each.found.around.token for each in callees(caller))]
+    for each in tokens:
+        if tokens.count(each) > 1:
             raise InvalidInput(
-                f"{each.app.types[Token].read(each.around.token)} would have two actions in one "
-                "transaction",
+                f"{caller.types[Token].read(each)} would have two actions in one transaction",
                 hint=rules.ONE_ACTION,
             )

@@ -31,6 +31,7 @@ from grail.contract.held import (
     Pooled,
     Sats,
     TokenRef,
+    apps_of,
     carrier_of,
     coin_field,
     coins_of,
@@ -54,7 +55,7 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.list_parameters import ListType, length_input
 from grail.contract.language.outside import Outside
 from grail.contract.language.payments import Move
-from grail.contract.language.running import any_tokens, fork, guard, merging
+from grail.contract.language.running import any_tokens, fork, guard, merging, with_apps
 from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
@@ -140,7 +141,7 @@ class Brought(Protocol):
 
 
 class Others(Protocol):
-    """The app fields of one run. `grail.contract.traced.other_apps` has the implementation."""
+    """The app fields of one run. `grail.contract.interfaces.traced` has the implementation."""
 
     def coin(self, name: str, held: type[Held], of: str) -> object:
         """Return the argument `name`, a coin of the app that the field `of` names."""
@@ -148,11 +149,20 @@ class Others(Protocol):
     def carry_out(self, action: object) -> object:
         """Run another app's action, and return its result."""
 
+    def invoke(self, action: object, pay: object, get: object) -> object:
+        """Call an action of an app value within bounds, and return its result."""
+
+    def deploy(self, child: object, named: Mapping[str, object]) -> object:
+        """Run the `start` of a new app, and return the app."""
+
+    def answer(self, signature: Any, given: Mapping[str, object], result: object) -> object:
+        """Return the result of an external action with the types of its interface."""
+
     def finish(self) -> None:
         """End the run. Raises `InvalidInput` for what the method has left open."""
 
     def facts(self) -> list[Fact]:
-        """Return the facts `call` and `read` that the run needs."""
+        """Return the facts about other apps that the run needs."""
 
     def only_read(self) -> list[str]:
         """Return the fields whose apps the run reads, but does not call."""
@@ -206,6 +216,7 @@ class TracedCall(Call):
         """What the sender pays and gets, in the order of the method."""
         self.signs = signs.Notes()
         self._brought: list[Brought] = []
+        self._takes_note = False
         self.taken: Counter[int] = Counter()
         self.counts: dict[str, TokenRef] = {}
         """Maps the name of an amount to its token, so that errors can show the unit."""
@@ -213,6 +224,7 @@ class TracedCall(Call):
         self.lengths: dict[str, int] = {}
         """The length of each list parameter on this execution path."""
         self.answer: object = None
+        self.method_name = ""
         self.others: Others | None = None
         """The calls and reads of other apps, if the app has app fields."""
         self.spans: list[tuple[int, int]] = []
@@ -232,6 +244,7 @@ class TracedCall(Call):
         token, outer = answering.set(self._decide), running.set(self)
         noting = signs.noting.set(self.signs)
         choosing = any_tokens.set(self.tokens if self._layout.any_token else None)
+        calling = with_apps.set(self.others)
         try:
             yield
         except ValueError as exc:  # `index` and `remove` raise it where no item is equal
@@ -244,10 +257,11 @@ class TracedCall(Call):
             running.reset(outer)
             signs.noting.reset(noting)
             any_tokens.reset(choosing)
+            with_apps.reset(calling)
 
     def run(self, name: str) -> None:
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
-        self.plan = self._plan_of(name)
+        self.plan, self.method_name = self._plan_of(name), name
         with self.entered():
             unchanged = Outside(self._layout).unchanged(place(self._method(name)))
             with unchanged, as_len(self._layout), traced_code.installed(self._layout):
@@ -281,8 +295,12 @@ class TracedCall(Call):
             self.invoke(self.plan, self.pool.start, self, **self._arguments(app.start))
             return
         self.pool = cast(Pooled, self._take(app))
+        if self._layout.is_open:
+            self.tokens.take(self.pool, 0, 0, self.fact)
         self._open_maps(name)
         self._open_apps()
+        hints = parameters(self._method(name), app) if self.plan and name != STATE else ()
+        self._takes_note = any(hint is Note for _, hint in hints)
         self.invoke(self.plan, self.pool.before, self)
         if name == STATE:
             return
@@ -292,6 +310,8 @@ class TracedCall(Call):
         about = (self.pool, self) if is_action(method) else (self.pool,)
         result = self.invoke(self.plan, method, *about[is_static(app, name) :], **given)
         self.answer = checked_result(self._settled(result), ANSWERS, method, self)
+        if self.others is not None and (offered := self._layout.offers.get(name)):
+            self.answer = self.others.answer(offered, given, self.answer)
 
     def _plan_of(self, name: str) -> plan.Plan | None:
         return plan.of_layout.get(self._layout, {}).get(name)
@@ -312,13 +332,14 @@ class TracedCall(Call):
             how,
             lambda: [*own, *self.ever, *self.live, *self.answered],
             self.merged,
-            merges_tokens=self._layout.open_apps is None,
+            merges_tokens=not apps_of(self._layout.app),
         )
         return merged.run(flow, function, *given, **named)
 
     def _open_apps(self) -> None:
         if self._layout.open_apps is not None:
             self.others = self._layout.open_apps(self)
+            with_apps.set(self.others)  # until the end of `entered`
 
     def _open_maps(self, method: str) -> None:
         if self.proves is None:  # a run for another app has that app's value
@@ -369,7 +390,7 @@ class TracedCall(Call):
         return cast(U64, self._once(Fact(Name.HEIGHT, ()), _height))
 
     def _sender(self) -> Owner:
-        if Name.SIGNER not in self.known and any(isinstance(b, Note) for b in self._brought):
+        if Name.SIGNER not in self.known and self._takes_note:
             fork("tx.sender, in an action that takes a note")  # other calls stay unsigned
         return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
 
@@ -428,6 +449,18 @@ class TracedCall(Call):
             other_apps.not_an_action()
         fork("tx.call")
         return self.others.carry_out(action)
+
+    def _invoke(self, action: object, pay: object, get: object) -> object:
+        if self.others is None:
+            other_apps.not_an_action()
+        fork("tx.call")
+        return self.others.invoke(action, pay, get)
+
+    def _deploy(self, app: object, parameters: Mapping[str, object]) -> object:
+        if self.others is None:
+            other_apps.unknown_child(app)
+        fork("tx.deploy")
+        return self.others.deploy(app, parameters)
 
     def _collect(self, ref: TokenRef) -> U64:
         if isinstance(ref, Chosen):

@@ -316,19 +316,7 @@ class _Field:
         return existing_circuit(self.token.field)
 
     def span(self, what: str) -> AbstractContextManager[object]:
-        """Record the range of another app's code. The caller need not use its comparisons."""
-        circuit, one = self.circuit, Field.constant(1)
-        first, compared = len(circuit.constraints), len(circuit.comparisons)
-        with circuit.statement(f"{self.name}.{what}"):
-            circuit.enforce(one, one, one)
-
-        def end() -> None:
-            self.call.spans.append((first, len(circuit.constraints)))
-            del circuit.comparisons[compared:]
-
-        stack = ExitStack()  # in a generator, the first constraint would get a line of contextlib
-        stack.callback(end)
-        return stack
+        return spanned(self.call, self.circuit, f"{self.name}.{what}")
 
     def current(self) -> _Inner:
         """Return the run of the method's own call of the app, or else that of a read."""
@@ -534,6 +522,22 @@ class _Field:
         self.coins.append((coin, kind, sum(kind == each for _, each, _ in self.coins)))
 
 
+def spanned(call: TracedCall, circuit: Circuit, what: str) -> AbstractContextManager[object]:
+    """Record the range of another app's code. The caller need not use its comparisons."""
+    one = Field.constant(1)
+    first, compared = len(circuit.constraints), len(circuit.comparisons)
+    with circuit.statement(what):
+        circuit.enforce(one, one, one)
+
+    def end() -> None:
+        call.spans.append((first, len(circuit.constraints)))
+        del circuit.comparisons[compared:]
+
+    stack = ExitStack()  # in a generator, the first constraint would get a line of contextlib
+    stack.callback(end)
+    return stack
+
+
 def _other_apps(app: type[Pooled]) -> dict[str, type[Pooled]]:
     """Return the app fields that a method sees as apps. It sees an own token as a token."""
     return {name: of for name, of in apps_of(app).items() if name not in own_tokens_of(app)}
@@ -558,6 +562,9 @@ class OtherApp:
 
     def __init__(self, of: _Field) -> None:
         vars(self).update(_of=of, _token=of.token, holds=of.holds)
+
+    def _as_app(self) -> tuple[type, Token]:
+        return self._of.other.layout.app, self._token
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
@@ -715,19 +722,23 @@ class OtherApps:
             if of.called is None:
                 continue
             _, run, use = of.called
-            facts, message = cast(_Called, run._facts), f"{of.name}.{use.method} does another thing"
-            for fact, value in run.outcome():
-                yield facts.fact(fact), value, message
-            if run.changes_supply:
-                before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))
-                yield after - before, run.minted.element - run.burned.element, message
-            for fact, count in facts.widths():
-                if fact.number == Name.PAY:
-                    to, units = run.paid[cast(int, fact.args[0])]
-                    script, sats, *paid = facts.parts(fact, count)
-                    yield script, to.field, message
-                    yield sats, (units[SATS].element if SATS in units else ZERO) + CARRIER, message
-                    listed = dict(zip(fact.refs, paid, strict=True))
-                    for ref, amount in run.tokens.counted(units, listed).items():
-                        yield listed[ref], ZERO if amount is None else amount.element, message
-            yield from run.others.outcomes() if run.others else ()
+            yield from equations(run, run._facts, f"{of.name}.{use.method} does another thing")
+
+
+def equations(run: TracedCall, facts: Any, message: str) -> Iterator[Equation]:
+    """Yield the equations between the facts of a callee's action, and a run of that action."""
+    for fact, value in run.outcome():
+        yield facts.fact(fact), value, message
+    if run.changes_supply:
+        before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))
+        yield after - before, run.minted.element - run.burned.element, message
+    for fact, count in facts.widths():
+        if fact.number == Name.PAY:
+            to, units = run.paid[cast(int, fact.args[0])]
+            script, sats, *paid = facts.parts(fact, count)
+            yield script, to.field, message
+            yield sats, (units[SATS].element if SATS in units else ZERO) + CARRIER, message
+            listed = dict(zip(fact.refs, paid, strict=True))
+            for ref, amount in run.tokens.counted(units, listed).items():
+                yield listed[ref], ZERO if amount is None else amount.element, message
+    yield from run.others.outcomes() if run.others else ()

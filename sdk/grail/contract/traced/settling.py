@@ -13,7 +13,7 @@ from grail.contract.own_tokens import identity
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import Number, Token
 from grail.protocol.charms.fact_list import IN, OUT, OWN, FieldRef, Name
-from grail.zk.circuit import Field, assert_product, existing_circuit
+from grail.zk.circuit import Circuit, Field, assert_product, existing_circuit
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.integers import UInt
 
@@ -32,17 +32,7 @@ def settle(call: TracedCall, run: TracedCall, token: Token, name: str) -> None:
     else:
         gets[token.ref] = released(run, OWN)
     circuit, unnamed = existing_circuit(token.field), rules.UNNAMED_TOKEN.format(name)
-    mine, others = _tokens(call), list[Flow]()
-
-    def assign(moved: Field, amount: Field, among: Mapping[Any, Field]) -> Field:
-        """Add an amount to the caller's equal token. Returns 1 if there is none, and else 0."""
-        is_named = ZERO
-        for ref, value in among.items():
-            yes = is_same(moved, value).field
-            gets[ref] = gets.get(ref, ZERO) + yes * amount
-            is_named += yes  # a deploy proves that an app's tokens differ
-        return 1 - is_named
-
+    mine = _tokens(call)
     for ref in run._layout.tokens:
         if _is_zero(amount := released(run, ref)):
             continue
@@ -52,11 +42,32 @@ def settle(call: TracedCall, run: TracedCall, token: Token, name: str) -> None:
             continue
         with circuit.statement(unnamed):
             among = {each: value for each, value in mine.items() if each != token.ref}
-            assert_product(assign(moved, amount, among), amount, 0, unnamed)
-    for moved, amount in (*loose, *run.tokens.released(run.live, (n for _, n in run.paid))):
+            assert_product(_assign(gets, moved, amount, among), amount, 0, unnamed)
+    loose += run.tokens.released(run.live, (n for _, n in run.paid))
+    receive(call, circuit, gets, loose, name)
+
+
+def _assign(
+    gets: dict[Any, Field], moved: Field, amount: Field, among: Mapping[Any, Field]
+) -> Field:
+    """Add an amount to the caller's equal token. Returns 1 if there is none, and else 0."""
+    is_named = ZERO
+    for ref, value in among.items():
+        yes = is_same(moved, value).field
+        gets[ref] = gets.get(ref, ZERO) + yes * amount
+        is_named += yes  # a deploy proves that an app's tokens differ
+    return 1 - is_named
+
+
+def receive(
+    call: TracedCall, circuit: Circuit, gets: dict[TokenRef, Field], loose: list[Flow], name: str
+) -> None:
+    """Add signed amounts to a pool: `gets` by its own tokens, and `loose` ones of any token."""
+    mine, others, unnamed = _tokens(call), list[Flow](), rules.UNNAMED_TOKEN.format(name)
+    for moved, amount in loose:
         if not _is_zero(amount):
             with circuit.statement(unnamed):
-                others.append((moved, assign(moved, amount, mine) * amount))
+                others.append((moved, _assign(gets, moved, amount, mine) * amount))
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
     moved_any = {key for key, amount in gets.items() if not _is_zero(amount)}
     call.moves[:] = [m for m in call.moves if not (others or m.account[1] in moved_any)]

@@ -1,0 +1,102 @@
+"""Opens the apps that a call reaches through an interface, and the children that it deploys.
+
+Only a run of the caller shows which apps these are. A run cannot wait for the network, so it
+raises `NotFetched` for a description that this machine lacks, and `fetching` runs it again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from grail.client.apps import lookalikes, others, own_tokens
+from grail.contract.description import Description
+from grail.draft.app_call import AppOnChain
+from grail.draft.interfaces import Opener
+from grail.errors import ChainFull, GrailError, InvalidInput, Unavailable
+from grail.payments.hints import ROOM_HINT
+from grail.payments.keys.acceptance import check_app
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.spell import MAX_CONTRACTS
+
+
+class NotFetched(Unavailable):
+    """A call needs the description of an app, which is not on this machine yet."""
+
+    contract: Contract
+
+
+def opener(session: Session, reader_of: Callable[[Description, Contract], Any]) -> Opener:
+    """Return the opener of a session. `reader_of` makes an `AppReader`."""
+
+    def app(number: int) -> AppOnChain | None:
+        token = session.ledger.token(number)
+        if token is None or not session.ledger.holders(token.contract.nft, 0):
+            return None
+        if (description := _stored(session, token.contract)) is None:
+            return None
+        reader = reader_of(description, token.contract)
+        chain: AppOnChain = reader.now()
+        _check_usable(session, reader.name, chain)
+        own_tokens.check(reader.name, chain)
+        return chain
+
+    def child(factory: Description, index: int, contract: Contract) -> AppOnChain:
+        description = _stored(session, contract)
+        if description is None or not lookalikes.is_child(description, factory, index):
+            name, _ = factory.children[index]
+            raise InvalidInput(
+                f"{factory.name} would deploy an app that has not the rules of its {name}, or has "
+                "weaker keys: nothing was paid",
+                hint="do not use this app: no honest wallet has deployed it",
+            )
+        check_app(session, description.compiled)
+        found: AppOnChain = reader_of(description, contract).before_deploy()
+        return found
+
+    return Opener(app, child)
+
+
+def _stored(session: Session, contract: Contract) -> Description | None:
+    """Return an app's description, or None if it can have none. Raises `NotFetched`."""
+    bundle = session.ledger.bundles.get(contract.vk)
+    if bundle is not None and bundle.about is None:
+        return None
+    if (found := others.stored(session, contract)) is None:
+        error = NotFetched(
+            f"the call needs the app {session.labels.show(contract.token)}, whose description this "
+            "machine lacks: nothing was paid",
+            hint="try again. If no host has it, its deployer's wallet uploads it at its next use",
+        )
+        error.contract = contract
+        raise error
+    return found
+
+
+def _check_usable(session: Session, name: str, app: AppOnChain) -> None:
+    """Raise unless the operators would sign for an app, and for those that its fields fix."""
+    assert app.pool is not None
+    check_app(session, app.description.compiled)
+    if not app.pool.spendable(app.context.height, unconfirmed=False):
+        raise ChainFull(
+            f"{name} was deployed a moment ago, and no block has it yet", hint=ROOM_HINT
+        )
+    for at, other in others.named_apps(session, app.description, app.pool_fields).items():
+        if at in app.peers:
+            _check_usable(session, session.labels.show(other.token), app.peers[at])
+        else:
+            _stored(session, other)
+
+
+async def fetching(session: Session, run: Callable[[], object]) -> None:
+    """Fetch each description that a run lacks. The real run reports all errors."""
+    with suppress(GrailError):
+        for _ in range(MAX_CONTRACTS):
+            try:
+                run()
+            except NotFetched as lacking:
+                if await others.fetch(session, lacking.contract, or_bundle=True) is not None:
+                    continue
+            return
