@@ -9,9 +9,13 @@ enough. Only xz packs the largest apps into one request. Released versions wrote
 from __future__ import annotations
 
 import hashlib
+import io
 import lzma
 import sys
 from collections.abc import Iterator
+from typing import Any
+
+import cbor2
 
 from grail.errors import DecodeError, TooLarge
 
@@ -73,6 +77,34 @@ def _check_size(what: str, raw: bytes, most: int) -> None:
 def unpack(packed: bytes) -> bytes:
     """Decompress a description. Raises `DecodeError`."""
     return b"".join(_pieces(packed))
+
+
+def decode_own(packed: bytes) -> Any:
+    """Decompress and decode a description that this user's compiler wrote. Raises `DecodeError`.
+
+    It is read piece by piece, and not checked for canonical form. Otherwise a large app would be in
+    memory four times. A stranger's description needs `unpack` and `codec.decode`.
+    """
+    try:
+        return cbor2.load(io.BufferedReader(_Unpacking(_pieces(packed))))
+    except cbor2.CBORError as exc:
+        raise DecodeError(f"an app's description: {exc}") from exc
+
+
+class _Unpacking(io.RawIOBase):
+    """Pieces of bytes as a file."""
+
+    def __init__(self, pieces: Iterator[bytes]) -> None:
+        self._pieces, self._rest = filter(None, pieces), memoryview(b"")
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        self._rest = self._rest or memoryview(next(self._pieces, b""))
+        size = min(len(buffer), len(self._rest))
+        buffer[:size], self._rest = self._rest[:size], self._rest[size:]
+        return size
 
 
 def digest(packed: bytes) -> bytes:

@@ -11,7 +11,7 @@ import grail
 from grail import U64, Call, Token, Trades, action, codec
 from grail.apps.batch.rules import Exchange
 from grail.apps.pool.rules import Pool
-from grail.contract import app_bytes
+from grail.contract import app_bytes, compression
 from grail.contract.held import Layout
 from grail.contract.language.sales import sales
 from grail.contract.pooled_compiler import describe, outline
@@ -51,7 +51,8 @@ def test_a_declaration_travels_with_the_description_and_is_part_of_the_id():
         "least": 1,
     }
     assert plain.compiled.vk != ours.compiled.vk
-    assert app_bytes.circuits_in(app_bytes.serialize(ours)).keys() == ours.compiled.circuits.keys()
+    decoded = compression.decode_own(compression.pack(app_bytes.serialize(ours)))
+    assert app_bytes.circuits_in(decoded).keys() == ours.compiled.circuits.keys()
 
 
 @pytest.mark.parametrize(
