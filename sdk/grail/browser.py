@@ -97,7 +97,8 @@ def adapt() -> None:
     vars(import_module("anyio.to_thread"))["run_sync"] = run_in_place
     shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
     if hasattr(shell, "kernel") and not hasattr(shell, "get_parent"):
-        vars(shell)["get_parent"] = vars(shell)["kernel"].get_parent  # it names the running cell
+        kernel = vars(shell)["kernel"]  # its last message, if it has one, names the running cell
+        vars(shell)["get_parent"] = lambda: getattr(kernel, "_parent_header", {})
     if PREPARED.is_dir():
         cache = import_module("grail.storage.private_files").cache_root()
         if not cache.exists():

@@ -1,0 +1,48 @@
+# The manual on GitHub Pages, with the course for browsers below lite/.
+name: pages
+on:
+  push:
+    branches: [main]
+  workflow_dispatch:
+permissions:
+  contents: read
+concurrency:
+  group: pages
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    permissions:
+      contents: read
+      pages: read
+    env:
+      RUSTUP_TOOLCHAIN: 1.95.0
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: rustup toolchain install 1.95.0 --profile minimal
+      - run: make docs
+      # The build puts Pyodide's version in the place of VERSION, and checks each file's hash.
+      - run: make lite PYODIDE=https://cdn.jsdelivr.net/pyodide/vVERSION/full MANUAL="$BASE_URL"
+        env:
+          BASE_URL: ${{ steps.pages.outputs.base_url }}
+      - run: cp -r build/lite/site build/site/lite
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: build/site
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.published.outputs.page_url }}
+    steps:
+      - id: published
+        uses: actions/deploy-pages@v4

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Compiles the crate for Pyodide, into build/lite/_native.wasm. lite/build.py installs the tools.
+set -euo pipefail
+cd "$(dirname "$0")/../build/lite"
+
+tools=$PWD/tools target=wasm32-unknown-emscripten
+CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_LINKER=$(command -v cc)  # for build scripts
+export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_LINKER CARGO_TARGET_DIR=$PWD/target
+export PATH=$tools/bin:$PATH EM_CONFIG=$PWD/emscripten.cfg EM_CACHE=$PWD/emcache
+export PYO3_PYTHON=$tools/bin/python  # or pyo3 is compiled again whenever PATH changes
+export PYO3_CROSS_PYTHON_VERSION=3.14 {CFLAGS,CXXFLAGS}_wasm32_unknown_emscripten="-fPIC -fwasm-exceptions"
+echo "LLVM_ROOT='$tools/bin'; BINARYEN_ROOT='$tools'; NODE_JS='$tools/bin/node'" >"$EM_CONFIG"
+
+profile=()
+# These crates are large and take little time, so they are compiled for size.
+for crate in bitcoin bitcoinconsensus pyo3; do profile+=(--config "profile.release.package.$crate.opt-level='s'"); done
+# Field arithmetic adds in 128 bits, which cannot overflow. WebAssembly has no carry flag, so there
+# a check costs as much as the addition. Our own crate and all others keep their checks.
+for crate in ark-ff ark-bn254; do profile+=(--config "profile.release.package.$crate.overflow-checks=false"); done
+
+# --oformat=bare: the step after linking in Emscripten 4.0.9 cannot read Rust's symbol names.
+cargo rustc --manifest-path ../../sdk/native/Cargo.toml --locked --release --lib "${profile[@]}" \
+    --crate-type cdylib --target $target --features pyo3/extension-module \
+    -- -C link-arg=-sSIDE_MODULE=2 -C link-arg=--oformat=bare
+cp target/$target/release/_native.wasm .

@@ -1,0 +1,77 @@
+"""What a student sees: the first page, the lessons, and the tutorial as a notebook."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+import shutil
+from html import escape
+from pathlib import Path
+from string import Template
+
+JUPYTER = "jupyter"
+"""The site's folder for JupyterLite."""
+
+TUTORIAL = "tutorial.ipynb"
+
+LINK = re.compile(r"(?<!!)\[([^\]]+)\]\((?!\w+:)([^)#]+)(#[^)]*)?\)")
+"""A link of the manual to another of its pages."""
+
+
+def lessons(root: Path) -> list[Path]:
+    """The notebooks of the course, in their order."""
+    return sorted((root / "notebooks" / "course").glob("*.ipynb"))
+
+
+def write_notebooks(root: Path, folder: Path, manual: str) -> None:
+    """Copy the lessons as they are, and write the tutorial with its pictures."""
+    (folder / "course").mkdir()
+    for path in lessons(root):
+        shutil.copy(path, folder / "course")
+    text = (root / "docs" / "tutorial.md").read_text(encoding="utf-8")
+    (folder / TUTORIAL).write_text(json.dumps(notebook(text, manual), indent=1))
+    for picture in re.findall(r"!\[[^\]]*\]\(([^)]+)\)", text):
+        (folder / picture).parent.mkdir(exist_ok=True)
+        shutil.copy(root / "docs" / picture, folder / picture)
+
+
+def notebook(page: str, manual: str) -> dict[str, object]:
+    """A page of the manual as a notebook. Without the manual's URL, links become plain text."""
+
+    def linked(link: re.Match[str]) -> str:
+        target = posixpath.normpath(f"docs/{link[2]}")
+        target = re.sub(r"\.(md|ipynb)$", ".html", target) + (link[3] or "")
+        return f"[{link[1]}]({manual.rstrip('/')}/{target})" if manual else link[1]
+
+    cells = list[dict[str, object]]()
+    for at, part in enumerate(re.split(r"(?ms)^```python\n(.*?)^```$", page)):
+        if text := part.strip():
+            code = {"cell_type": "code", "source": text, "outputs": [], "execution_count": None}
+            prose = {"cell_type": "markdown", "source": LINK.sub(linked, text)}
+            cells.append({"id": f"cell-{at}", "metadata": {}, **(code if at % 2 else prose)})
+    metadata = {"language_info": {"name": "python"}}
+    return {"cells": cells, "metadata": metadata, "nbformat": 4, "nbformat_minor": 5}
+
+
+def first_page(root: Path, manual: str) -> str:
+    """The list of lessons, each with the title, the minutes and the subject that it states."""
+    items = []
+    for path in lessons(root):
+        first = "".join(json.loads(path.read_text(encoding="utf-8"))["cells"][0]["source"])
+        title, about = (line.strip("#* ") for line in first.split("\n\n")[:2])
+        minutes, learned = about.partition(" You need")[0], about.partition("You learn: ")[2]
+        link = f'<a href="{_opening(f"course/{path.name}")}">{escape(title)}</a>'
+        about = f"{learned[:1].upper()}{learned[1:]} {minutes}".strip()
+        items.append(f"<li>{link}<small>{escape(about)}</small></li>")
+    page = Template(Path(__file__).with_name("index.html").read_text(encoding="utf-8"))
+    return page.substitute(
+        lessons="\n".join(items),
+        tutorial=_opening(TUTORIAL),
+        files=f"{JUPYTER}/tree/index.html",
+        manual=f' · <a href="{escape(manual)}">The manual</a>' if manual else "",
+    )
+
+
+def _opening(path: str) -> str:
+    return f"{JUPYTER}/notebooks/index.html?path={path}"

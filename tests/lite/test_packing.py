@@ -1,0 +1,77 @@
+"""The parts of `make lite` that need no tools."""
+
+import hashlib
+import json
+import re
+import tomllib
+from pathlib import Path
+from runpy import run_path
+from types import SimpleNamespace
+
+import nbformat
+import pytest
+
+ROOT = Path(__file__).parents[2]
+packages, pages = (
+    SimpleNamespace(**run_path(str(ROOT / "lite" / f"{name}.py"))) for name in ("packages", "pages")
+)
+
+
+def test_the_site_has_the_same_lessons_and_a_link_to_each(tmp_path):
+    pages.write_notebooks(ROOT, tmp_path, "")
+    linked = re.findall(r'\?path=([^"]+)"', pages.first_page(ROOT, ""))
+    assert {tmp_path / path for path in linked} == {*tmp_path.rglob("*.ipynb")}
+    for path in (ROOT / "notebooks" / "course").glob("*.ipynb"):
+        assert (tmp_path / "course" / path.name).read_bytes() == path.read_bytes()
+    nbformat.validate(nbformat.read(tmp_path / pages.TUTORIAL, 4))
+
+
+@pytest.mark.parametrize(
+    ("manual", "shown"),
+    [("", "a, b"), ("/m/", "[a](/m/docs/apps.html#x), [b](/m/notebooks/n.html)")],
+)
+def test_a_link_of_the_tutorial_leads_to_the_manual_or_is_text(manual, shown):
+    page = "[a](apps.md#x), [b](../notebooks/n.ipynb)\n\n```python\nf[a](b)\n```\n"
+    assert [cell["source"] for cell in pages.notebook(page, manual)["cells"]] == [shown, "f[a](b)"]
+
+
+def test_no_lesson_leads_into_what_a_browser_lacks():
+    lacking = r"\.page\(|grail\.(connect|join)\(|grail devnet|attested|\.plot\(|pandas|to_frame"
+    texts = {path.name: path.read_text() for path in pages.lessons(ROOT)}
+    tutorial = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), "")["cells"]
+    code = "\n".join(cell["source"] for cell in tutorial if cell["cell_type"] == "code")
+    texts["tutorial"] = re.sub(r"#.*", "", code)
+    assert [name for name, text in texts.items() if re.search(lacking, text)] == []
+
+
+NOT_IN_A_BROWSER = "backports.zstd cryptography prometheus-client starlette tqdm typer uvicorn"
+
+
+def test_each_dependency_is_locked_or_known_to_be_absent():
+    locked = re.findall(r"(?m)^([\w-]+)==", (ROOT / "lite" / "wheels.txt").read_text())
+    wanted = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    names = {re.match(r"[\w.-]+", each)[0] for each in wanted}
+    assert names <= {*locked, *NOT_IN_A_BROWSER.split()}
+    assert {name for names in packages.DEPENDS.values() for name in names.split()} <= {*locked}
+
+
+def test_extras_come_with_their_dependencies_and_only_with_their_hashes(tmp_path):
+    needs = {"pandas": ["numpy"], "matplotlib": ["NumPy"], "numpy": [], "scipy": []}
+    entries = {
+        name: {
+            "file_name": name,
+            "depends": on,
+            "sha256": hashlib.sha256(name.encode()).hexdigest(),
+        }
+        for name, on in needs.items()
+    }
+    for name in needs:
+        (tmp_path / name).write_text(name)
+    (site := tmp_path / "site").mkdir()
+    packages.publish([], {}, packages.fetch_extras(entries, str(tmp_path), site), site)
+    listed = json.loads((site / packages.LOCK).read_text())["packages"]
+    assert {*listed} == {"pandas", "matplotlib", "numpy"}
+    assert all((site / name).read_text() == name for name in listed)
+    (tmp_path / "numpy").write_text("another")
+    with pytest.raises(ValueError, match="numpy"):
+        packages.fetch_extras(entries, str(tmp_path), site)
