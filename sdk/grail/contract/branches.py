@@ -171,17 +171,6 @@ def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
             raise exc from None
 
 
-def of_actions(layout: Layout, find: Callable[[], dict[str, Found]]) -> dict[str, Found]:
-    """Return the paths of all actions. If they are too many together, each that forks merges."""
-    found = find()
-    counts = {name: len(made(each)) for name, each in found.items()}
-    if sum(counts.values()) <= MAX_ACTIONS or not Correction.MERGED_BRANCHES.applies:
-        return found
-    for name in (name for name, count in counts.items() if count > 1):
-        merge(layout, name)
-    return find()
-
-
 def merging_if_too_large(
     compile_: Callable[[type[Pooled]], _Result],
 ) -> Callable[[type[Pooled]], _Result]:

@@ -1,6 +1,6 @@
 """Merged branches beside the other features of apps, in a simulation and on a network."""
 
-# ruff: noqa: ARG002, RUF012 -- actions take `tx`, and fields are class attributes
+# ruff: noqa: ARG001, ARG002, RUF012 -- actions take `tx`, and fields are class attributes
 
 import re
 import runpy
@@ -14,16 +14,22 @@ from grail import (
     SATS,
     U64,
     Guarded,
+    Hash,
     Map,
+    Note,
+    Owner,
     OwnToken,
     PooledApp,
+    Set,
     Token,
     action,
 )
+from grail.contract import compression
 from grail.contract.description import ExecutionPath
 from grail.contract.language.running import BRANCH
-from grail.contract.pooled_compiler import describe
-from grail.errors import InvalidInput, Unsatisfied
+from grail.contract.pooled_compiler import check_without_keys, describe
+from grail.errors import InvalidInput, TooLarge, Unsatisfied
+from grail.protocol.charms.fact_list import Name
 
 
 def steps(n):
@@ -93,6 +99,77 @@ def test_coins_of_any_token(net):
     ]
     refusal_of(lambda: alice.use(app.move(1, 2, 108)))
     assert circuits(Lockers, "move") == 1
+
+
+class Mixer(PooledApp):
+    notes: Set[Hash] = Set(capacity=7)
+    spent: Set[Hash] = Set(capacity=7)
+    last: Owner = grail.NOBODY
+
+    @action
+    def use(self, tx, note: Note, n: U64):
+        if grail.hash(note) not in self.notes:
+            self.notes.add(grail.hash(note))
+            tx.pay_in(SATS, 100_000)
+            return 0
+        if n == 1:
+            self.last = tx.sender
+        tx.pay_out(SATS, 20_000)
+        return steps(n)
+
+
+def test_a_private_call_stays_unsigned_and_pays_its_own_fee(net):
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    app, note = alice.deploy(Mixer), grail.Note(5)
+    alice.use(app.use(note, 0))
+    bob.use(app.use(note, 1))
+    net.wallet("carol").use(app.use(note, 3))
+    assert [each.sender for each in app.history()][1:] == ["alice", "bob", None]
+    assert circuits(Mixer, "use") == 2
+
+
+class Greeter(Mixer):
+    def before(self, tx):
+        if self.shares == 1:
+            self.last = tx.sender
+
+
+def test_the_hook_before_does_not_make_a_private_call_signed():
+    ways = describe(Greeter).methods["use"].ways
+    assert any(Name.SIGNER not in way.reads for way in ways)
+
+
+def with_actions(count):
+    """Return an app whose actions have eight paths each."""
+
+    def make(step):
+        def run(self, tx, a: U64):
+            for i in range(3):
+                if a > i:
+                    self.n += step
+
+        return action(run)
+
+    actions = {f"run{i}": make(i + 1) for i in range(count)}
+    return type("Many", (PooledApp,), {"__annotations__": {"n": U64}, "n": 0, **actions})
+
+
+def test_an_app_with_too_many_circuits_merges_all_methods():
+    app = with_actions(8)
+    assert circuits(app, "run0") == 1
+    assert grail.costs(app, timed=False, progress=False).actions["run7"].paths == 1
+
+
+def test_an_app_with_too_many_bytes_merges_all_methods(monkeypatch):
+    assert len(describe(with_actions(1)).methods["run0"].ways) == 8
+    monkeypatch.setattr(compression, "MAX_UNPACKED", 6_000_000)
+    app = with_actions(2)
+    check_without_keys(app)
+    assert circuits(app, "run0") == 1
+    assert grail.costs(app, timed=False, progress=False).actions["run1"].paths == 1
+    monkeypatch.setattr(compression, "MAX_UNPACKED", 100_000)
+    with pytest.raises(TooLarge):
+        describe(with_actions(3))
 
 
 class Sale(PooledApp):
