@@ -16,6 +16,7 @@ from dataclasses import replace
 from typing import NamedTuple
 from unittest import mock
 
+from grail import native
 from grail.contract import branches, description, pooled_compiler
 from grail.contract.compiling import same_meaning
 from grail.contract.compiling.samples import Samples
@@ -23,6 +24,7 @@ from grail.contract.held import Layout, maps_of, stored_types
 from grail.contract.maps.recorder import journal_for
 from grail.contract.plain.app import PlainApp
 from grail.errors import InvalidInput, Unsatisfied
+from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals
 
 HEAD = """import grail
@@ -208,6 +210,19 @@ class Traced:
         given = circuit.given
         return free_signals(circuit.r1cs(), [*outcome.wires], given, circuit.auxiliary)
 
+    def loose_inputs(self, outcome):
+        """Return the inputs of Merkle paths that a prover could change in an accepted call."""
+        circuit = self.circuits[outcome.way.answers]
+        run = native.Circuit(circuit.r1cs().serialize(), circuit.program()).run
+        honest = [outcome.wires[wire] for wire in sorted(circuit.given)]
+        assert run(honest)[1] is None
+        return [
+            name
+            for at, name in enumerate(circuit.input_names)
+            if "#" in name
+            and run([*honest[:at], (honest[at] + 1) % MODULUS, *honest[at + 1 :]])[1] is None
+        ]
+
 
 def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
     """Assert that a class's action means the same in all three ways. Returns its merged form."""
@@ -237,6 +252,7 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
         if not is_refused and (searched := searched - 1) >= 0:
             counts["witnesses searched"] += 1
             assert not merged.free_wires(last), f"a free wire: {sample}"
+            assert not (proven and merged.loose_inputs(last)), f"a free path: {sample}"
     counts[
         "methods merged, forked and simulated" if forked else "methods merged and simulated"
     ] += 1
@@ -261,8 +277,9 @@ def campaign(seeds, size=2, counts=None):
     """Yield each seed whose method differs, with the cause. Every third method is searched."""
     for seed in seeds:
         try:
-            app = class_of(method(seed, size))
-            compare(app, Counter() if counts is None else counts, searched=seed % 3 == 0, seed=seed)
+            app, searched = class_of(method(seed, size)), seed % 3 == 0
+            how = {"searched": searched, "proven": searched and bool(maps_of(app)), "seed": seed}
+            compare(app, Counter() if counts is None else counts, **how)
         except Exception as error:  # noqa: BLE001 -- a crash is a finding too
             yield seed, f"{error!r:.700}"
 

@@ -10,7 +10,7 @@ take, a write keeps the entry as it is, and a key that may be out of range becom
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from itertools import repeat
 from typing import Any, NoReturn, cast
@@ -93,11 +93,12 @@ class Entries:
     # ---- for `Call`, through the functions below: a method must not reach these
 
     def _write_back(self) -> None:
+        """Prove the open entry's write for all calls: any side may have made it, not only this."""
         entry, self._open = self._open, None
         if entry is not None:
             self._recorder.only_if(entry.at, entry.used)
         if entry is not None and entry.is_written:
-            with location.on_behalf_of(self._written_at):
+            with _unguarded(), location.on_behalf_of(self._written_at):
                 values = checked_elements(entry.values)
                 size = self._write(entry, values)
                 self._recorder.only_if(-1, entry.when)
@@ -127,7 +128,7 @@ class Entries:
         mask = None
         if now is not None and not all(map(_is_always_valid, parts, types, repeat(flow))):
             fields, mask = [now.field * each for each in fields], now
-        with nullcontext() if flow is None else flow.circuit.guarded(None):
+        with _unguarded():
             self._write_back()
             at = len(self._recorder.accesses)
             found, (low, next_, *stored) = self._read(fields)
@@ -312,6 +313,10 @@ class Entries:
 
     def __repr__(self) -> str:
         return self._name
+
+
+def _unguarded() -> AbstractContextManager[None]:
+    return nullcontext() if (flow := merging.get()) is None else flow.circuit.guarded(None)
 
 
 def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:

@@ -188,7 +188,7 @@ def is_opaque(value: object) -> bool:
 class Saved:
     """All that can change among the objects that `roots` reach.
 
-    - `numbers`: the other numbers that were found, by `id`.
+    - `numbers`: the other numbers that were found, by `id`, but for those that only one side has.
     - `in_variables`, `elsewhere`: whether opaque objects were found there.
     """
 
@@ -196,20 +196,22 @@ class Saved:
         self.heap: Heap = {}
         self.numbers: dict[int, Number] = {}
         self.in_variables = self.elsewhere = False
-        waiting, seen = [(each, False) for each in roots], dict[int, object]()
+        waiting, seen = [(each, False, False) for each in roots], dict[int, object]()
         while waiting:
-            each, is_variable = waiting.pop()
+            each, is_variable, is_partly = waiting.pop()
             if isinstance(each, _FIXED):
                 continue
             if type(each) in {Number, Signed} and not is_fresh(each):
-                self.numbers[id(each)] = each  # type: ignore[assignment]
+                if not is_partly:
+                    self.numbers[id(each)] = each  # type: ignore[assignment]
             elif is_opaque(each):
                 self.in_variables |= is_variable
                 self.elsewhere |= not is_variable
             elif id(each) not in seen:
                 seen[id(each)] = each
                 is_variable = isinstance(each, CellType | Partly)
-                waiting += [(value, is_variable) for value in self._visit(each)]
+                is_partly |= isinstance(each, Partly)
+                waiting += [(value, is_variable, is_partly) for value in self._visit(each)]
 
     def _visit(self, thing: Any) -> Iterable[object]:
         is_container = isinstance(thing, CellType) or type(thing) in {list, dict}

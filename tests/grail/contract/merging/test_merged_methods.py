@@ -100,6 +100,21 @@ def test_a_proven_write_that_is_not_taken_changes_nothing(options, last):
     assert counts["witnesses searched"] == 3
 
 
+def test_a_prover_cannot_choose_the_root_where_a_side_that_is_not_taken_stores_a_write():
+    body = "self.m[a] = 1\nif b == 77:\n    self.f = self.m.up_to(a, 0)"
+    counts = Counter()
+    compare(app(body, ", removes=True"), counts, proven=True, calls=3, searched=2)
+    assert counts["witnesses searched"] == 2
+
+
+@pytest.mark.parametrize(("made", "key"), [("a - 5", "y"), ("[a - 5]", "y[0]")])
+def test_a_key_of_a_side_that_is_not_taken_refuses_nothing(made, key):
+    body = f"if a > 4:\n    y = {made}\nif a > 6:\n    self.f = self.m[{key}]"
+    counts = Counter()
+    compare(app(body), counts, proven=True, calls=16, searched=0)
+    assert not counts["calls refused"]
+
+
 def test_too_many_forks_name_their_effect():
     body = "for i in range(4):\n    if a > i:\n        tx.pay_out(self.t, 1, to=tx.sender)"
     with pytest.raises(branches.TooManyWays, match="a payment `to=` an owner"):
