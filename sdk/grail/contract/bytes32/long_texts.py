@@ -21,7 +21,7 @@ from grail.contract.language.texts import (
 from grail.contract.values import Condition, Text
 from grail.zk.circuit import Field, enforce_zero
 from grail.zk.gadgets import wide
-from grail.zk.gadgets.bits import decompose, is_zero, select
+from grail.zk.gadgets.bits import decompose, decompose_whole, is_zero, select
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.poseidon import poseidon
 
@@ -29,6 +29,9 @@ HASHED = int.from_bytes(b"long text")
 """First input of a long text's hash, as a domain separator."""
 
 _MOST_PIECES = MAX_LONG_TEXT * 8 // PIECE_BITS
+
+_MARK = 252
+"""The bit that is set in a long text's hash, so that no short text is the same number."""
 
 
 class LongText(Split, Text):
@@ -86,7 +89,8 @@ class LongText(Split, Text):
         top = decompose(high, PIECE_BITS).number(8 * MAX_TEXT - PIECE_BITS)
         half = _MOST_PIECES // 2
         whole = poseidon([HASHED, poseidon(pieces[:half]), poseidon(pieces[half:])])
-        return select(is_zero(sum(above, top)), high * (1 << PIECE_BITS) + low, whole)
+        marked = decompose_whole(whole).number(0, _MARK) + (1 << _MARK)
+        return select(is_zero(sum(above, top)), high * (1 << PIECE_BITS) + low, marked)
 
     if not TYPE_CHECKING:
 

@@ -175,6 +175,13 @@ def test_a_prover_has_one_form_of_a_text_and_none_of_a_longer_one():
     assert [native.run([top, 0, 0])[1] is None for top in (2**64 - 1, 2**64)] == [True, False]
 
 
+def test_no_short_text_has_the_hash_of_a_long_one():
+    """A text of 31 bytes stands for itself, and one Poseidon hash in 48 is that small."""
+    for i in range(200):
+        stands_for = sized(93).assigned(f"{'x' * 40}{i}").hashed().value
+        assert sized(93).constant(stands_for).hashed().value != stands_for
+
+
 @pytest.mark.parametrize("raw", [b"\xff", b"a\0b", b"x" * 41])
 def test_a_number_that_is_no_text_cannot_pass_for_one(raw):
     assert len(text_of(int.from_bytes(raw), 40)) > 40
