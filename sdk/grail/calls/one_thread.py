@@ -45,14 +45,14 @@ class InPlaceLoop(asyncio.BaseEventLoop):
         # asyncio allows one loop and one task in a thread, so the outer ones step aside.
         outer = asyncio._get_running_loop()  # noqa: SLF001
         task = None if outer is None else asyncio.current_task(outer)
-        if task is not None:
+        if outer and task:
             asyncio._leave_task(outer, task)  # noqa: SLF001
         asyncio._set_running_loop(None)  # noqa: SLF001
         try:
             self.run_forever()
         finally:
             asyncio._set_running_loop(outer)  # noqa: SLF001
-            if task is not None:
+            if outer and task:
                 asyncio._enter_task(outer, task)  # noqa: SLF001
 
     def end(self) -> None:
