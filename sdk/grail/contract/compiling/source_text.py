@@ -92,16 +92,15 @@ class Carried:
 def restore(function: FunctionType, app: type) -> None:
     """Put the source of one of an app's functions into `linecache`, if it can be found."""
     code = function.__code__
-    if not code.co_filename.startswith("<"):
-        if code.co_filename not in linecache.cache:
-            text_of(code, function.__globals__)
-        return
+    is_named = not code.co_filename.startswith("<")
+    if is_named and code.co_filename not in linecache.cache:
+        text_of(code, function.__globals__)
     # Python 3.13 gives all texts of the prompt and of `-c` the names that generated code has.
     if code.co_filename in linecache.cache and code.co_filename not in {"<string>", "<stdin>"}:
         return
     carried: list[Carried] = [vars(c)[ATTRIBUTE] for c in app.__mro__ if ATTRIBUTE in vars(c)]
     found = next((each.known[_key(code)] for each in carried if _key(code) in each.known), None)
-    if found is None:
+    if found is None and not is_named:  # a worker may have a cell's file name, and no file
         texts = (*(text for each in carried for text in each.nearby), *_typed_texts(code))
         found = next(((code.co_filename, text) for text in texts if _defines(text, code)), None)
     if found is not None:

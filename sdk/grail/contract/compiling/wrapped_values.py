@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from types import CodeType
-from typing import Any
+from typing import Any, cast
 
 from bytecode import BinaryOp, Bytecode, Instr
 
@@ -13,6 +13,7 @@ _GIVE_A_VALUE = frozenset({
     "LOAD_CONST", "LOAD_DEREF", "LOAD_FAST", "LOAD_FAST_BORROW", "LOAD_FAST_CHECK", "LOAD_GLOBAL",
     "STORE_FAST_LOAD_FAST",
 })  # fmt: skip
+_FILL_A_SET = {"SET_ADD": "add", "SET_UPDATE": "update"}
 _GIVE_TWO = frozenset({"LOAD_FAST_LOAD_FAST", "LOAD_FAST_BORROW_LOAD_FAST_BORROW"})
 
 
@@ -38,16 +39,23 @@ def wrapped(code: CodeType, hook: Callable[[Any], Any]) -> CodeType:
 
 
 def _with_hook(instruction: Any, hook: Callable[[Any], Any]) -> Iterator[Any]:
-    yield instruction
     if not isinstance(instruction, Instr):  # a label, or the bounds of a `try`
+        yield instruction
         return
     name, argument, at = instruction.name, instruction.arg, instruction.location
     swap = Instr("SWAP", 2, location=at)
-    call = (
-        Instr("LOAD_CONST", _Hook(hook), location=at),  # type: ignore[arg-type]
-        swap,
-        Instr("BINARY_OP", BinaryOp.MATRIX_MULTIPLY, location=at),
-    )
+    apply = swap, Instr("BINARY_OP", BinaryOp.MATRIX_MULTIPLY, location=at)
+
+    def calling(function: Callable[[Any], Any]) -> tuple[Instr, ...]:
+        return Instr("LOAD_CONST", cast("Any", _Hook(function)), location=at), *apply
+
+    if method := _FILL_A_SET.get(name):  # these refuse a subclass, which the hook may have made
+        yield Instr("COPY", cast("int", argument) + 1, location=at)
+        yield from calling(lambda filled: _Hook(getattr(filled, method)))
+        yield from (*apply, Instr("POP_TOP", location=at))
+        return
+    yield instruction
+    call = calling(hook)
     # With this flag the instruction prepares a call, and may leave a null pointer on the stack.
     is_callee = name != "LOAD_CONST" and isinstance(argument, tuple) and argument[0] is True
     if isinstance(argument, CodeType):

@@ -119,6 +119,16 @@ def test_a_class_carries_its_source_to_a_worker_and_nothing_else_of_its_file(pla
         assert python("-c", load + SHOW_ID, given=job) == [plain]
 
 
+def test_a_worker_that_has_the_name_of_a_cells_file_but_not_the_file(plain, tmp_path):
+    """cloudpickle before 3.1.3, as on Colab, keeps the name."""
+    job = cloudpickle.dumps(from_file(tmp_path, TEXT))
+    load = """import pickle, sys
+Counter = pickle.load(sys.stdin.buffer)
+Counter.add.__code__ = Counter.add.__code__.replace(co_filename="/no/such/2886607702.py")
+"""
+    assert python("-c", load + SHOW_ID, given=job) == [plain]
+
+
 def test_a_pickle_leaves_the_class_of_this_process_as_it_was(plain, tmp_path):
     assert id_of(pickle.loads(cloudpickle.dumps(from_file(tmp_path, TEXT)))) == plain
 
