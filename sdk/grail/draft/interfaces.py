@@ -9,7 +9,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.links import SALT, Child, Invoke, signature_number
@@ -20,9 +20,10 @@ from grail.contract.maps.witness import OfOther
 from grail.contract.plain.around import Around, Found, Met, Reply
 from grail.crypto.poseidon import poseidon
 from grail.draft import other_apps
-from grail.errors import Unsatisfied, escaped
+from grail.errors import InvalidInput, Unsatisfied, escaped
 from grail.protocol.charms.app import App, Contract, fe, identity_of, script_fe
 from grail.protocol.charms.fact_list import EXTERNAL_ARGS
+from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
 from grail.zk.location import place, unsatisfied
@@ -47,6 +48,7 @@ class Transit:
     - `origin`: the transaction's first input, from which children get their ids.
     - `new`: the tokens of the children so far, by their numbers.
     - `callers`: the apps above this one. `is_invoked` says that the last calls it by `invoke`.
+    - `tried`: what each call through an interface has given, or None while it runs.
     """
 
     origin: OutPoint
@@ -54,6 +56,7 @@ class Transit:
     new: dict[int, App] = field(default_factory=dict)
     callers: tuple[Contract, ...] = ()
     is_invoked: bool = False
+    tried: dict[object, Tried | None] = field(default_factory=dict, repr=False)
 
     def below(self, *callers: Contract, is_invoked: bool = False) -> Transit:
         """Return the place of an app that is reached through these further callers."""
@@ -72,8 +75,11 @@ class Callee(NamedTuple):
     hashed: Sequence[int] = ()
 
 
-Trial = Callable[[Callee, bytes], tuple[Outcome, Mapping[App | None, int]]]
-"""Runs a callee for a sender. Returns its outcome, and what it releases; None stands for sats."""
+Tried = tuple[Outcome, Mapping[App | None, int]]
+"""A callee's outcome, and what it releases. None stands for sats."""
+
+Trial = Callable[[Callee, bytes], Tried]
+"""Runs a callee for a sender."""
 
 
 def callee_of(app: Any, request: Invoke | Child, outcome: Outcome) -> Callee:
@@ -160,10 +166,24 @@ class Others:
         self.met.children[child.description.name] = Found(None, None, (), scope, around)
         return {"token": token, "owner": owner}
 
+    def _once(self, callee: Callee, sender: bytes) -> Tried:
+        """Try a callee only once, or the work would double with each app in a chain of calls."""
+        app, transit = callee.app, callee.app.transit
+        key = app.contract, transit.callers, callee.method.name, *callee.private.values()
+        if (found := transit.tried.get(key)) is None:
+            if len(transit.tried) + 1 >= MAX_CONTRACTS:
+                raise InvalidInput(
+                    f"the call reaches more than {MAX_CONTRACTS} apps, which no transaction holds",
+                    hint="use an app that calls fewer others",
+                )
+            transit.tried[key] = None
+            found = transit.tried[key] = self._trial(callee, sender)
+        return cast(Tried, found)
+
     def _invoked(self, request: Invoke, outcome: Outcome, callee: Callee) -> dict[str, int]:
         app, way = self._app, outcome.way
         try:
-            done, released = self._trial(callee, other_apps.at_route(app, request.route).script)
+            done, released = self._once(callee, other_apps.at_route(app, request.route).script)
         except Unsatisfied as exc:
             claim = way.claim_at(request.first)
             at = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"

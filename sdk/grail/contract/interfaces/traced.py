@@ -164,7 +164,8 @@ class OpenApps(OtherApps):
             misused(rules.TWICE.format(what), "name it in only one of pay= and get=")
         for one, other in combinations(tokens, 2):
             (one - other).assert_nonzero(rules.TWICE.format(what))
-        limits = [Number.assigned(each.amount).element for each in bounds]
+        # `.uint.field` proves the range: a negative demand would let the callee take.
+        limits = [Number.assigned(each.amount).uint.field for each in bounds]
         data = Invoke(
             (),
             len(self.invoked),
