@@ -177,6 +177,7 @@ class _Hooks:
 
     @staticmethod
     def in_order(value: Any) -> Any:
+        """Return a set as one whose order the compiler chooses, and any other value as it is."""
         if type(value) not in (set, frozenset):
             return value
         return _Set(value) if isinstance(value, set) else _Frozen(value)
