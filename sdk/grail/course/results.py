@@ -10,6 +10,7 @@ import json
 import os
 import re
 from base64 import b64encode
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -31,6 +32,12 @@ FILES = "*course-results*.json"
 
 LONGEST_NAME = 50
 """Maximum number of characters in a student's name."""
+
+MAX_BYTES = 1_000_000
+"""Maximum size of a file with results."""
+
+MAX_EXERCISES = 1_000
+"""Maximum number of exercises in a file. Each one is a column in the rows of all students."""
 
 
 def keep(name: str, *, solved: bool, hints: int) -> None:
@@ -69,11 +76,17 @@ def _write(path: Path, text: str) -> None:
 def _read(path: Path) -> tuple[str, dict[str, Any]]:
     """The student's name, if the file was handed in, and the results. A missing file is empty.
 
-    Raises `ValueError` if the file is malformed.
+    Raises `ValueError` if the file is malformed or too large.
     """
     if not path.exists():
         return "", {}
-    found = json.loads(path.read_bytes())  # an editor may have saved it with a byte order mark
+    if not path.is_file() or path.stat().st_size > MAX_BYTES:
+        raise ValueError(f"{path} is not a file of at most {MAX_BYTES:,} bytes")
+    try:
+        found = json.loads(path.read_bytes())  # an editor may have saved it with a byte order mark
+        json.dumps(found, ensure_ascii=False).encode()  # JSON allows texts that cannot be printed
+    except (RecursionError, UnicodeEncodeError):
+        found = None
     student = ""
     if isinstance(found, dict) and isinstance(found.get("student"), str):
         student, found = found["student"][:LONGEST_NAME], found.get("results")
@@ -81,6 +94,8 @@ def _read(path: Path) -> tuple[str, dict[str, Any]]:
         isinstance(each, dict) and isinstance(each.get("tries", 0), int) for each in found.values()
     ):
         raise ValueError(f"{path} does not hold results of the course")
+    if len(found) > MAX_EXERCISES:
+        raise ValueError(f"{path} has {len(found):,} exercises, expected at most {MAX_EXERCISES:,}")
     return student, found
 
 
@@ -189,21 +204,26 @@ def collect(folder: str | Path) -> ClassResults:
 
     `folder` has the files of `course.hand_in`, or subfolders. Each subfolder is named after a
     student, and may have results at any depth. Raises `InvalidInput` if there are no results. A
-    student without results gets an empty row. Two files with one student's name get two rows.
+    student without results gets an empty row. Two files with one student's name get two rows,
+    and each row names its file.
     """
     students, unread = dict[str, dict[str, Any]](), dict[str, str]()
+    own_name = Path(folder).resolve().name
     folders = {each.name for each in Path(folder).glob("*/")}
     paths = sorted(each for each in Path(folder).rglob(FILES) if not each.name.startswith("._"))
+    files = dict[Path, tuple[str, dict[str, Any]]]()
     for path in paths:
-        name = (*path.parent.relative_to(folder).parts, path.resolve().parent.name)[0]
         try:
-            student, found = _read(path)
+            files[path] = _read(path)
         except (OSError, ValueError) as error:
             unread[str(path)] = str(error)
-            continue
-        if path.parent == Path(folder) and path.name != FILE:
-            name = student or path.stem
-            if name in students or name in folders:
+    loose = [path for path in files if path.parent == Path(folder) and path.name != FILE]
+    claimed = {path: files[path][0] or path.stem for path in loose}
+    claims = Counter([*claimed.values(), *folders])
+    for path, (_, found) in files.items():
+        name = claimed.get(path) or (*path.parent.relative_to(folder).parts, own_name)[0]
+        if path in claimed and claims[name] > 1:  # anybody can write a classmate's name
+            while name in claims or name in students:
                 name = f"{name} ({path.name})"
         done = students.setdefault(name, {})
         for exercise, result in found.items():

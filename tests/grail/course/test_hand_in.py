@@ -47,7 +47,7 @@ def test_students_of_one_name_and_folders_keep_their_own_rows(handed):
     (handed / "course-results-Cy.json").write_text(json.dumps({"student": "Cy"}))
     found = course.collect(handed)
     assert {name: done["1a fee"]["solved"] for name, done in found.students.items()} == {
-        "Ann": False,
+        "Ann (course-results-1.json)": False,
         "Ann (course-results-2.json)": True,
         "Bo": True,
         "course-results (1)": True,
@@ -78,3 +78,37 @@ def test_a_page_that_cannot_store_results_says_so_once(handed, monkeypatch, has_
     for _ in range(2):
         results.keep("1a fee", solved=False, hints=0)
     assert len(notes) == (not has_drive)
+
+
+def _file(student, done):
+    return json.dumps({"student": student, "results": done})
+
+
+BAD_FILES = {
+    "deep": lambda: "[" * 200_000,
+    "half a character in the name": lambda: _file("\ud800", {}),
+    "half a character in an exercise": lambda: _file("Eve", {"\ud800": {}}),
+    "huge": lambda: _file("Eve", {"e" * 1_000_000: {}}),
+    "wide": lambda: _file("Eve", {str(n): {} for n in range(1_001)}),
+}
+
+
+@pytest.mark.parametrize("kind", BAD_FILES)
+def test_one_bad_file_does_not_spoil_the_table_of_the_class(handed, kind):
+    (handed / "course-results-Ann.json").write_text(_file("Ann", {"1a fee": {"solved": True}}))
+    bad = handed / "course-results-Eve.json"
+    bad.write_text(BAD_FILES[kind]())
+    found = course.collect(handed)
+    assert ([*found.students], [*found.unread]) == (["Ann"], [str(bad)])
+    assert b"Ann" in (str(found) + found._repr_html_()).encode()
+
+
+def test_a_file_with_a_classmates_name_neither_takes_nor_changes_her_row(handed):
+    hers = {"1a fee": {"solved": True, "tries": 1}}
+    (handed / "course-results-Ann.json").write_text(_file("Ann", hers))
+    for at, name in enumerate(["Ann", "Ann (course-results-Ann.json)"]):
+        (handed / f"{at}-course-results.json").write_text(_file(name, {"2a": {}}))
+    found = course.collect(handed).students
+    assert len(found) == 3
+    assert "Ann" not in found
+    assert hers in found.values()
