@@ -162,7 +162,8 @@ def _escaped(text: str) -> str:
     # imported here, since this module loads a large table, and few programs show HTML
     from html import escape
 
-    return escape(text)
+    # A lone surrogate, as in the name of a file that is not UTF-8, cannot be sent to a page.
+    return escape(text.encode(errors="backslashreplace").decode())
 
 
 def markup(text: str) -> Html:

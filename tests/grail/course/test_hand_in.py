@@ -112,3 +112,8 @@ def test_a_file_with_a_classmates_name_neither_takes_nor_changes_her_row(handed)
     assert len(found) == 3
     assert "Ann" not in found
     assert hers in found.values()
+
+
+def test_a_notebook_shows_a_name_from_a_file_system_that_is_not_utf8():
+    name = b"Zo\xeb".decode(errors="surrogateescape")
+    assert b"Zo\\udceb" in results.ClassResults({name: {}}, {})._repr_html_().encode()
