@@ -47,6 +47,71 @@ class Vault(grail.PooledApp):
         tx.pay_out(self.usd, gold * self.pool.holds(self.usd) // self.pool.holds(self.gold))
 
 
+class Exchange(grail.Interface):
+    """Any app that sells gold for dollars."""
+
+    @action
+    def sell(self, tx: Call, amount: U64) -> None:
+        """Take dollars, and give gold."""
+
+
+class Shop(grail.PooledApp, Exchange):
+    """Sells gold at a constant product."""
+
+    usd: Token
+    gold: Token
+
+    def start(self, tx: Call) -> None:
+        """Take the reserves."""
+        tx.pay_in(self.usd, 2 * 10**9)
+        tx.pay_in(self.gold, 10**9)
+
+    @action
+    def sell(self, tx: Call, amount: U64) -> None:
+        """Take dollars, and give gold."""
+        tx.pay_in(self.usd, amount)
+        tx.pay_out(self.gold, amount * self.holds(self.gold) // self.holds(self.usd))
+
+
+class Buyer(grail.PooledApp):
+    """Calls a shop whose class it knows."""
+
+    usd: Token
+    gold: Token
+    shop: Shop
+
+    @action
+    def buy(self, tx: Call, amount: U64) -> None:
+        """Buy gold with the sender's dollars, and keep it."""
+        tx.pay_in(self.usd, amount)
+        tx.call(self.shop.sell(amount))
+
+
+class OpenBuyer(grail.PooledApp):
+    """Calls any exchange."""
+
+    usd: Token
+    gold: Token
+    shop: Exchange
+
+    @action
+    def buy(self, tx: Call, amount: U64) -> None:
+        """Buy gold with the sender's dollars, and keep it."""
+        tx.pay_in(self.usd, amount)
+        tx.call(self.shop.sell(amount), pay={self.usd: amount}, get={self.gold: 1})
+
+
+class Factory(grail.PooledApp):
+    """Deploys shops."""
+
+    @action
+    def create(self, tx: Call, usd: Token, gold: Token) -> None:
+        """Deploy a shop with the sender's tokens."""
+        tx.pay_in(usd, 2 * 10**9)
+        tx.pay_in(gold, 10**9)
+        tx.deploy(Shop(usd=usd, gold=gold))
+
+
 def main(net: grail.Connection) -> None:
     """Print a row for each way."""
     alice = net.wallet("alice")
@@ -58,6 +123,15 @@ def main(net: grail.Connection) -> None:
     pool = net.app("POOL", Pool)
     vault = alice.deploy(Vault(usd="USD", gold="GOLD", pool=pool))
     net.mine()
+    shop = alice.deploy(Shop(usd="USD", gold="GOLD"))
+    net.mine()
+    known, open_ = (alice.deploy(c(usd="USD", gold="GOLD", shop=shop)) for c in (Buyer, OpenBuyer))
+    factory = alice.deploy(Factory())
+    net.mine()
+
+    def deploy() -> list[Any]:
+        alice.deploy(Shop(usd="USD", gold="GOLD"))
+        return [net.receipts[-1]]
 
     def together() -> list[Any]:
         with alice.together() as steps:
@@ -74,6 +148,10 @@ def main(net: grail.Connection) -> None:
         ],
         "the vault reads the pool": lambda: [alice.use(vault.trade_at_price(490_000))],
         "the same without a read": lambda: [alice.use(vault.trade(490_000))],
+        "a call of a known shop": lambda: [alice.use(known.buy(10**6))],
+        "the same by an interface": lambda: [alice.use(open_.buy(10**6))],
+        "a wallet deploys a shop": deploy,
+        "a factory deploys it": lambda: [alice.use(factory.create("USD", "GOLD"))],
     }
     seconds: dict[str, list[float]] = {name: [] for name in ways}
     receipts = {}

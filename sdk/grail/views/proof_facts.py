@@ -194,6 +194,11 @@ class Words:
                     AFTER,
                     len(values),
                 )
+            case Name.INVOKE | Name.CREATED, _:
+                what = "calls" if fact.number == Name.INVOKE else "deploys"
+                yield f"facts of the app that it {what}", AFTER, len(values)
+            case Name.EXTERNAL, _:
+                yield "hash of the call through an interface", AFTER, values[0]
             case _:
                 words = {Name.FRESH: "the app is new", Name.HEIGHT: "block", Name.SELF: "this app"}
                 yield words.get(fact.number, "this network"), AFTER, values[0]

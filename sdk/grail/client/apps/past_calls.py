@@ -21,6 +21,16 @@ def callers(session: Session, tx: Tx, acted: Spell) -> dict[Contract, Contract]:
         caller = acted.contracts[proof.contract]
         bundle = session.ledger.bundles.get(caller.vk)
         facts = () if bundle is None else bundle.actions[proof.action].facts
+        for fact in facts:
+            if fact.number == Name.INVOKE:
+                pool = tx.inputs[acted.inputs(caller).args[cast(int, fact.args[0])]]
+                held = charms_at(session, pool.outpoint)
+                found |= {c: caller for c in acted.contracts if c.nft in held}
+            elif fact.number == Name.CREATED and bundle is not None:
+                vk = bundle.children[cast(int, fact.args[0])]
+                old = {app for txin in tx.inputs for app in charms_at(session, txin.outpoint)}
+                acting = (acted.contracts[each.contract] for each in acted.proofs)
+                found |= {c: caller for c in acting if c.vk == vk and c.nft not in old}
         for fact in (each for each in facts if each.number == Name.CALL):
             states = (charms_at(session, txin.outpoint).get(caller.nft) for txin in tx.inputs)
             named = [s[1 + cast(int, fact.args[0])] for s in states if s and kind_of(s) == 0]

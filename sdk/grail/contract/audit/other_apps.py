@@ -25,7 +25,9 @@ from grail.contract.audit.simulation import (
     OtherState,
     State,
 )
+from grail.contract.audit.strangers import Strangers
 from grail.contract.held import Layout, Pooled, apps_of, fields_of
+from grail.contract.interfaces.signatures import is_open
 from grail.contract.plain.around import Around, Found, with_payment, without_collected
 from grail.contract.plain.call import PlainCall
 from grail.contract.pooled_compiler import with_other_apps
@@ -45,7 +47,8 @@ def leaving_out(deed: Deed) -> Deed:
 
 def chain_of(app: type[Pooled], whole: Chain | None = None) -> Chain:
     """Return the chain for an app. See `Chain` for `whole`."""
-    return ChainOfApps(app, whole) if apps_of(app) or uses(app, "collect") else Chain(app, whole)
+    has_others = apps_of(app) or uses(app, "collect") or is_open(app)
+    return ChainOfApps(app, whole) if has_others else Chain(app, whole)
 
 
 def uses(app: type[Pooled], name: str) -> bool:
@@ -100,7 +103,8 @@ class ChainOfApps(Chain):
             around = chain.around(other)
             assert around is not None
             apps[field] = Found(chain.plain, other.pool, other.maps, (0, 0), around)
-        return Around(self.token, self.owner, state.waiting, apps)
+        strangers = Strangers(self.tokens[-len(OTHER_TOKENS) :]) if self.layout.is_open else None
+        return Around(self.token, self.owner, state.waiting, apps, strangers)
 
     def undeployed(self, deed: Deed) -> State:
         """Deploy the other apps, and return the state in which `start` runs. Raises `Refusal`."""
@@ -142,7 +146,7 @@ class ChainOfApps(Chain):
         done = super()._settled(deed, by, state, tx)
         done.state.waiting = without_collected(state.waiting, tx.collected)
         done.sent = tx.payments(self.token)
-        for field, _, inner in tx.called:
+        for field, _, inner in (each for each in tx.called if each.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)
             called = chain._settled(Deed(self.owner, inner.inputs[1]), self.owner, other, inner)  # noqa: SLF001

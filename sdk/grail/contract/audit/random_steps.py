@@ -21,6 +21,7 @@ from grail.contract.audit.other_apps import APP, uses
 from grail.contract.audit.simulation import (
     HASH_CHAINS,
     KEYS,
+    OTHER_TOKENS,
     OWNERS,
     STRANGER,
     Chain,
@@ -54,6 +55,7 @@ from grail.contract.held import (
     own_tokens_of,
     several_of,
 )
+from grail.contract.interfaces.values import AppId
 from grail.contract.language.list_parameters import ListType
 from grail.contract.maps import hashes
 from grail.contract.maps.declared import Declared
@@ -383,6 +385,8 @@ class Players:
             chain, other = state.others[field]
             [ref] = self._of(chain)._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
             return OtherCoin(field, ref)
+        if isinstance(type_, type) and issubclass(type_, AppId):
+            return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
         if type_ is Hash:  # often a hash that the app has stored
             kept = self._in_maps(state).get(Hash, ())
             n = self.random.choice((*HASHES, *kept, *kept))

@@ -657,7 +657,7 @@ class Chain:
 
     def _settled(self, deed: Deed, by: Named, state: State, tx: PlainCall) -> Done:
         """Return a run's result. The sender gets or pays whatever balances inputs and outputs."""
-        if tx.moved is not None:
+        if tx.moved is not None and not any(each.found.new for each in tx.called):
             raise Refusal("the call moves a token that the audit's users do not have")
         mine = tuple(tx.gets())
         gets: dict[int, Numbers] = {by: mine}

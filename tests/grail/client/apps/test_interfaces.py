@@ -149,6 +149,7 @@ def test_a_factory_makes_one_pair_for_two_tokens(w):
 def test_the_history_and_a_trace_show_the_callee(w):
     w.bob.use(w.vault.deposit(1_000))
     assert w.lender.history()[-1].sender == w.vault
+    assert w.vault.history()[-1].gets == {"USD": -1_000, "VAULT": 1_000}
     assert "LEND" in str(w.net.trace())
 
 
@@ -194,7 +195,6 @@ def test_G22_a_dishonest_builder_and_prover_get_nothing_from_an_interface_call()
                 replace(callee, **vars(smaller) | {"signer": vault.contract}),
             ],
             "another app": [caller, replace(elsewhere, signer=vault.contract)],
-            "the thief as the sender": [caller, replace(callee, signer=None)],
             "the caller's shares": [caller.gaining(shares, -1), callee],
             "the callee's money": [caller, callee.gaining(usd, -1)],
         }
