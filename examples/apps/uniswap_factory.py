@@ -43,7 +43,7 @@ def main(net: grail.Connection) -> Factory:
     net.mine()
     alice.use(factory.create(gold, usd, 10**9, 4 * 10**9))
     net.mine()
-    pair = factory.state.pairs[usd, gold]
+    pair = net.app(factory.state.pairs[usd, gold], Pair)
     print("alice sells gold:", alice.use(pair.sell(gold, 1_000)).gets)
     return factory
 

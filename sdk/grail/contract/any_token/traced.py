@@ -7,6 +7,7 @@ may hold any token; `AnyTokens.finish` adds the rules for what stays.
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import nullcontext
@@ -88,9 +89,14 @@ class AnyTokens:
         self.is_used = True
         return self._of(token)
 
+    hashed = 0
+    """How often the app's own code has used a token as a key."""
+
     def hash(self) -> int:
         """Return the one hash of all tokens. A dict then compares them with `==`, a branch."""
         self.is_used = True
+        user = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 -- of `Token.__hash__`
+        self.hashed += not user.startswith("grail.contract.")
         return 0
 
     def check_keys(self, holding: Iterable[object]) -> None:

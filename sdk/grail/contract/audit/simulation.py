@@ -660,6 +660,8 @@ class Chain:
         if tx.moved is not None and not any(each.found.new for each in tx.called):
             raise Refusal("the call moves a token that the audit's users do not have")
         mine = tuple(tx.gets())
+        if tx.moved is not None:  # a child's shares, which nobody uses later
+            mine = (*mine[: len(self.units) - 1], mine[-1])
         gets: dict[int, Numbers] = {by: mine}
         paid: tuple[Numbers, ...] = ()
         for to, place, amount in tx.paid:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import inspect
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple, NoReturn
+from functools import lru_cache
+from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.call import DEPLOY
 from grail.contract.compiling.public_names import described
-from grail.contract.guarded import PooledApp, given_to
 from grail.contract.held import (
     FIELD_CLASSES,
     Pooled,
@@ -40,6 +40,8 @@ class Invoking(Pending):
 
     app: Any
     signature: Signature
+    hashed: int = 0
+    """In a circuit, how many tokens had been dict keys before the call's bounds were written."""
 
     @property
     def written(self) -> str:
@@ -90,16 +92,14 @@ def deploy_arguments(
 ) -> tuple[dict[str, tuple[Any, Any]], dict[str, tuple[Any, Any]]]:
     """Return the type and the value of each open field of a child, and of `start`'s parameters."""
     what, given = f"{DEPLOY} of {app.__name__}", dict(named)
-    for name, value in given_to(child).items() if isinstance(child, PooledApp) else ():
+    for name, value in vars(child).get("_given", {}).items():  # see `guarded.given_to`
         if given.setdefault(name, value) is not value:
             misused(f"{what}: {name} is given twice", "give it once")
     for name, several in several_of(app).items():
         given |= several.by_name(given.pop(name)) if name in given else {}
     fields = {n: type_ for n, type_ in fields_of(app).items() if n not in defaults_of(app)}
-    listed = inspect.signature(app.start).parameters.values()
-    defaults = {each.name: each.default for each in listed if each.default is not each.empty}
-    own = {}
-    for name, hint in parameters(app.start, app):
+    (hints, defaults), own = _start_of(cast(type, app), app.start), {}
+    for name, hint in hints:
         if hint not in FIELD_CLASSES:
             misused(
                 f"{app.__name__}.start takes {name}, which a factory cannot pass",
@@ -112,6 +112,14 @@ def deploy_arguments(
     for name, other in apps_of(app).items():
         given[name] = _fixed_app(f"{what}: {name}", other, given[name])
     return {n: (t, given[n]) for n, t in fields.items()}, {n: (t, given[n]) for n, t in own.items()}
+
+
+@lru_cache(maxsize=64)
+def _start_of(app: Any, start: Any) -> tuple[Sequence[tuple[str, Any]], dict[str, object]]:
+    """Return the parameters of a `start`, and their defaults. An audit asks this very often."""
+    listed = inspect.signature(start).parameters.values()
+    defaults = {each.name: each.default for each in listed if each.default is not each.empty}
+    return [*parameters(start, app)], defaults
 
 
 def _fixed_app(what: str, wanted: type, value: Any) -> object:

@@ -145,8 +145,9 @@ class OpenApps(OtherApps):
 
         def given(*values: object, **named: object) -> Invoking:
             fork("tx.call")
-            self._pending.append(Invoking.of(app, name, values, named))
-            return self._pending[-1]
+            self._pending.append(made := Invoking.of(app, name, values, named))
+            made.hashed = self._call.tokens.hashed
+            return made
 
         return given
 
@@ -162,6 +163,10 @@ class OpenApps(OtherApps):
         tokens = [Token.assigned(each.token).field for each in bounds if each.token is not SATS]
         if len(bounds) - len(tokens) > 1:
             misused(rules.TWICE.format(what), "name it in only one of pay= and get=")
+        # A dict keeps only the last of two equal keys, so a sender's token could cancel a bound.
+        if (written := call.tokens.hashed - pending.hashed) < len(tokens):
+            misused(f"the bounds of {what} were made earlier", "write both dicts inside tx.call")
+        call.require(written == len(tokens), rules.TWICE.format(what))
         for one, other in combinations(tokens, 2):
             (one - other).assert_nonzero(rules.TWICE.format(what))
         # `.uint.field` proves the range: a negative demand would let the callee take.

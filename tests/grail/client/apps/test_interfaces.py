@@ -201,3 +201,22 @@ def test_G22_a_dishonest_builder_and_prover_get_nothing_from_an_interface_call()
         for name, parts in thefts.items():
             assert thief.answer(thief.build(*parts)), name
         assert not thief.answer(thief.build(caller, callee))
+
+
+def test_the_audit_finds_a_strategy_that_keeps_the_money():
+    assert "What a share is worth does not fall" in str(Aggregator.audit(progress=False))
+
+
+class Greedy(Aggregator):
+    @action
+    def claim(self, tx, bonus: Token):
+        shares = self.strategy.token
+        tx.call(self.strategy.redeem(10), pay={shares: 10}, get={self.asset: 10**9, bonus: 0})
+
+
+def test_an_equal_token_among_the_bounds_does_not_cancel_a_demand(chain):
+    with chain.net.undo():
+        app = chain.alice.deploy(Greedy(asset=chain.usd, keeper=chain.alice, strategy=chain.lender))
+        chain.bob.use(app.deposit(1_000))
+        with pytest.raises(Unsatisfied, match="name a token twice"):
+            chain.bob.use(app.claim(chain.usd))

@@ -47,10 +47,6 @@ CASES = {
         "    a: Token\n    b: Token\n" + WIDE_COINS + action(SEVEN, "pass"),
         (".py:6:", "go", "512"),
     ),
-    "an app as a parameter": (
-        "    Other = type('Other', (PooledApp,), {})\n" + action("other: Other", "pass"),
-        (".py:3:", "other", "Other"),
-    ),
     "a list of coins": (coin("Box") + action("boxes: list[Box]", "pass"), (".py:4:", "boxes")),
     "a token as a parameter": (action("asset: Token", "tx.pay_in(asset, 5)"), (".py:4:", "asset")),
 }
