@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import json
 import os
-import re
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from string import digits
 from typing import Any
+from unicodedata import category
 
 from grail import browser
 from grail.connection.classmates import send_results
@@ -133,12 +134,19 @@ def hand_in(name: str) -> HandedIn:
     `Unavailable` if the results cannot be read, or the file cannot be written.
     """
     student = " ".join(name.split()) if isinstance(name, str) else ""
-    if not 0 < len(student) <= LONGEST_NAME or not student.isprintable():
+    shown = student.replace("\u200c", "").replace("\u200d", "")  # Persian names have such joiners
+    if not shown or len(student) > LONGEST_NAME or not shown.isprintable():
         raise InvalidInput(
             f"name: got {as_given(name)}, expected a text of 1 to {LONGEST_NAME} characters",
             hint='write course.hand_in("Ann Lee")',
         )
-    path = Path("-".join([Path(FILE).stem, *re.findall(r"\w+", student)]) + ".json").resolve()
+    if student.lower() == "your name":
+        raise InvalidInput(
+            f"name: got {as_given(name)}, expected your own name in its place",
+            hint='write course.hand_in("Ann Lee")',
+        )
+    words = "".join(each if category(each)[0] in "LMN" else " " for each in shown).split()
+    path = Path("-".join([Path(FILE).stem, *words]) + ".json").resolve()
     try:
         handed = HandedIn(path, student, _read(Path(FILE))[1])
         if handed.results:
@@ -205,19 +213,26 @@ def collect(folder: str | Path) -> ClassResults:
     `folder` has the files of `course.hand_in`, or subfolders. Each subfolder is named after a
     student, and may have results at any depth. Raises `InvalidInput` if there are no results. A
     student without results gets an empty row. Two files with one student's name get two rows,
-    and each row names its file.
+    and each row names its file. The files of several students in one subfolder get their own rows.
     """
     students, unread = dict[str, dict[str, Any]](), dict[str, str]()
     own_name = Path(folder).resolve().name
     folders = {each.name for each in Path(folder).glob("*/")}
-    paths = sorted(each for each in Path(folder).rglob(FILES) if not each.name.startswith("._"))
+    paths = sorted(each for each in Path(folder).rglob("*.json") if _has_results(each))
     files = dict[Path, tuple[str, dict[str, Any]]]()
     for path in paths:
         try:
             files[path] = _read(path)
         except (OSError, ValueError) as error:
             unread[str(path)] = str(error)
-    loose = [path for path in files if path.parent == Path(folder) and path.name != FILE]
+    groups = _groups(files, Path(folder))
+    loose = list[Path]()
+    for path, read in [*files.items()]:
+        if path.name != FILE and path.parent in {Path(folder), *groups}:
+            if read[0] and any(files[other] == read for other in loose):  # it was saved twice
+                del files[path]
+            else:
+                loose.append(path)
     claimed = {path: files[path][0] or path.stem for path in loose}
     claims = Counter([*claimed.values(), *folders])
     for path, (_, found) in files.items():
@@ -238,8 +253,26 @@ def collect(folder: str | Path) -> ClassResults:
         return ClassResults(students, unread)
     found_in = {path.relative_to(folder).parts[0] for path in paths}
     names = [each.name for each in sorted(Path(folder).iterdir()) if _is_handed_in(each)]
+    shared = {each.relative_to(folder).parts[0] for each in groups}
+    names = [name for name in names if name not in shared]
     everybody = {name: students.get(name, {}) for name in sorted({*names, *students})}
     return ClassResults(everybody, unread, [name for name in names if name not in found_in])
+
+
+def _has_results(path: Path) -> bool:
+    """Whether the file is named like results, or is a file of `hand_in` that somebody renamed."""
+    if path.name.startswith("._"):
+        return False
+    with suppress(OSError, ValueError):
+        return path.match(FILES) or bool(_read(path)[0])
+    return False
+
+
+def _groups(files: dict[Path, tuple[str, dict[str, Any]]], folder: Path) -> set[Path]:
+    """The subfolders with the files of several students, and no results of their own."""
+    named = {(path.parent, student) for path, (student, _) in files.items() if student}
+    counts = Counter(parent for parent, _ in named if parent != folder)
+    return {each for each, count in counts.items() if count > 1 and each / FILE not in files}
 
 
 def _is_handed_in(path: Path) -> bool:

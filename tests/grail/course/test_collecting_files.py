@@ -1,0 +1,59 @@
+"""The teacher's table is true for the files that students and their browsers really make."""
+
+import shutil
+from tempfile import mkdtemp
+
+import pytest
+
+from grail import course
+from grail.course import results
+from grail.errors import InvalidInput
+
+
+@pytest.fixture
+def hand_in(tmp_path, monkeypatch):
+    """Hands in as a new student, and copies the file to a place in the teacher's folder."""
+
+    def copied(name, to="", *, solved=True):
+        monkeypatch.chdir(mkdtemp(dir=tmp_path))
+        results.keep("1a fee", solved=solved, hints=0)
+        return shutil.copy(course.hand_in(name).path, tmp_path / "handed" / to)
+
+    (tmp_path / "handed").mkdir()
+    return copied
+
+
+def solved(folder):
+    found = course.collect(folder / "handed").students
+    return {name: done["1a fee"]["solved"] for name, done in found.items() if done}
+
+
+def test_students_in_one_subfolder_do_not_share_their_results(hand_in, tmp_path):
+    (tmp_path / "handed" / "monday").mkdir()
+    hand_in("Ann", "monday")
+    hand_in("Bo", "monday", solved=False)
+    assert solved(tmp_path) == {"Ann": True, "Bo": False}
+    assert "monday" not in str(course.collect(tmp_path / "handed"))
+
+
+def test_a_renamed_file_counts_and_other_files_do_not(hand_in, tmp_path):
+    hand_in("Cy", "Cy homework.json")
+    (tmp_path / "handed" / "settings.json").write_text("{}")
+    assert [*course.collect(tmp_path / "handed").students] == ["Cy"]
+
+
+def test_a_file_that_was_saved_twice_is_one_student(hand_in, tmp_path):
+    shutil.copy(hand_in("Ann"), tmp_path / "handed" / "course-results-Ann (1).json")
+    assert solved(tmp_path) == {"Ann": True}
+
+
+def test_names_with_marks_and_joiners_get_their_own_files(hand_in, tmp_path):
+    names = {"राम", "रीमा", "रोमा", "علی\u200cرضا"}
+    for name in names:
+        hand_in(name)
+    assert {*solved(tmp_path)} == names
+
+
+def test_the_placeholder_of_the_instructions_is_no_name(hand_in):
+    with pytest.raises(InvalidInput):
+        hand_in("your name")
