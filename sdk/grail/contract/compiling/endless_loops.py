@@ -36,7 +36,7 @@ MAX_WORK = 500_000_000
 _HUGE, _MEASURED_EVERY = 500_000, 32
 _SIZED = frozenset({list, tuple, dict, set, frozenset, str, bytes, deque})
 _ENDLESS = (itertools.count, itertools.cycle, itertools.repeat)
-_HINT = (
+HINT = (
     "a loop is unrolled when the app is compiled, so it needs a fixed number of rounds: write "
     "`for _ in range(64):`, and leave it with `break`"
 )
@@ -220,7 +220,7 @@ class _Watch:
                     run = runs.get(loop) or runs.setdefault(loop, _Run(self._work))
                     if run.is_endless(loop, frame, self._work):
                         at = location.place(code.co_filename, loop.lines.start)
-                        raise TooLarge(f"{at}: this loop does not end, or far too late", hint=_HINT)
+                        raise TooLarge(f"{at}: this loop does not end, or far too late", hint=HINT)
             return step
 
         return step

@@ -129,6 +129,12 @@ class Sizes:
         files = {function.__code__.co_filename for _, function in source.functions(self._app)}
         counts, sizes = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
         place = cache(location.place)
+        looping = {
+            place(file, line)
+            for (file, _), loops in self._loops.items()
+            for loop in loops
+            for line in loop.lines
+        }
         for method, traced in self._circuits:
             circuit = traced()
             stated, before = circuit.stated(), circuit.constraints.sizes_before()
@@ -144,4 +150,5 @@ class Sizes:
             if 100 * size >= max(sizes.values())
         ]
         text = f"{self._app.__name__} is too large: {excess}. These cost most: {'; '.join(lines)}"
-        return TooLarge(text, hint=_HINT)
+        is_loop = any(at in looping for (_, at), _ in sizes.most_common(1))
+        return TooLarge(text, hint=endless_loops.HINT if is_loop else _HINT)
