@@ -122,7 +122,8 @@ class Stable(grail.PooledApp):
         """No price is older than one that was used before."""
         if step.action not in {"adjust", "liquidate"}:
             return True
-        return bool(self.priced == step.given.price.at >= step.before.priced)
+        signed_at = max(0, self.height - step.given.price.age)
+        return bool(self.priced == signed_at >= step.before.priced)
 
 
 def main(net: grail.Connection) -> Stable:
