@@ -10,6 +10,7 @@ from typing import Any
 from grail.apps.lending import FIRST_VK
 from grail.client.app_coins import CoinView
 from grail.client.app_history import AppEvent, history
+from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.display import Cell, Html, Table, amount, picture, unit
 from grail.display.user_input import whole
@@ -128,10 +129,22 @@ def _apart(marks: Sequence[tuple[float, str]]) -> Iterator[tuple[float, str]]:
         free += LINE
 
 
-async def loans_view(session: Session, contract: Contract, prices: Sequence[int]) -> LoansView:
-    """The present loans of a bank. Raises `InvalidInput` if the app is not a bank."""
+async def loans_view(
+    session: Session,
+    contract: Contract,
+    prices: Sequence[int],
+    opened: AsyncDeployedApp | None = None,
+) -> LoansView:
+    """The present loans of a bank. Raises `InvalidInput` if the app is not a bank.
+
+    An app that is `opened` in this session is not read again: that takes hundreds of megabytes.
+    """
     coming = [whole(price, "units") for price in prices]
-    app = await find_app(session, contract)
+    if opened is not None and opened.session is session:
+        await session.refresh()
+        app = opened
+    else:
+        app = await find_app(session, contract)
     state = (await app.state()).fields
     has_prices = is_bank({*state, *app.description.methods})
     if not has_prices and contract.vk.hex() != FIRST_VK:
