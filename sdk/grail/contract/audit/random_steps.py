@@ -450,7 +450,9 @@ class Players:
     ) -> int:
         """Return a `U128` or an `I64`: a scaled amount, or a number near one in the state."""
         random, coins = self.random, () if state is None else (state.pool, *taken)
-        near = [n for coin in coins for n in self.chain.values(coin) if n and n in type_.RANGE]
+        # For a subclass of `int`, `in` would go through the whole range.
+        stored = (int(n) for coin in coins for n in self.chain.values(coin))
+        near = [n for n in stored if n and n in type_.RANGE]
         if near and random.random() < 0.3:
             n = random.choice(near) + random.choice((-1, 0, 0, 1))
         else:

@@ -1,0 +1,39 @@
+"""Random arguments of wide types, beside numbers that a simulation has stored."""
+
+import subprocess
+import sys
+
+SCRIPT = """
+from random import Random
+
+from grail.contract.audit.other_apps import chain_of
+from grail.contract.audit.random_steps import Players
+from grail.contract.audit.simulation import Refusal
+from grail import I64, U64, PooledApp, action
+
+
+class Debts(PooledApp):
+    debt: U64 = 5
+
+    @action
+    def adjust(self, tx, by: I64):
+        self.debt += by
+
+
+chain = chain_of(Debts)
+players = Players(chain, Random(1))
+state, debts = chain.act(players.deployment(), None).state, set()
+for _ in range(50):
+    try:
+        state = chain.act(players.use("adjust", state), state).state
+    except Refusal:
+        continue
+    debts.add(state.pool.fields)
+assert len(debts) > 5
+"""
+
+
+def test_a_stored_number_is_not_sought_in_the_whole_range_of_a_type(tmp_path):
+    (script := tmp_path / "debts.py").write_text(SCRIPT)
+    # No signal ends a search through a range, so it needs a process of its own.
+    subprocess.run([sys.executable, script], check=True, timeout=60)
