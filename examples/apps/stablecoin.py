@@ -52,16 +52,16 @@ class Stable(grail.PooledApp):
             tx.pay_in(self.btc, collateral, to=loan)
         elif collateral < 0:
             tx.pay_out(self.btc, -collateral, out_of=loan)
+        loan.debt += debt
         if debt > 0:
+            tx.require(loan.debt >= self.least, "nobody would liquidate so small a debt")
             tx.mint(debt)
         elif debt < 0:
+            tx.require(not 0 < loan.debt < self.least, "nobody would liquidate so small a debt")
             tx.burn(-debt)
-        loan.debt += debt
         if debt > 0 or collateral < 0:  # a step that only lowers the risk is always allowed
             worth = price.of(loan.holds(self.btc))
             tx.require(worth * 100 >= loan.debt * OPEN, "too little collateral")
-        if debt != 0 and loan.debt > 0:
-            tx.require(loan.debt >= self.least, "nobody would liquidate so small a debt")
 
     @action
     def close(self, tx: Call, loan: Loan) -> None:
