@@ -136,7 +136,7 @@ SEARCHES = {"startswith", "endswith", "partition", "rpartition", "find", "remove
 ALLOWED = {
     "zk/refusal_kinds.py": "decodes the messages of descriptions",
     "thefts/attempt.py": "Bitcoin Core has one code for all rejections",
-    "contract/traced/call.py": "Python's own ValueError of list.index",
+    "contract/traced/refusals.py": "Python's own ValueError of list.index",
     "contract/plain/app.py": "Python's own ValueError of list.index",
     "contract/measure/costs.py": "a call's claim has the callee's name in place of a message",
     "client/apps/old_reads.py": "finds the names of values in the claims of 0.5.0",

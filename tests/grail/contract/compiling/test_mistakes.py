@@ -42,7 +42,7 @@ _files = itertools.count()
 def app_with(*lines):
     text, file = HEAD + "".join(f"        {line}\n" for line in lines), f"mistake{next(_files)}.py"
     linecache.cache[file] = len(text), None, text.splitlines(keepends=True), file
-    exec(compile(text, file, "exec"), names := {"__name__": __name__})  # noqa: S102
+    exec(compile(text, file, "exec"), names := {"__name__": __name__})
     return names["App"]
 
 
