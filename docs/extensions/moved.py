@@ -21,6 +21,7 @@ PAGES = {
 """Where each page of `docs` that is gone went. Its sections are there, under their old names."""
 
 SECTIONS = {
+    "containers": {"without-a-container-on-macos": "containers.html#which-systems-were-tried"},
     "apps": {
         "write-an-app-the-language": "apps.html#write-an-app-the-class",
         "fields-and-parameters": "types.html#fields-and-parameters",
