@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import json
+import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
@@ -9,12 +13,14 @@ from pathlib import Path
 
 import pytest
 from shell import told
+from uniswap_factory import Factory
 
 from grail.connection.connection import Connection, connect
 from grail.crypto.schnorr import KeyPair
 from grail.errors import Incorrect, InvalidInput
 from grail.protocol.requests.frames import COMMIT, SHARE, VOTE, Frame, Reply
 from grail.quorum.transport import HttpTransport
+from grail.storage.private_files import private_folder
 from grail.types import OutPoint
 from grail_devnet.devnet import Devnet
 from grail_devnet.networks_for_tests import QUORUM
@@ -125,3 +131,55 @@ def test_D22_operators_that_are_not_the_roster_are_refused(net: Connection) -> N
 def test_a_history_that_is_none_is_refused(devnet: Devnet) -> None:
     with pytest.raises(InvalidInput, match="anchored or full"):
         connect(devnet.file, history="none")  # type: ignore[arg-type]
+
+
+STRANGER = """
+import json, sys
+from dataclasses import replace
+from pathlib import Path
+import grail
+from grail.storage.network_file import load
+
+network, own, factory, *tokens = sys.argv[1:]
+with grail.connect(replace(load(Path(network)), folder=Path(own)), progress=False) as net:
+    bob, factory = net.existing("bob"), net.app(factory)
+    gold, usd, oil = map(net.token, tokens)
+    print(json.dumps({job}))
+"""
+
+
+def test_a_second_state_folder_creates_a_pair_and_swaps_along_two(devnet, tmp_path):
+    """The stranger's process has its own cache, and neither the factory's class nor the pairs'."""
+    own = private_folder(tmp_path / "network")
+    machine = {f"XDG_{kind}_HOME": str(tmp_path / kind) for kind in ("STATE", "CACHE")}
+    with (
+        connect(devnet.file, progress=False, funds=10_000_000) as net,
+        connect(replace(devnet.file, folder=own), progress=False) as there,
+    ):
+        alice, bob = net.wallet("founder"), there.wallet("bob")
+        net.faucet(bob.address, 10_000_000)
+        gold, usd, oil = tokens = [alice.issue(10**12).token for _ in range(3)]
+        net.mine()
+        for token in (gold, usd):
+            alice.transfer(token, 10**10, bob.address)
+        factory = alice.deploy(Factory(keeper=alice))
+        net.mine()
+
+        def stranger(job):
+            given = map(str, (devnet.file.folder, own, factory.contract, *tokens))
+            command = [sys.executable, "-c", STRANGER.format(job=job), *given]
+            said = subprocess.check_output(command, env=os.environ | machine, cwd=tmp_path)
+            net.mine()
+            return json.loads(said)
+
+        # Nobody has made a pair yet, so only the factory's deploy has published a pair's rules.
+        assert stranger("bob.use(factory.create(gold, usd, 10**9, 4 * 10**9)).signers") >= 3
+        first = net.app(factory.state.pairs[usd, gold])
+        assert bob.balance().units(first.token) == 2 * 10**9 - 1_000
+        second = net.app(alice.use(factory.create(usd, oil, 10**9, 10**9)).returned)
+        net.mine()
+
+        assert stranger("bob.swap(net.route(gold, oil, 1_000)).signers") >= 3
+        assert bob.balance().units(oil) == 3_975
+        assert sorted(first.state.holds.values()) == [10**9 + 1_000, 4 * 10**9 - 3_987]
+        assert sorted(second.state.holds.values()) == [10**9 - 3_975, 10**9 + 3_987]
