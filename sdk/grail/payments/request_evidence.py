@@ -18,7 +18,7 @@ from grail.protocol.requests.evidence import (
     TxEvidence,
     named,
 )
-from grail.protocol.requests.full_history import fitted
+from grail.protocol.requests.full_history import ancestors, fitted
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
 
@@ -26,7 +26,13 @@ V = TypeVar("V")
 
 
 async def request_for(
-    psbt: Psbt, bundles: Iterable[bytes], ledger: Ledger, most: int, *, of_change: bool = False
+    psbt: Psbt,
+    bundles: Iterable[bytes],
+    ledger: Ledger,
+    most: int,
+    *,
+    of_change: bool = False,
+    lean: bool = False,
 ) -> tuple[SigningRequest, list[HistoryPart]]:
     """Return the signing request for a PSBT, and the history that does not fit into the request.
 
@@ -36,12 +42,18 @@ async def request_for(
       bundles, so the request gets only the bundles of apps that its transactions use.
     - `most`: maximum number of ancestors in a request.
     - `of_change`: see `KnownChain`.
+    - `lean`: leave out the bundles that enclaves do not need in order to sign. Hosts want these for
+      their later full checks.
 
     Raises `NodeError` for an input that neither the chain nor the mempool has.
     """
     known = await _known(psbt, ledger, of_change=of_change)
     request = evidence.assemble(psbt, (), known)
     txs = [psbt.tx, *(item.tx for item in request.evidence)]
+    if lean:
+        judged = set(ancestors(known.sources(psbt.tx), known, anchored=True))
+        unsigned = (item.tx for item in request.evidence if item.prevouts is None)
+        txs = [psbt.tx, *(tx for tx in unsigned if tx.txid in judged)]
     needed = {*named(set(bundles), txs), *needed_bundles(ledger.bundles, txs)}
     items = tuple([await _as_checkable(item, psbt, ledger) for item in request.evidence])
     return fitted(replace(request, bundles=tuple(sorted(needed)), evidence=items), known, most)

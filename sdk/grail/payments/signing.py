@@ -73,8 +73,11 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
     HistoryMissing switches between a request with these ancestors and one without them. The
     first switch is always tried, even if a hanging operator has used up the time for retries,
     or another operator has refused for another reason.
+
+    Enclaves of 0.5 refuse a request with a bundle of version 2, even if only an anchor names it.
+    If the quorum needs such an enclave, it gets a `lean` request (see `request_for`).
     """
-    started, switches, has_looked = anyio.current_time(), 0, False
+    started, switches, has_looked, lean = anyio.current_time(), 0, False, False
     while True:
         if is_first_format(session.ledger.record):
             raise QuorumNotReached(
@@ -94,11 +97,15 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
                 session.ranked(scope.keys),
                 limits=session.limits,
                 publish=session.publish,
-                renew=partial(renewed, session, of_change=bool(switches % 2)),
+                renew=partial(renewed, session, of_change=bool(switches % 2), lean=lean),
                 report=report,
                 slow=session.slow,
             )
         except QuorumNotReached as exc:
+            if not lean and report.refusing("BundleMismatch"):
+                lean = True
+                request = await renewed(session, request, of_change=bool(switches % 2), lean=lean)
+                continue
             rule = exc.rule
             may_switch = not switches or rule in {"QuorumNotReached", *BEHIND}
             if may_switch and report.refusing("HistoryMissing"):
@@ -124,7 +131,7 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
             return replace(collected, seconds=anyio.current_time() - started)
         await anyio.sleep(pause)
         await session.refresh()
-        request = await renewed(session, request, of_change=bool(switches % 2))
+        request = await renewed(session, request, of_change=bool(switches % 2), lean=lean)
 
 
 async def _fetch_rival(session: SendContext, scope: Scope, report: Report, rival: str) -> None:
@@ -151,21 +158,32 @@ def _patience(session: SendContext, rule: str) -> float:
     return LAG_SECONDS if rule in BEHIND else 0
 
 
-async def renewed(session: SendContext, request: bytes, *, of_change: bool = False) -> bytes:
+async def renewed(
+    session: SendContext, request: bytes, *, of_change: bool = False, lean: bool = False
+) -> bytes:
     """Return the same request, with its ancestors and Merkle proofs from the present chain."""
     before = SigningRequest.parse(request)
     try:
-        return await prepared(session, Psbt.parse(before.psbt), before.bundles, of_change=of_change)
+        return await prepared(
+            session, Psbt.parse(before.psbt), before.bundles, of_change=of_change, lean=lean
+        )
     except NodeError:
         return request  # a parent is gone: the operators will refuse the request, and say why
 
 
 async def prepared(
-    session: SendContext, psbt: Psbt, bundles: Iterable[bytes], *, of_change: bool = False
+    session: SendContext,
+    psbt: Psbt,
+    bundles: Iterable[bytes],
+    *,
+    of_change: bool = False,
+    lean: bool = False,
 ) -> bytes:
     """Return a PSBT's signing request. Sends operators the history that does not fit in it."""
     limit = session.configuration.max_ancestors
-    request, history = await request_for(psbt, bundles, session.ledger, limit, of_change=of_change)
+    request, history = await request_for(
+        psbt, bundles, session.ledger, limit, of_change=of_change, lean=lean
+    )
     if history:
         scope = session.scope()
         await show(history, scope, session.ranked(scope.keys), session.limits)

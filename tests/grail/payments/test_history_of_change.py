@@ -76,9 +76,9 @@ def test_a_passing_refusal_does_not_add_the_history_of_change_for_good(
         forms, request_for, collect = [], signing.request_for, signing.collect
         refusals = ["HistoryMissing", "NotConfirmed", "HistoryMissing", "HistoryMissing"]
 
-        async def noted(*given: Any, of_change: bool) -> Any:
+        async def noted(*given: Any, of_change: bool, **more: Any) -> Any:
             forms.append(of_change)
-            return await request_for(*given, of_change=of_change)
+            return await request_for(*given, of_change=of_change, **more)
 
         async def refusing(*given: Any, **named: Any) -> Any:
             if refusals:
