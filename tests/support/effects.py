@@ -258,6 +258,50 @@ class Passer(PooledApp, any_token=True):
         return self
 
 
+class Sink(grail.Interface):
+    @action
+    def put(self, tx, n: U64) -> U64: ...
+
+
+class Safe(PooledApp, Sink):
+    """Is called through an interface, and is deployed by an app."""
+
+    gold: Token
+
+    def start(self, tx, n: U64):
+        tx.pay_in(self.gold, n)
+
+    @action
+    def put(self, tx, n: U64) -> U64:
+        tx.pay_in(self.gold, n)
+        tx.mint(n // 2)
+        return n // 2
+
+
+class Founder(PooledApp):
+    """Calls the app S through an interface, and deploys others of its class."""
+
+    gold: Token
+    sink: Sink
+
+    @action
+    def save(self, tx):
+        return self.save_at(tx, self.sink)
+
+    @action
+    def save_at(self, tx, sink: Sink):
+        tx.pay_in(self.gold, 70)
+        got = tx.call(sink.put(70), pay={self.gold: 70}, get={sink.token: 1})
+        tx.pay_out(sink.token, got)
+        tx.emit("Saved", sink=sink)
+        return got
+
+    @action
+    def found(self, tx) -> Safe:
+        tx.pay_in(self.gold, 70)
+        return tx.deploy(Safe(gold=self.gold), n=70)
+
+
 @dataclass(frozen=True)
 class NoteOf:
     """An argument: the caller's note with this number."""
@@ -362,9 +406,12 @@ EFFECTS = [
         {"USD": 1_000, "sats": 4_000},
     ),
     Effect("signed message", "W", "cash", {"key": ByBob(), "cheque": ByBob(900)}, {"sats": 900}),
+    Effect("interface call", "F", "save", {}, {"GOLD": -70, "S": 35}),
+    Effect("an app as a parameter", "F", "save_at", {"sink": "S"}, {"GOLD": -70, "S": 35}),
+    Effect("deploy a child", "F", "found", {}, {"GOLD": -70}, closes=-1),
 ]
 
-TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A", "C", "P")
+TOKENS, APPS = ("GOLD", "USD", "EUR"), ("M", "W", "X", "O", "A", "C", "P", "S", "F")
 
 
 @dataclass
@@ -389,6 +436,7 @@ class Stage:
         offers = bob.deploy(Offers, name="A")
         caller = bob.deploy(Caller(gold=gold, money=money), name="C")
         bob.deploy(Passer(offers=offers), name="P")
+        bob.deploy(Founder(gold=gold, sink=bob.deploy(Safe(gold=gold), n=0, name="S")), name="F")
         net.mine()
         bob.use(money.token_to(caller))
         bob.use(offers.offer(eur, gold))
@@ -416,7 +464,7 @@ class Stage:
                 return self.net.token(given)
             if name == "payments":
                 return [(self.net.wallet(to), amount) for to, amount in given]
-            if name == "to" and given in APPS:
+            if name in ("to", "sink") and given in APPS:
                 return (net or self.net).app(self.net.contract(given))
             return self.net.wallet(given) if name == "to" else given
 

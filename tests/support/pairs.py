@@ -273,7 +273,7 @@ class Table:
         pays_to_her = effect.name in ("sats to=sender", "signed message")
         if state == "exact sats" and ("together" in way or pays_to_her):
             return InsufficientFunds, "sats"  # a second step costs more; `to=` cannot pay a fee
-        is_33rd = "together" in way or effect.app in ("A", "C", "P")  # her coin has M already
+        is_33rd = "together" in way or effect.app in ("A", "C", "P", "F")  # her coin has M already
         if state == "full coin" and is_33rd and min(effect.gets.values(), default=0) < 0:
             return TooManyTokens, "other tokens"
         return None
@@ -305,6 +305,9 @@ class Table:
         moved["sats"] += int(said["fee"])
         moved["sats"] -= CARRIER * effect.closes
         assert gets == effect.gets == {name: units for name, units in moved.items() if units}
+        if effect.name == "deploy a child":  # its id depends on the transaction's first input
+            assert self.net.app(said["returned"]).state.holds == {"GOLD": 70}
+            said["returned"] = NOT_TOLD
         for key in ("wrote", "events", "returned", "opened"):
             if said.get(key) is not NOT_TOLD:
                 plain = self._plain[effect.name]
