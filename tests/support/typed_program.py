@@ -3,7 +3,7 @@
 `make check` runs mypy on it, which fails for a needless comment. test_typed.py runs pyright.
 """
 
-from typing import NamedTuple, assert_type
+from typing import NamedTuple, Protocol, assert_type
 
 import grail
 from grail import U64, Call, Guarded, Owner, PooledApp, Token, action
@@ -132,3 +132,57 @@ def wrong(alice: grail.Wallet, app: Lockers) -> None:
     alice.use(app.lock, "much")  # type: ignore[call-overload]
     alice.use(app.lock(1), slipage=5)  # type: ignore[call-overload]
     print(app.state.lokced)  # type: ignore[attr-defined]
+
+
+class Strategy(grail.Interface, Protocol):
+    @action
+    def deposit(self, tx: Call, amount: U64) -> U64: ...
+
+
+class Lender(PooledApp, Strategy):
+    usd: Token
+
+    @action
+    def deposit(self, tx: Call, amount: U64) -> U64:
+        tx.pay_in(self.usd, amount)
+        return amount
+
+
+class TakesAnother(PooledApp, Strategy):
+    @action
+    def deposit(self, tx: Call, amount: bytes) -> U64:  # type: ignore[override]
+        return tx.height + len(amount)
+
+
+class GivesAnother(PooledApp, Strategy):
+    @action
+    def deposit(self, tx: Call, amount: U64) -> Owner:  # type: ignore[override]
+        tx.mint(amount)
+        return tx.sender
+
+
+class Vault(PooledApp):
+    usd: Token
+    strategy: Strategy
+
+    @action
+    def save(self, tx: Call, to: Strategy) -> None:
+        got = tx.call(self.strategy.deposit(5), pay={self.usd: 5}, get={self.strategy.token: 1})
+        assert_type(got, int)
+        tx.call(to.deposit("much"))  # type: ignore[call-overload]
+        tx.call(to.redeem(5))  # type: ignore[attr-defined]
+        self.strategy = to
+
+    @action
+    def found(self, tx: Call) -> Lender:
+        self.strategy = child = tx.deploy(Lender(usd=self.usd))
+        tx.deploy(Lender(uds=self.usd))  # type: ignore[call-arg]
+        return assert_type(child, Lender)
+
+
+def interfaces(alice: grail.Wallet, lockers: Lockers) -> None:
+    lender = alice.deploy(Lender(usd="USD"))
+    vault = alice.deploy(Vault(usd="USD", strategy=lender))
+    alice.use(vault.save(lender))
+    alice.use(vault.save(lockers))  # type: ignore[call-overload]
+    alice.deploy(Vault(usd="USD", strategy=lockers))  # type: ignore[arg-type]

@@ -25,6 +25,10 @@ class Interface(Protocol):
     that is written later. For type checkers, write `class Hook(grail.Interface, typing.Protocol)`.
     """
 
+    if TYPE_CHECKING:
+        token: Any
+        own_token: Any
+
 
 def has_interface(hint: object) -> bool:
     """Return whether a type is an interface, or a class that implements one."""
