@@ -85,7 +85,7 @@ class Thief:
         outputs = [Payment(each.script, each.sats, each.charms) for each in case.outputs]
         owner = {p.index: c for c, each in case.classes.items() for p in each.inputs}
         found = []
-        for contract in dict.fromkeys(owner[at] for at in sorted(owner)):
+        for contract in dict.fromkeys([*(owner[at] for at in sorted(owner)), *acts]):
             classes = case.classes[contract]
             coins = tuple(built.spends[p.index].coin for p in classes.inputs)
             part = Part(contract, coins, tuple(outputs[p.index] for p in classes.outputs))

@@ -41,7 +41,10 @@ class SimulatedReader(Reader):
     """Reads arguments for an app of a simulation."""
 
     def __init__(self, world: World, app: Deployed) -> None:
-        super().__init__(app.outline, world.labels, world.script)
+        def is_only_token(token: App) -> bool:
+            return token.fe in world.tokens and token.identity not in world.apps
+
+        super().__init__(app.outline, world.labels, world.script, is_only_token=is_only_token)
         self._world = world
 
     def token(self, given: Any) -> int:

@@ -18,7 +18,7 @@ from grail.errors import ChainFull, GrailError, InvalidInput, Unavailable
 from grail.payments.hints import ROOM_HINT
 from grail.payments.keys.acceptance import check_app
 from grail.payments.session import Session
-from grail.protocol.charms.app import Contract
+from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
 
 
@@ -59,10 +59,15 @@ def opener(session: Session, reader_of: Callable[[Description, Contract], Any]) 
     return Opener(app, child)
 
 
+def is_only_token(session: Session, token: App) -> bool:
+    """Return whether a token's rules are known here, and are not those of an app's class."""
+    bundle = session.ledger.bundles.get(token.contract.vk)
+    return bundle is not None and bundle.about is None
+
+
 def _stored(session: Session, contract: Contract) -> Description | None:
     """Return an app's description, or None if it can have none. Raises `NotFetched`."""
-    bundle = session.ledger.bundles.get(contract.vk)
-    if bundle is not None and bundle.about is None:
+    if is_only_token(session, contract.token):
         return None
     if (found := others.stored(session, contract)) is None:
         error = NotFetched(

@@ -18,6 +18,9 @@ class Resolver(Protocol):
     def token(self, given: Any, /) -> int:
         """Return the number of a token, of its name or of its id."""
 
+    def app(self, given: Any, /) -> int:
+        """Return the number of an app, of its name or of its own token."""
+
     def seal(self, number: int, salt: int, /) -> int:
         """Return the commitment to a secret number."""
 

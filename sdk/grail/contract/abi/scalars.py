@@ -241,7 +241,7 @@ class _App(_Token):
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         is_nobody = value == "nobody" if isinstance(value, str) else getattr(value, "_is_plain", 0)
-        return 0 if is_nobody else resolver.token(value)
+        return 0 if is_nobody else resolver.app(value)
 
     def to_python(self, number: int, names: Names | None = None) -> str:
         return super().to_python(number, names) if number else OWNER.to_python(0, names)

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from grail.contract.call import DEPLOY
 from grail.contract.description import Description, ExecutionPath, FailingPath
 from grail.contract.held import apps_of
+from grail.contract.interfaces.signatures import children_of
 from grail.contract.measure.recording import Ending, circuits_of, origin
 from grail.contract.pooled_compiler import describe
 from grail.contract.traced.call import TracedCall
@@ -53,7 +55,7 @@ def proofs_of(used: Used) -> Iterator[tuple[ExecutionPath, int]]:
 
 def refused_by_callees(app: Any, endings: Iterable[Ending]) -> Iterator[Ending]:
     """Yield an ending of the other app for each call of `app` that another app's rule refused."""
-    if not apps_of(app):
+    if not apps_of(app) and not children_of(app):
         return
     description = describe(app)
     rules = circuits_of(description)[1:]
@@ -72,8 +74,9 @@ def refused_by_callees(app: Any, endings: Iterable[Ending]) -> Iterator[Ending]:
 
 
 def _endings(app: Any, method: str, rule: tuple[str, int, str]) -> Iterator[Ending]:
-    """Yield the ways in which a rule refuses a method, or any method, of the apps in the fields."""
-    for other in apps_of(app).values():
+    """Yield the ways in which a rule refuses a method, or any method, of callees and children."""
+    method = DEPLOY if method == "start" else method
+    for other in (*apps_of(app).values(), *children_of(app)):
         description = describe(other)
         circuits = origin(other), *circuits_of(description)[1:]
         for name, each in description.methods.items():
