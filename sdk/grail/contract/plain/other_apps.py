@@ -121,11 +121,11 @@ class OtherApp:
     def _current(self) -> PlainCall:
         """Return the run of an earlier call of the app, at any depth, or else that of a read."""
         caller, found = self._caller, self._found()
+        if not caller.is_looking and not _calls_by_fields(caller, found.around.token):
+            caller.read_apps |= {found.around.token}
         for each in callees(caller):
             if each.found.around.token == found.around.token:
                 return cast(PlainCall, each.tx)
-        if not caller.is_looking:
-            caller.read_apps |= {found.around.token}
         if self._run is not None:
             return self._run
         alone = found._replace(around=found.around._replace(apps={}))
@@ -254,6 +254,12 @@ class OtherApp:
                     if token not in earlier or _numbers(read(earlier[token])) == numbers:
                         continue
                 raise Refusal(reads.STALE.format(callee=self._field, what=what))
+
+
+def _calls_by_fields(tx: PlainCall, token: int) -> bool:
+    """Return whether a run has called an app by app fields alone, which its circuit sees."""
+    direct = (each for each in tx.called if each.field)
+    return any(e.found.around.token == token or _calls_by_fields(e.tx, token) for e in direct)
 
 
 def run_inner(caller: PlainCall, found: Found, name: str, arguments: Sequence[Any]) -> PlainCall:

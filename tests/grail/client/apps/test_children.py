@@ -21,6 +21,7 @@ class Tank(Interface):
 class Jar(PooledApp, Tank):
     keeper: Owner
     goal: U64
+    apps_may_read = True
 
     def start(self, tx):
         tx.require(self.goal != 13, "an unlucky goal")
@@ -44,6 +45,16 @@ class Potter(PooledApp):
         tx.call(into.fill(sats), pay={SATS: sats})
 
 
+class Watcher(PooledApp):
+    jar: Jar
+
+    @action
+    def pour_and_look(self, tx, into: Tank):
+        tx.pay_in(SATS, 5_000)
+        tx.call(into.fill(5_000), pay={SATS: 5_000})
+        return self.jar.holds(SATS)
+
+
 @pytest.fixture(scope="module")
 def chain():
     with grail.local(1, 1, automine=True, proofs=False) as net:
@@ -63,6 +74,16 @@ def test_a_token_or_a_wallet_is_refused_as_no_app(net, simulated):
     for wrong in (usd, usd.token, "USD", alice, 5):
         with pytest.raises(InvalidInput, match=r"into: got .*, expected an app"):
             alice.use(potter.pour(wrong, 5_000))
+
+
+@pytest.mark.parametrize("simulated", [True, False])
+def test_an_action_cannot_read_an_app_that_it_has_called_through_an_interface(net, simulated):
+    alice = (grail.simulate() if simulated else net).wallet("alice")
+    jar, other = (alice.deploy(Jar(keeper=alice, goal=5_000)) for _ in range(2))
+    watcher = alice.deploy(Watcher(jar=jar))
+    assert alice.use(watcher.pour_and_look(other)).returned == 0
+    with pytest.raises(InvalidInput, match="read"):
+        alice.use(watcher.pour_and_look(jar))
 
 
 def test_coverage_counts_the_rules_of_a_child_and_of_a_callee_behind_an_interface(net):
