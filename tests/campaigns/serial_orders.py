@@ -1,9 +1,10 @@
 """Random systems of apps that call and read each other, and random transactions of them.
 
-    python tests/campaigns/serial_orders.py SYSTEMS TRANSACTIONS [FIRST SEED]
+    python tests/campaigns/serial_orders.py SYSTEMS TRANSACTIONS [FIRST SEED] [--interfaces]
 
 A builder without the wallet's check asks an operator to sign each transaction. What it signs must be
 what some order of the steps gives on `serial_judge`. A simulation must accept the same transactions.
+With `--interfaces`, many calls go through an interface, and some actions deploy an app or call it.
 """
 
 import importlib.util
@@ -25,7 +26,7 @@ from grail.contract.branches import TooManyWays
 from grail.draft import other_apps
 from grail.errors import InvalidInput, Refused, TooLarge, Unsatisfied
 
-IMPORTS = "from grail import SATS, U64, Guarded, Map, PooledApp, Token, action\n"
+IMPORTS = "from grail import NOBODY, SATS, U64, Guarded, Interface, Map, PooledApp, Token, action\n"
 
 STORE = """
 USES = {}
@@ -72,6 +73,20 @@ class Store(PooledApp):
     @action
     def lend(self, tx, loan: Loan, k: U64):
         loan.debt += k
+"""
+
+CHILD = """
+class Child(PooledApp, Bumps):
+    seen: U64
+    n: U64 = 0
+
+    def start(self, tx, k: U64):
+        tx.pay_in(SATS, k)
+
+    @action
+    def bump(self, tx, k: U64):
+        self.n += k
+        return self.n
 """
 
 CHANGES = {
@@ -159,6 +174,50 @@ def system(dice):
     return source, apps
 
 
+def _interface(name, actions):
+    results = {each: " -> U64" * (each == "bump") for each in actions}
+    lines = (f"    @action\n    def {a}(self, tx, k: U64){r}: ...\n" for a, r in results.items())
+    return f"class {name}(Interface):\n{''.join(lines)}"
+
+
+def with_interfaces(dice, source, wiring):
+    """Rewrite a system. Each app field gets a twin of an interface's type, for calls but no reads."""
+
+    def field(found):
+        return f"{found[0]}\n    any_{found[1]}: {'Changes' if found[2] == 'Store' else 'Goes'}"
+
+    def call(found):
+        if dice.random() < 0.4:
+            return found[0]
+        pay = dice.choice(["{SATS: k}", "{SATS: 5}", "{}"])
+        made = f"tx.call(self.any_{found[1]}.{found[2]}(k), pay={pay})"
+        return f"t = 7 * t + {made}" if found[2] == "bump" else made
+
+    def end(found):
+        deploy = "self.child = tx.deploy(Child(seen=t), k=k)"
+        use = "t += tx.call(self.child.bump(k), pay={})"
+        [line] = dice.choices(["pass", deploy, use], [6, 3, 1])
+        return f"{line}\n        {found[0]}"
+
+    def without_reads(found):
+        """Else most calls through an interface would be refused for a read of their callee."""
+        reads = r"(?m)^ +(held_|t = 7 \* t \+ (?!loan)|tx\.require).*\n"
+        return re.sub(reads, "", found[0]) if dice.random() < 0.5 else found[0]
+
+    source = re.sub(r"(?s)t = k\n.*?self\.seen = t", without_reads, source)
+    source = re.sub(r"(?m)^    (\w+): (Store|Left|Right)$", field, source)
+    source = re.sub(r"tx\.call\(self\.(\w+)\.(\w+)\(k\)\)", call, source)
+    source = re.sub(r"self\.seen = t", end, source)
+    source = source.replace("Store(PooledApp)", "Store(PooledApp, Changes)")
+    source = source.replace("(PooledApp):", "(PooledApp, Goes):\n    child: Child = NOBODY")
+    declared = {"Bumps": ["bump"], "Changes": CHANGES, "Goes": ACTIONS}
+    twins = {
+        name: (of, named | {f"any_{each}": app for each, app in named.items()})
+        for name, (of, named) in wiring.items()
+    }
+    return "".join(_interface(*each) for each in declared.items()) + CHILD + source, twins
+
+
 def _imported(source, folder):
     path = Path(folder, f"apps_{abs(hash(source))}.py")
     path.write_text(IMPORTS + source)
@@ -202,11 +261,15 @@ class Played:
         found = [state.n, state.seen, state.holds.get("sats", 0)]
         if name.startswith("S"):
             found += [[*state.xs], dict(state.m), app.positions[0].debt]
+        if (child := getattr(state, "child", "nobody")) != "nobody":
+            made = self.net.app(child).state
+            found += [made.n, made.seen, made.holds.get("sats", 0)]
         return found
 
 
 def _judged(app):
     found = [app.n, app.seen, app.held["sats"]]
+    found += _judged(app.child) if getattr(app, "child", None) else []
     return found + ([app.xs, dict(app.m), app.coin.debt] if hasattr(app, "xs") else [])
 
 
@@ -241,10 +304,12 @@ def _steps(dice, classes, wiring):
             return steps
 
 
-def play(seed, transactions, *, simulated_too=True):
+def play(seed, transactions, *, simulated_too=True, interfaces=False):
     """Return how the transactions of one system ended. Raises `Differs`."""
     dice, ends = random.Random(seed), Counter()
     source, wiring = system(dice)
+    if interfaces:
+        source, wiring = with_interfaces(dice, source, wiring)
     plain, judged = dict(serial_judge.NAMES), {}
     exec("from __future__ import annotations\n" + source, plain)
     for name, (of, named) in wiring.items():
@@ -282,8 +347,9 @@ def play(seed, transactions, *, simulated_too=True):
 
 
 if __name__ == "__main__":
-    systems, transactions, first = (*map(int, sys.argv[1:]), 0)[:3]
+    numbers = [int(each) for each in sys.argv[1:] if each != "--interfaces"]
+    systems, transactions, first = (*numbers, 0)[:3]
     total = Counter()
     for seed in range(first, first + systems):
-        total += play(seed, transactions)
+        total += play(seed, transactions, interfaces="--interfaces" in sys.argv)
         print(seed, dict(total), flush=True)

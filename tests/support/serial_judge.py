@@ -7,7 +7,7 @@ import copy
 import itertools
 from functools import partial
 
-SATS = "sats"
+SATS, NOBODY = "sats", None
 U64 = Token = object
 
 
@@ -21,6 +21,10 @@ class Map(dict):
 
     def __missing__(self, key):
         return 0
+
+
+class Interface:
+    pass
 
 
 class PooledApp:
@@ -62,8 +66,17 @@ class Tx:
     def open(self, coin):
         self.app.coin = coin
 
-    def call(self, pending):
-        return pending(self.app)
+    def call(self, pending, pay=None):
+        """With `pay`, the callee may take that much, and nothing else."""
+        before = copy.deepcopy(self.app.held)
+        result = pending(self.app)
+        for token in () if pay is None else before:
+            self.require(before[token] - self.app.held[token] <= pay.get(token, 0))
+        return result
+
+    def deploy(self, child, **given):
+        child.start(Tx(child, self.app), **given)
+        return child
 
 
 class Guarded:
@@ -73,7 +86,10 @@ class Guarded:
 
 NAMES = {
     each: globals()[each]
-    for each in ("SATS", "U64", "Token", "Guarded", "Map", "PooledApp", "action")
+    for each in (
+        *("NOBODY", "SATS", "U64", "Token"),
+        *("Guarded", "Interface", "Map", "PooledApp", "action"),
+    )
 }
 
 

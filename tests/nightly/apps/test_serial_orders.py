@@ -20,6 +20,12 @@ def test_G20_G21_what_operators_sign_equals_some_order(part):
     assert ends["Unsatisfied"]
 
 
+def test_calls_through_interfaces_and_deploys_equal_some_order():
+    ends = serial_orders.play(2, 60, interfaces=True)
+    assert ends["signed"] >= 10
+    assert ends["NoSerialOrder"]
+
+
 def _own_reads_as_found(patch):
     patch.setattr(other_apps._Field, "newest", lambda self, _: self.current())
 
