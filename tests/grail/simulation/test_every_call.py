@@ -94,6 +94,7 @@ ARGUMENTS = {
     "balance.units": ("GOLD",),
     "balance.to_frame": None,
     "pool.quote": ("USD", 5_000),
+    "pool.between": ("USD", "EUR"),
     "pool.rate": ("USD",),
     "deposit.check_served": (0,),
     "deposit.check_network": None,

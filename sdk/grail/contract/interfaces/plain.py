@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from typing import Any, cast
 
+from grail.contract.bytes32.traced import Split
 from grail.contract.call import DEPLOY
 from grail.contract.held import SATS
 from grail.contract.interfaces import rules
@@ -22,7 +23,7 @@ from grail.contract.plain.call import PlainCall
 from grail.contract.plain.ids import PlainToken
 from grail.contract.plain.other_apps import check_one_action, run_inner, settle
 from grail.contract.plain.refusal import Refusal
-from grail.contract.values import Token, in_python, misused
+from grail.contract.values import Id, Text, Token, in_python, misused
 
 _callers: ContextVar[tuple[int, ...]] = ContextVar("callers", default=())
 """The apps that wait for the answer of a call through an interface."""
@@ -118,7 +119,8 @@ def _check_fields(child: Found, fields: Mapping[str, int]) -> None:
     """Refuse the fields that the circuit of a deploy refuses."""
     tokens = [child.around.token] * child.app.layout.holds_own
     for name, type_ in child.app.kinds[0].classes.items():
-        if name in fields and not fields[name] and type_.TYPE == "id" and type_.__name__ != "Text":
+        is_needed = issubclass(type_, Id) and not issubclass(type_, Text | Split)
+        if is_needed and name in fields and not fields[name]:
             raise Refusal(f"{name} is missing")
         if type_ is Token:
             if fields[name] in tokens:

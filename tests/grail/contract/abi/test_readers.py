@@ -15,7 +15,7 @@ import grail
 from grail import U64, Guarded, PooledApp, action
 from grail.contract.abi.composites import Coins, NoteParts
 from grail.contract.abi.parsing import Scope, parameter_type
-from grail.contract.abi.scalars import SCALARS, Internal
+from grail.contract.abi.scalars import APP, SCALARS, Internal
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import text_number
 from grail.errors import InvalidInput
@@ -113,6 +113,7 @@ def test_a_seal_is_also_given_by_its_secret_and_no_error_repeats_that(world):
 
 def test_each_registered_type_is_tested_here(simulation):
     tested = {simulation.opened(name)[1].method("put").types["value"] for name in TYPES}
+    tested.add(APP)  # the table of pairs reads it: it needs an app with an interface
     assert tested == {each for each in SCALARS.values() if not isinstance(each, Internal)}
 
 
