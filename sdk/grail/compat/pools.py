@@ -180,7 +180,7 @@ def without_surplus(state: PoolState, quote: SwapQuote) -> SwapQuote:
 def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None) -> Html:
     """Draw a constant product's curve, with its present state and its state after a trade."""
     curve = partial(pool_curve.points, now)
-    market: Any = SimpleNamespace(names=names, reserves=(now.a, now.b), curve=curve)
+    market: Any = SimpleNamespace(names=names, reserves=(now.a, now.b), curve=curve, mints=False)
     return pool_curve.drawing(market, None if after is None else (after.a, after.b))
 
 

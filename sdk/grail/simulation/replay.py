@@ -482,7 +482,9 @@ class _Sender:
 
     def _count(self, called: Sequence[bytes], receipt: Any) -> None:
         """Count the action of each callee, and find the counterpart of each child."""
-        if new := [self._world.apps[key] for key in called if not self._sent[key]]:
+        unseen = (self._world.apps[key] for key in called if not self._sent[key])
+        # The minter of an own token has come with its app.
+        if new := [state for state in unseen if state.tokens[0] not in self._tokens]:
             made = {self._class_of(each): each for each in self._children(receipt)}
             for state in new:
                 self._apps[state.app.key] = child = made[state.app.outline.name]

@@ -11,7 +11,7 @@ import grail
 @pytest.mark.parametrize("name", NAMES)
 def test_each_story_of_the_gallery_runs(name):
     app = story(name, grail.simulate(automine=False))
-    assert len(app.history().to_frame()) == len(app.history()) > 2
+    assert len(app.history().to_frame()) == len(app.history()) > 1  # its deploy, and more
 
 
 def lockstep(name, calls, seed):

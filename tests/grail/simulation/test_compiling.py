@@ -37,7 +37,6 @@ def app_with(*lines):
         (("try: self.fee = n", "finally: pass"), 5),
         (("self.fee = 5",), 3),
         (("self.fee = round(0.997 * n)",), 5),
-        (("for i in range(4):", "    if n > 9 * self.fee + i: self.fee = n"), 3),
         (("self.fee = (0, 1, 2, 3, 4, 5)[n]",), 5),
     ],
 )

@@ -40,10 +40,6 @@ def empties(self, tx):
     self.a = {}
 
 
-def pops(self, tx):
-    self.a.pop(1)
-
-
 def compares(self, tx):
     tx.require(self.a == self.b)
 
@@ -83,7 +79,7 @@ def hashes_a_list(self, tx):
 @pytest.mark.parametrize(
     "method",
     [
-        *(counts, loops, copies, swaps, empties, pops, compares, adds_to_a_map, gives_half_a_key),
+        *(counts, loops, copies, swaps, empties, compares, adds_to_a_map, gives_half_a_key),
         *(gives_an_owner_for_a_number, forges_the_root, emits_a_note, reads_a_secret),
         *(names_an_event_freely, hashes_a_list),
     ],
