@@ -7,8 +7,6 @@ The event loop for one thread is in `grail.calls.one_thread`.
 
 from __future__ import annotations
 
-import hashlib
-import hmac
 import os
 import shutil
 import sys
@@ -87,6 +85,8 @@ def load(package: str, needed_by: str) -> None:
 
 def adapt() -> None:
     """Give Pyodide what the SDK expects of a Python."""
+    import hashlib  # `grail --help` imports this module, and must start quickly
+
     vars(hashlib).setdefault("pbkdf2_hmac", pbkdf2_hmac)
     vars(os).setdefault("geteuid", lambda: Path.home().stat().st_uid)
     vars(os).setdefault("link", _no_lasting_file)
@@ -116,6 +116,8 @@ async def run_in_place(function: Callable[..., Any], *args: Any, **_options: obj
 
 def pbkdf2_hmac(name: str, password: bytes, salt: bytes, iterations: int) -> bytes:
     """One block of PBKDF2 (RFC 8018, section 5.2), which is what seed words need."""
+    import hmac
+
     block, total = salt + (1).to_bytes(4), 0
     for _ in range(iterations):
         block = hmac.digest(password, block, name)
