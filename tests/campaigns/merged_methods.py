@@ -18,8 +18,8 @@ from unittest import mock
 
 from grail import native
 from grail.contract import branches, description, pooled_compiler
-from grail.contract.compiling import same_meaning
-from grail.contract.compiling.samples import Samples
+from grail.contract.checks import same_meaning
+from grail.contract.checks.samples import Samples
 from grail.contract.held import Layout, maps_of, stored_types
 from grail.contract.maps.recorder import journal_for
 from grail.contract.plain.app import PlainApp

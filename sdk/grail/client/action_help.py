@@ -8,7 +8,7 @@ from inspect import Parameter, Signature
 from grail.contract.abi.scalars import OWNER
 from grail.contract.abi.types import Scalar
 from grail.contract.description import FailingPath, Method
-from grail.contract.language.text_length import NO_TEXT
+from grail.contract.functions.text_length import NO_TEXT
 from grail.contract.traced.call import ANOTHER_WAY
 from grail.errors import escaped
 from grail.zk.gadgets import sha256

@@ -23,7 +23,7 @@ from typing import TypeVar
 from weakref import WeakSet
 
 from grail.contract.call import DEPLOY
-from grail.contract.compiling.mistakes import explained
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
 from grail.contract.held import (
@@ -37,8 +37,6 @@ from grail.contract.held import (
     units_of,
 )
 from grail.contract.language.edition import Correction
-from grail.contract.language.list_parameters import ListType
-from grail.contract.language.outside import ChangedOutside, Outside
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
 from grail.contract.merging import plan
@@ -48,6 +46,8 @@ from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: P
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
+from grail.contract.watching.mistakes import explained
+from grail.contract.watching.outside import ChangedOutside, Outside
 from grail.errors import GrailError, InvalidInput, TooLarge, Unsatisfied
 from grail.protocol.charms.bundle import MAX_ACTIONS
 from grail.protocol.charms.fact_list import Fact

@@ -19,7 +19,7 @@ from functools import cache, cached_property, partial
 from pathlib import Path
 
 from grail import codec, native
-from grail.contract.compiling.circuit_bytes import CircuitBytes, TracedBytes
+from grail.contract.circuits.circuit_bytes import CircuitBytes, TracedBytes
 from grail.contract.key_cache import Cache
 from grail.contract.keys.key_file import DEVNET_SETUP as DEVNET_SETUP  # noqa: PLC0414 -- exports it
 from grail.contract.keys.key_file import KeyFile, ZkeyProver, seed_setup

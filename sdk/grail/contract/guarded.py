@@ -20,8 +20,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from grail.contract import source
-from grail.contract.compiling import source_text
 from grail.contract.held import CARRIER, SATS, Guarded, Pooled, action, invariant
+from grail.contract.reflection import source_text
 
 if TYPE_CHECKING:
     from grail.contract.audit.report import Audit

@@ -12,9 +12,9 @@ from tokenize import TokenError
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from grail.contract.compiling.source_text import codes as codes  # noqa: PLC0414 -- exports it
-from grail.contract.compiling.source_text import restore, text_of
 from grail.contract.held import INHERITED, Pooled, coins_in, is_invariant, maps_of
+from grail.contract.reflection.source_text import codes as codes  # noqa: PLC0414 -- exports it
+from grail.contract.reflection.source_text import restore, text_of
 
 Function = ast.FunctionDef | ast.Lambda
 

@@ -14,10 +14,10 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
-from grail.contract.compiling.formulas import formula, named
-from grail.contract.compiling.public_names import described, mistyped, type_name
 from grail.contract.language import powers, signs
 from grail.contract.language.edition import Correction
+from grail.contract.language.formulas import formula, named
+from grail.contract.language.public_names import described, mistyped, type_name
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
 from grail.contract.language.running import any_tokens, as_owner, by_kind, guard
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414

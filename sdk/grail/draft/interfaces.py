@@ -12,11 +12,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.call import DEPLOY
-from grail.contract.compiling.links import SALT, Child, Invoke, signature_number
 from grail.contract.description import Description, ExecutionPath, FactKey, Method, Outcome
 from grail.contract.interfaces import rules
 from grail.contract.maps.tree import Tree
 from grail.contract.maps.witness import OfOther
+from grail.contract.other_apps.links import SALT, Child, Invoke, signature_number
 from grail.contract.plain.around import Around, Found, Met, Reply
 from grail.crypto.poseidon import poseidon
 from grail.draft import other_apps

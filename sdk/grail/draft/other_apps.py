@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Protocol, Self, TypeVar, cast
 
 from grail.contract.bytes32 import halves
-from grail.contract.compiling.links import Request, Use
 from grail.contract.description import Description, ExecutionPath, FactKey, Outcome
-from grail.contract.language import other_apps as rules
 from grail.contract.maps.tree import Tree
 from grail.contract.maps.witness import Access, OfOther
+from grail.contract.other_apps import rules
+from grail.contract.other_apps.links import Request, Use
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.charms.app import App, Contract

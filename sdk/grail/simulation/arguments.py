@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 from grail.client.app_arguments import CoinHandle, Reader
 from grail.contract.abi import scalars
 from grail.contract.abi.types import AbiType, about
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, coin_field, coins_in, coins_of
-from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import NOTE_PART, Note
 from grail.contract.signed.parameter import MessageType
 from grail.errors import InvalidInput

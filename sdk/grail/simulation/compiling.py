@@ -12,11 +12,11 @@ from typing import Any
 
 from grail.calls import user_warnings
 from grail.contract import source
-from grail.contract.compiling import debuggers
-from grail.contract.compiling.stand_ins import chance_kept
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
 from grail.contract.pooled_compiler import check_without_keys, describe
+from grail.contract.reflection import debuggers
+from grail.contract.watching.stand_ins import chance_kept
 from grail.display import Listed
 from grail.display.progress import showing
 from grail.errors import GrailError, InvalidInput

@@ -14,8 +14,8 @@ from grail.client.exchanges.market import Fill, Market, Run, Siblings, not_an_ex
 from grail.client.exchanges.prices import PricePoint, Prices
 from grail.client.together.receipts import SwapReceipt
 from grail.contract.call import DEPLOY
+from grail.contract.description_checks.sales import OWN_TOKEN, Sale, is_declared
 from grail.contract.held import CARRIER
-from grail.contract.language.sales import OWN_TOKEN, Sale, is_declared
 from grail.contract.own_tokens.fields import own_tokens_in
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.around import without_collected

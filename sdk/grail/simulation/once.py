@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextvars import copy_context
 from typing import Any, TypeVar
 
-from grail.contract.signed.shape import SIGNATURE
+from grail.contract.abi.message_shape import SIGNATURE
 from grail.payments.operation import key_taken, read_key
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import HELD, Change, commit

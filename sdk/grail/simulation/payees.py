@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import Any
 
 from grail.client.apps.payees import collected_fields, report_loss
-from grail.contract.language.list_parameters import Items
+from grail.contract.declarations.list_parameters import Items
 from grail.contract.own_tokens import identity
 from grail.contract.plain.around import reached
 from grail.contract.pooled_compiler import describe

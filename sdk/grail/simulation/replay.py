@@ -23,9 +23,9 @@ from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.connection.connection import Connection
 from grail.contract.abi.scalars import APP, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
 from grail.contract.call import DEPLOY
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, SATS, coins_of
-from grail.contract.language.list_parameters import ListType
 from grail.contract.maps.hashes import Digest, Note
 from grail.contract.maps.journal import Column
 from grail.contract.own_tokens.fields import own_tokens_in

@@ -21,7 +21,7 @@ from grail.client.together.receipts import (
 )
 from grail.client.together.steps import Limits, sum_of
 from grail.client.trade_limits import Quoted
-from grail.contract.interfaces.plain import check_children
+from grail.contract.plain.interfaces import check_children
 from grail.contract.plain.other_apps import check_order
 from grail.display import Cell
 from grail.errors import InsufficientFunds

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 import serial_orders
 
-from grail.contract.language import reads
+from grail.contract.other_apps import reads
 from grail.contract.traced import other_apps
 from grail_enclave.rules import signing_rules
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from grail.contract.description import Description
-from grail.contract.language import sales
+from grail.contract.description_checks import sales
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.storage.store import APPS

@@ -6,13 +6,13 @@ from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
 from grail.contract.abi.composites import Message
+from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.scalars import OWNER, TOKEN
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.maps.journal import Column
 from grail.contract.signed import text
 from grail.contract.signed.keys import key_number, storable_key
-from grail.contract.signed.shape import MessageShape
 from grail.contract.values import NOBODY
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped

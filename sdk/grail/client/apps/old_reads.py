@@ -15,7 +15,7 @@ from typing import NamedTuple, cast
 
 from grail.calls.user_warnings import warn
 from grail.contract.description import Description, ExecutionPath, Input, Terms
-from grail.contract.language.reads import SAME_APP
+from grail.contract.other_apps.reads import SAME_APP
 from grail.draft.app_call import AppOnChain
 from grail.draft.other_apps import at_route
 from grail.errors import GrailError

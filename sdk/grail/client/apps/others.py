@@ -15,7 +15,7 @@ from grail.contract import shipped_cache
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.interfaces.signatures import app_fields_of, check_offers
-from grail.contract.language.other_apps import MAX_COLLECTED
+from grail.contract.other_apps.rules import MAX_COLLECTED
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput

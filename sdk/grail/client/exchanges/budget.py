@@ -1,6 +1,6 @@
 """Limits the work that strangers' exchanges cause. Anybody can deploy one with a huge circuit.
 
-Work is counted as in `grail.contract.compiling.work`: a processor does about 10^9 in a second.
+Work is counted as in `grail.contract.circuits.work`: a processor does about 10^9 in a second.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 
 from grail.client.exchanges.market import Market, Run
-from grail.contract.compiling.work import Allowance, OverBudget, paid_by
+from grail.contract.circuits.work import Allowance, OverBudget, paid_by
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 

@@ -16,8 +16,8 @@ from typing import Any, NamedTuple, NoReturn
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
 from grail.contract.description import Description
+from grail.contract.description_checks.sales import Sale, pairs
 from grail.contract.held import CARRIER
-from grail.contract.language.sales import Sale, pairs
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
 from grail.errors import GrailError, InvalidInput, Unsatisfied

@@ -17,9 +17,9 @@ from grail.client.exchanges.budget import Budget
 from grail.client.exchanges.listing import exchanges as exchanges  # noqa: PLC0414 -- exports it
 from grail.client.exchanges.market import Market, Run, Siblings, not_an_exchange, pairs_of, sales_of
 from grail.client.find_app import find_app
-from grail.contract.compiling.work import OverBudget
+from grail.contract.circuits.work import OverBudget
 from grail.contract.description import Method, Outcome
-from grail.contract.language.sales import OWN_TOKEN, Sale
+from grail.contract.description_checks.sales import OWN_TOKEN, Sale
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens.fields import own_tokens_in
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls

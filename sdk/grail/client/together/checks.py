@@ -12,7 +12,7 @@ from grail.client.trade_limits import stale
 from grail.contract.abi.results import mapped
 from grail.contract.abi.scalars import Integer
 from grail.contract.description import Method
-from grail.contract.language.other_apps import ONE_ACTION
+from grail.contract.other_apps.rules import ONE_ACTION
 from grail.display import Renderable
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.names import Resolver
 from grail.contract.abi.scalars import U64, Integer, json_parts, part_number
 from grail.contract.abi.types import ID_BITS, AbiType, Scalar
-from grail.contract.signed.shape import MessageShape
 from grail.display.user_input import outpoint
 from grail.errors import InvalidInput
 

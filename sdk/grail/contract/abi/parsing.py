@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from grail.contract.abi import composites
 from grail.contract.abi.composites import Coins, Escrows, ForeignCoin, ListOf, Message, Parts
+from grail.contract.abi.message_shape import MAX_FIELDS, MessageShape
 from grail.contract.abi.scalars import BOOL, TEXT, U64, Internal, known, scalar
 from grail.contract.abi.types import AbiType, Scalar
-from grail.contract.signed.shape import MAX_FIELDS, MessageShape
 
 _LIST = re.compile(r"list\[([\w,]+)\]\[([0-9]{1,2})\.\.([0-9]{1,2})\]")
 _MESSAGE = re.compile(rf"Signed\[([^\s:]+)((?: [^\s:]+:\w+){{1,{MAX_FIELDS}}})\]")

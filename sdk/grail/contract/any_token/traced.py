@@ -15,9 +15,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.contract.any_token import refusals
+from grail.contract.declarations.app_values import AppId
+from grail.contract.declarations.chosen_tokens import Chosen, Units
 from grail.contract.held import Held, Layout, fields_of, units_of, value_of
-from grail.contract.interfaces.values import AppId
-from grail.contract.language.chosen_tokens import Chosen, Units
 from grail.contract.values import Number, Token, mark_used
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name, NextRef

@@ -13,9 +13,9 @@ from grail.contract.audit.other_apps import ChainOfApps
 from grail.contract.audit.simulation import Chain, Coin, Deed, Done, State, escrows, refs
 from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
+from grail.contract.declarations.list_parameters import Items
 from grail.contract.description import Method, Outcome
 from grail.contract.held import CARRIER, stored_types
-from grail.contract.language.list_parameters import Items
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens import identity
 from grail.contract.plain.stored import written

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
 
+from grail.contract.abi.message_shape import MessageShape
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
 from grail.contract.signed.parameter import ANOTHER_KEY
-from grail.contract.signed.shape import MessageShape
 
 SIGNER = "signed by"
 """The name of the key among a simulated message's numbers."""

@@ -43,6 +43,8 @@ from grail.contract.audit.simulation import (
 from grail.contract.audit.views import plain
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.call import DEPLOY
+from grail.contract.declarations.app_values import AppId
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.held import (
     Pooled,
@@ -55,8 +57,6 @@ from grail.contract.held import (
     own_tokens_of,
     several_of,
 )
-from grail.contract.interfaces.values import AppId
-from grail.contract.language.list_parameters import ListType
 from grail.contract.maps import hashes
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Hash, Note

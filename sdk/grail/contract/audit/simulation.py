@@ -19,9 +19,9 @@ from grail.contract.abi.scalars import scalar
 from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
 from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
+from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.held import SATS, FieldClass, Pooled, coin_field, coins_of, fields_of
-from grail.contract.language.list_parameters import Items, ListType
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers

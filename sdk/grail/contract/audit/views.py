@@ -25,9 +25,9 @@ from grail.contract.audit.simulation import (
 )
 from grail.contract.bytes32.long_texts import class_for
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, own_tokens_of, several_of
-from grail.contract.language.reads import has_member
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
+from grail.contract.other_apps.reads import has_member
 from grail.contract.plain import numbers
 from grail.contract.plain.field_types import class_of
 from grail.contract.plain.ids import PlainBytes, PlainId

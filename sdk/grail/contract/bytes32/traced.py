@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
 from grail.contract.bytes32.halves import PIECE_BITS, HexBytes, halves, input_names
-from grail.contract.compiling.public_names import described
+from grail.contract.language.public_names import described
 from grail.contract.language.texts import formatted
 from grail.contract.values import Condition, Id, misused
 from grail.zk.circuit import Field

@@ -14,7 +14,7 @@ from types import CodeType
 from typing import Any, TypeVar
 
 from grail.contract import source
-from grail.contract.compiling.source_text import bytecode, compiled, module_of, text_of
+from grail.contract.reflection.source_text import bytecode, compiled, module_of, text_of
 
 Node = TypeVar("Node", bound=ast.AST)
 

@@ -21,9 +21,9 @@ from typing import Any
 from grail.contract.call import Call
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import hook, is_hook, placed, recompiled
-from grail.contract.language.other_apps import Pending
 from grail.contract.list_fields import Cells
 from grail.contract.maps.hashes import Note
+from grail.contract.other_apps.rules import Pending
 from grail.contract.plain.brought import PlainSecret
 from grail.contract.plain.coins import PlainHeld
 from grail.contract.plain.maps import PlainEntries

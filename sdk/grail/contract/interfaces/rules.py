@@ -9,7 +9,6 @@ from functools import lru_cache
 from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.call import DEPLOY
-from grail.contract.compiling.public_names import described
 from grail.contract.held import (
     FIELD_CLASSES,
     Pooled,
@@ -20,7 +19,8 @@ from grail.contract.held import (
     several_of,
 )
 from grail.contract.interfaces.signatures import Signature, check_child, signature_of
-from grail.contract.language.other_apps import Pending, bound, unknown_child
+from grail.contract.language.public_names import described
+from grail.contract.other_apps.rules import Pending, bound, unknown_child
 from grail.contract.values import misused
 from grail.zk import location
 

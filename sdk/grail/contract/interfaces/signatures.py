@@ -10,6 +10,8 @@ from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.bytes32.traced import Split
+from grail.contract.declarations.app_values import AppId, has_interface
+from grail.contract.declarations.type_hints import type_hints
 from grail.contract.held import (
     FIELD_CLASSES,
     Held,
@@ -26,8 +28,6 @@ from grail.contract.held import (
     place,
     questions_of,
 )
-from grail.contract.interfaces.values import AppId, has_interface
-from grail.contract.language.type_hints import type_hints
 from grail.contract.list_fields import annotations_of
 from grail.contract.values import misused
 from grail.errors import InvalidInput

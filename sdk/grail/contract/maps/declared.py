@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 from grail.contract.bytes32.halves import width
 from grail.contract.bytes32.long_texts import LongText
 from grail.contract.bytes32.traced import Bytes32
-from grail.contract.language.type_hints import type_hints
+from grail.contract.declarations.type_hints import type_hints
 from grail.contract.maps.journal import (
     LEVEL_BITS,
     MAX_DEPTH,

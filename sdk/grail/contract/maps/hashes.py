@@ -12,7 +12,7 @@ from grail.contract.abi.scalars import Digest as Digest  # noqa: PLC0414 -- pick
 from grail.contract.bytes32.halves import halves
 from grail.contract.bytes32.long_texts import LongText, long_number, sized
 from grail.contract.bytes32.traced import Bytes32, Split, constant_number
-from grail.contract.compiling.public_names import described
+from grail.contract.language.public_names import described
 from grail.contract.language.running import as_owner
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.journal import ID_BITS

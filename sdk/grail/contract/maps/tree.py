@@ -17,7 +17,7 @@ from itertools import accumulate, islice, pairwise
 
 from grail import native
 from grail.contract.bytes32.halves import split_row, width
-from grail.contract.compiling import work
+from grail.contract.circuits import work
 from grail.contract.maps.journal import ARITY, ID_BITS, LEVEL_BITS, MapShape, Numbers
 from grail.errors import DecodeError
 from grail.zk.location import centered

@@ -16,9 +16,9 @@ from grail.bitcoin.addresses import MAX_RECOVERY
 from grail.bitcoin.tx import Tx, TxIn
 from grail.contract.description import Description
 from grail.contract.held import Held, units_of
-from grail.contract.language.other_apps import MAX_COLLECTED
 from grail.contract.measure.other_apps import used_by
 from grail.contract.measure.traces import Trace
+from grail.contract.other_apps.rules import MAX_COLLECTED
 from grail.contract.traced.call import TracedCall
 from grail.protocol.charms.app import App, Contract, Data
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Name

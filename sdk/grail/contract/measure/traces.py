@@ -12,8 +12,8 @@ from typing import Any
 from grail.contract import branches, source
 from grail.contract.description import OPPOSITE, Description
 from grail.contract.escrow import Escrow
-from grail.contract.formula_text import as_written
 from grail.contract.held import Layout, Pooled, TokenRef, units_of
+from grail.contract.language.formula_text import as_written
 from grail.contract.language.running import merging
 from grail.contract.merging.guards import Guard
 from grail.contract.pooled_compiler import with_other_apps

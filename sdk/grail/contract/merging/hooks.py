@@ -13,10 +13,8 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import recompiled, text_of_file
 from grail.contract.description import OPPOSITE
-from grail.contract.language import set_order
-from grail.contract.language.reads import OtherMap
+from grail.contract.functions.text_length import length
 from grail.contract.language.running import merging
-from grail.contract.language.text_length import length
 from grail.contract.language.texts import unmarked
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
@@ -25,8 +23,10 @@ from grail.contract.merging.flow import Block, Flow
 from grail.contract.merging.numbers import Kind, Mixed, parts_of
 from grail.contract.merging.plan import ITERATORS, CannotMerge, origins_of
 from grail.contract.merging.rewrite import rewrite
+from grail.contract.other_apps.reads import OtherMap
 from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import Condition, Id, Number, misused, state_that
+from grail.contract.watching import set_order
 from grail.zk import location
 from grail.zk.circuit import enforce_zero
 

@@ -9,12 +9,12 @@ from contextvars import ContextVar
 from typing import Any, Protocol
 
 from grail.contract.language import signs
-from grail.contract.language.outside import ChangedOutside
 from grail.contract.language.running import merging
 from grail.contract.merging import hooks
 from grail.contract.merging.flow import Flow
 from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, origins_of
 from grail.contract.traced.refusals import refusal_of
+from grail.contract.watching.outside import ChangedOutside
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
 

@@ -7,8 +7,8 @@ from types import CellType
 from typing import Any
 
 from grail.contract.bytes32.traced import Bytes32, Split
+from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.held import Held
-from grail.contract.language.chosen_tokens import Units
 from grail.contract.list_fields import Cells
 from grail.contract.maps.recorder import Usage
 from grail.contract.merging import copies, states

@@ -25,8 +25,8 @@ from types import (
 )
 from typing import Any, Generic
 
+from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.held import Held, maps_of, several_of
-from grail.contract.language.chosen_tokens import Units
 from grail.contract.language.running import any_tokens
 from grail.contract.list_fields import Cells
 from grail.contract.merging.numbers import Mixed

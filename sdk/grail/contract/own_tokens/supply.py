@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from grail.contract.declarations.chosen_tokens import Chosen
 from grail.contract.held import own_tokens_of
-from grail.contract.language.chosen_tokens import Chosen
 from grail.contract.own_tokens.fields import supply_field
 from grail.contract.values import misused, where
 

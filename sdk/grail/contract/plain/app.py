@@ -13,13 +13,11 @@ from typing import Any, NamedTuple, cast
 from grail.contract import source, values
 from grail.contract.abi.results import leaves, packed, type_text
 from grail.contract.any_token.amounts import Amounts
-from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.bytes32.halves import split
 from grail.contract.call import DEPLOY, STATE, check_asserts, checked_result
-from grail.contract.compiling import endless_loops
-from grail.contract.compiling.mistakes import explain
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
 from grail.contract.held import (
     FIELD_CLASSES,
@@ -34,13 +32,12 @@ from grail.contract.held import (
     parameters,
     questions_of,
 )
-from grail.contract.interfaces import plain as interfaces
 from grail.contract.interfaces.signatures import children_of, read_into
-from grail.contract.language.list_parameters import ListType
-from grail.contract.language.other_apps import check_fields
 from grail.contract.maps.removing import maps_in
+from grail.contract.other_apps.rules import check_fields
 from grail.contract.own_tokens import identity
-from grail.contract.plain import brought, other_apps
+from grail.contract.plain import brought, interfaces, other_apps
+from grail.contract.plain.any_token import AnyPlaces
 from grail.contract.plain.around import Around
 from grail.contract.plain.call import ANSWERS, PlainCall
 from grail.contract.plain.coins import (
@@ -63,6 +60,8 @@ from grail.contract.plain.refusal import TOO_MUCH, Refusal
 from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import MAX_AMOUNT, in_python
+from grail.contract.watching import endless_loops
+from grail.contract.watching.mistakes import explain
 from grail.protocol.charms.app import script_fe
 
 NO_SENDER = script_fe(b"")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from grail.contract.compiling.public_names import described
+from grail.contract.language.public_names import described
 from grail.contract.maps.hashes import HASHED, NOTE_PART, Digest, Note
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainHash, PlainId, PlainKey, PlainSeal, PlainText, PlainToken

@@ -8,15 +8,15 @@ from typing import Any
 
 from grail.contract import values
 from grail.contract.any_token.amounts import Moved, Place
-from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import Call
 from grail.contract.held import SATS
-from grail.contract.language import other_apps
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.maps.recorder import check_names, no_value
+from grail.contract.other_apps import rules as other_apps
 from grail.contract.plain import brought, numbers
+from grail.contract.plain.any_token import AnyPlaces
 from grail.contract.plain.around import Around, Called, Found, Seen
 from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
 from grail.contract.plain.field_types import FieldTypes, class_of

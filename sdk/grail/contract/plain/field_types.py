@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from grail.contract import values
 from grail.contract.bytes32.long_texts import LongText, class_for, sized
 from grail.contract.bytes32.traced import Bytes32
-from grail.contract.interfaces.values import AppId
+from grail.contract.declarations.app_values import AppId
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.plain import ids, numbers

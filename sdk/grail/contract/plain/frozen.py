@@ -29,8 +29,8 @@ from typing import Any, NamedTuple
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
+from grail.contract.functions.text_length import length
 from grail.contract.held import Pooled
-from grail.contract.language.text_length import length
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
 from grail.contract.plain.numbers import Member
 

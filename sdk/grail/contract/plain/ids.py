@@ -9,8 +9,8 @@ from typing import Any, ClassVar, Self
 from grail.contract import values
 from grail.contract.bytes32.long_texts import size_of
 from grail.contract.bytes32.traced import constant_number, only_whole
-from grail.contract.compiling.public_names import mistyped, type_name
-from grail.contract.interfaces.values import app_in, member
+from grail.contract.declarations.app_values import app_in, member
+from grail.contract.language.public_names import mistyped, type_name
 from grail.contract.language.running import as_owner
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, too_long
 from grail.contract.maps.hashes import Digest

@@ -19,7 +19,7 @@ from inspect import CO_OPTIMIZED
 from typing import Any, NoReturn
 
 from grail.contract import values
-from grail.contract.compiling.public_names import mistyped
+from grail.contract.language.public_names import mistyped
 from grail.contract.plain.refusal import Compared, Refusal, is_looking
 from grail.zk import location
 from grail.zk.gadgets.signed import LIMIT

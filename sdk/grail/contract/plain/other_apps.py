@@ -1,4 +1,4 @@
-"""App fields in a method that runs as plain Python. `language.other_apps` has their rules.
+"""App fields in a method that runs as plain Python. `other_apps.rules` has their rules.
 
 A call runs the other app's action at once, and changes only the caller's pool. The caller's
 `PlainCall` keeps that run, so that a simulation can store the results of all apps, or of none.
@@ -13,15 +13,14 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, cast
 
-from grail.contract.any_token.plain import AnyPlaces
 from grail.contract.call import STATE, checked_result
+from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of, own_tokens_of
-from grail.contract.language import other_apps as rules
-from grail.contract.language import reads
-from grail.contract.language.list_parameters import Items, ListType
-from grail.contract.language.other_apps import Pending
-from grail.contract.language.reads import Fields, OtherList, OtherMap
+from grail.contract.other_apps import reads, rules
+from grail.contract.other_apps.reads import Fields, OtherList, OtherMap
+from grail.contract.other_apps.rules import Pending
 from grail.contract.own_tokens.fields import supply_field
+from grail.contract.plain.any_token import AnyPlaces
 from grail.contract.plain.around import Called, Found, Seen, callees
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import ANSWERS, PlainCall

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from functools import reduce
 from typing import Any, Generic, Protocol, TypeVar
 
+from grail.contract.abi.message_shape import MAX_FIELDS, SIGNATURE, MessageShape
 from grail.contract.bytes32.traced import Bytes32
+from grail.contract.declarations.type_hints import type_hints
 from grail.contract.language.running import fork
-from grail.contract.language.type_hints import type_hints
 from grail.contract.signed.keys import PublicKey, state_signed
-from grail.contract.signed.shape import MAX_FIELDS, SIGNATURE, MessageShape
 from grail.contract.values import misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import Name

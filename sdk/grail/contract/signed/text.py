@@ -11,11 +11,11 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
 
+from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.parsing import described_message
 from grail.contract.abi.scalars import OWNER, PUBLIC_KEY
 from grail.contract.abi.types import Scalar
 from grail.contract.signed.keys import key_number
-from grail.contract.signed.shape import MessageShape
 from grail.crypto import babyjub
 from grail.display.user_input import joined
 from grail.errors import GrailError, InvalidInput

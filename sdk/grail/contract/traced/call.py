@@ -17,9 +17,10 @@ from grail.contract.any_token.traced import AnyTokens
 from grail.contract.bytes32.halves import high_fields
 from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import DEPLOY, STATE, Call, checked_result
-from grail.contract.compiling import traced_code
-from grail.contract.compiling.links import Links
+from grail.contract.declarations.chosen_tokens import Chosen, Units
+from grail.contract.declarations.list_parameters import ListType, length_input
 from grail.contract.escrow import Escrow, escrows_of
+from grail.contract.functions.text_length import as_len
 from grail.contract.held import (
     CARRIER,
     FIELD_CLASSES,
@@ -49,14 +50,9 @@ from grail.contract.held import (
     token_ref,
     units_of,
 )
-from grail.contract.language import other_apps, signs
-from grail.contract.language.chosen_tokens import Chosen, Units
+from grail.contract.language import signs
 from grail.contract.language.edition import Correction
-from grail.contract.language.list_parameters import ListType, length_input
-from grail.contract.language.outside import Outside
-from grail.contract.language.payments import Move
 from grail.contract.language.running import any_tokens, fork, guard, merging, with_apps
-from grail.contract.language.text_length import as_len
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
@@ -68,7 +64,11 @@ from grail.contract.merging import hooks, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.flow import Flow, Log
 from grail.contract.merging.states import Attributes
+from grail.contract.other_apps import rules as other_apps
+from grail.contract.other_apps.links import Links
 from grail.contract.own_tokens import identity
+from grail.contract.reflection import traced_code
+from grail.contract.traced.payments import Move
 from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
 from grail.contract.traced.refusals import refusal_of
 from grail.contract.values import (
@@ -88,6 +88,7 @@ from grail.contract.values import (
     rounded_up,
     state_that,
 )
+from grail.contract.watching.outside import Outside
 from grail.protocol.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
 from grail.protocol.charms.public_inputs import MAX_ROWS
 from grail.zk import location
@@ -141,7 +142,7 @@ class Brought(Protocol):
 
 
 class Others(Protocol):
-    """The app fields of one run. `grail.contract.interfaces.traced` has the implementation."""
+    """The app fields of one run. `grail.contract.traced.interfaces` has the implementation."""
 
     def coin(self, name: str, held: type[Held], of: str) -> object:
         """Return the argument `name`, a coin of the app that the field `of` names."""

@@ -25,9 +25,9 @@ from grail.contract.abi.results import mapped
 from grail.contract.bytes32.halves import high_fields, input_names
 from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import STATE, checked_result
-from grail.contract.compiling import traced_code
-from grail.contract.compiling.links import Links, Use, prefix
+from grail.contract.declarations.list_parameters import ListType, length_input
 from grail.contract.description import Description, ExecutionPath
+from grail.contract.functions.text_length import as_len
 from grail.contract.held import (
     CARRIER,
     FIELD_CLASSES,
@@ -48,17 +48,16 @@ from grail.contract.held import (
     stored_types,
     units_of,
 )
-from grail.contract.language import other_apps as rules
-from grail.contract.language import reads
 from grail.contract.language.edition import Correction
-from grail.contract.language.list_parameters import ListType, length_input
-from grail.contract.language.other_apps import Pending
-from grail.contract.language.reads import Fields, OtherList, OtherMap
 from grail.contract.language.running import fork, guard
-from grail.contract.language.text_length import as_len
 from grail.contract.merging.numbers import settled
 from grail.contract.merging.plan import Plan
+from grail.contract.other_apps import reads, rules
+from grail.contract.other_apps.links import Links, Use, prefix
+from grail.contract.other_apps.reads import Fields, OtherList, OtherMap
+from grail.contract.other_apps.rules import Pending
 from grail.contract.own_tokens.fields import supply_field
+from grail.contract.reflection import traced_code
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
 from grail.contract.traced.changes import Changes, elements
 from grail.contract.traced.settling import released, settle

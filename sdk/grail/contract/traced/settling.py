@@ -8,7 +8,7 @@ from typing import Any
 
 from grail.contract.any_token.traced import is_same
 from grail.contract.held import CARRIER, SATS, TokenRef, units_of
-from grail.contract.language import other_apps as rules
+from grail.contract.other_apps import rules
 from grail.contract.own_tokens import identity
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import Number, Token

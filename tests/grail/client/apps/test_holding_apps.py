@@ -17,7 +17,7 @@ from grail.contract import branches
 from grail.contract.audit.other_apps import chain_of
 from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import OWNERS, Deed, Refusal
-from grail.contract.language.other_apps import ONE_ACTION
+from grail.contract.other_apps.rules import ONE_ACTION
 from grail.contract.own_tokens import identity
 from grail.contract.pooled_compiler import describe
 from grail.draft.app_call import AppOnChain

@@ -8,7 +8,7 @@ from open_apps import FlatFee, Hook
 
 import grail
 from grail import U64, Interface, PooledApp, Token, action
-from grail.contract.compiling import work
+from grail.contract.circuits import work
 from grail.draft import interfaces
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.r1cs import MODULUS

@@ -11,7 +11,7 @@ from calling_apps import Box, Governor, Saver, Vault
 import grail
 from grail import U64, Call, action
 from grail.client.apps import others
-from grail.contract.language import limits
+from grail.contract.checks import limits
 from grail.errors import DecodeError, InvalidInput, LimitMissed, Unsatisfied
 from grail.payments import block_state
 from grail.payments.checks import operators_rules

@@ -14,7 +14,7 @@ from grail.contract.any_token import refusals
 from grail.contract.any_token.traced import AnyToken
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Refusal
-from grail.contract.language.chosen_tokens import Units
+from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.values import Number
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.gadgets.bits import equal

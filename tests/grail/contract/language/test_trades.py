@@ -12,8 +12,8 @@ from grail import U64, Call, Token, Trades, action, codec
 from grail.apps.batch.rules import Exchange
 from grail.apps.pool.rules import Pool
 from grail.contract import app_bytes, compression
+from grail.contract.description_checks.sales import sales
 from grail.contract.held import Layout
-from grail.contract.language.sales import sales
 from grail.contract.pooled_compiler import describe, outline
 from grail.errors import DecodeError, InvalidInput
 

@@ -13,8 +13,8 @@ import pytest
 
 from grail import U64, Map, PooledApp, action, codec
 from grail.contract import app_bytes
+from grail.contract.circuits import compact
 from grail.contract.compression import MAX_UNPACKED
-from grail.contract.maps import compact
 from grail.contract.maps.tree import Tree
 from grail.contract.maps.witness import Access, solve
 from grail.contract.pooled_compiler import describe

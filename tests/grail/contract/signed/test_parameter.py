@@ -13,11 +13,11 @@ from two_meanings import app_of
 
 import grail
 from grail import U64
+from grail.contract.abi.message_shape import MessageShape
 from grail.contract.pooled_compiler import describe
 from grail.contract.signed import text
 from grail.contract.signed.keys import storable_key
 from grail.contract.signed.parameter import ANOTHER_KEY, ELSEWHERE
-from grail.contract.signed.shape import MessageShape
 from grail.errors import InvalidInput, Unsatisfied
 from grail.page.api.arguments import parameters as on_page
 from grail.page.api.arguments import read as from_page

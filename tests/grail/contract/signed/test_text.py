@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.parsing import described_message
 from grail.contract.signed import text
 from grail.contract.signed.keys import key_number, storable_key
-from grail.contract.signed.shape import MessageShape
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import script_fe
 

@@ -1,0 +1,1 @@
+"""The bytes of a circuit, and the work of running it."""

@@ -1,0 +1,38 @@
+"""A circuit that runs only in part (`grail.zk.slices`)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import cached_property
+
+from grail.contract.circuits.circuit_bytes import CircuitBytes, sha256_of
+from grail.zk.slices import Slice
+
+
+class SlicedBytes(CircuitBytes):
+    """Computes only these wires of a circuit, and checks only these constraints.
+
+    It has no bytes of its own, so nothing can be proven with it.
+    """
+
+    def __init__(
+        self, whole: CircuitBytes, wires: Collection[int], constraints: Collection[int]
+    ) -> None:
+        self._whole, self._wires, self._constraints = whole, wires, constraints
+
+    @cached_property
+    def digest(self) -> bytes:
+        """A hash that differs from that of the whole circuit."""
+        chosen = sorted(self._wires), sorted(self._constraints)
+        return sha256_of([self._whole.digest, repr(chosen).encode()])
+
+    @property
+    def sizes(self) -> tuple[int, int]:
+        """The sizes of the whole circuit, which a slice never exceeds."""
+        return self._whole.sizes
+
+    @cached_property
+    def loaded(self) -> Slice:  # type: ignore[override]
+        """The slice, made when it first runs."""
+        whole = self._whole
+        return Slice(whole.loaded, whole.r1cs, whole.program, self._wires, self._constraints)

@@ -1,0 +1,1 @@
+"""Checks of an app's description, which anybody may have written."""

@@ -1,0 +1,65 @@
+"""`FIELD_CLASSES`: the class that a method sees for each type of fields and parameters."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from grail.contract.abi.scalars import scalar
+from grail.contract.bytes32.long_texts import WithTexts
+from grail.contract.bytes32.traced import Bytes32
+from grail.contract.declarations.app_values import AppId, app_type, names_an_app
+from grail.contract.maps.hashes import Hash
+from grail.contract.signed.keys import PublicKey
+from grail.contract.values import (
+    Condition,
+    Id,
+    Number,
+    OracleKey,
+    Owner,
+    Seal,
+    Signed,
+    Text,
+    Token,
+    Wide,
+)
+
+FieldClass = type[Number] | type[Condition] | type[Id]
+
+
+class _WithApps(WithTexts):
+    """A table of types that also has each app's class and each interface."""
+
+    def __missing__(self, hint: Any) -> Any:
+        return app_type(hint) if names_an_app(hint) else super().__missing__(hint)
+
+    def __contains__(self, hint: object) -> bool:
+        is_value = isinstance(hint, type) and issubclass(hint, AppId)
+        return super().__contains__(hint) or is_value or names_an_app(hint)
+
+
+FIELD_CLASSES: Mapping[object, FieldClass] = _WithApps(
+    {
+        Number: Number,
+        int: Number,
+        Wide: Wide,
+        Signed: Signed,
+        bool: Condition,
+        Owner: Owner,
+        Token: Token,
+        OracleKey: OracleKey,
+        Seal: Seal,
+        Hash: Hash,
+        PublicKey: PublicKey,
+        Bytes32: Bytes32,
+        str: Text,
+    }
+)
+"""Maps the types of fields and parameters to the classes of their values in a method."""
+
+FIELD_TYPES = {
+    "int",
+    *(scalar(each.__name__).written for each in FIELD_CLASSES.values()),
+    *FIELD_CLASSES,
+}
+"""The types of `FIELD_CLASSES` as they stand in annotations, with and without quotes."""

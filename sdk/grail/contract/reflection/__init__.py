@@ -1,0 +1,1 @@
+"""What the compiler asks of Python itself: a function's source and code, debuggers, reloads."""

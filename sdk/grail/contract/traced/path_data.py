@@ -1,0 +1,99 @@
+"""Describes one traced execution path as data."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from grail.contract.circuits.circuit_bytes import TracedBytes
+from grail.contract.description import (
+    Claim,
+    CoinAfter,
+    ExecutionPath,
+    Input,
+    PaymentOut,
+    Payout,
+    Terms,
+    TokenOf,
+)
+from grail.contract.held import (
+    CARRIER,
+    SATS,
+    Layout,
+    units_of,
+)
+from grail.contract.other_apps.links import NO_LINKS
+from grail.contract.traced import results
+from grail.contract.traced.call import TracedCall
+from grail.contract.values import Number
+from grail.protocol.charms.fact_list import FieldRef
+from grail.zk import location
+from grail.zk.circuit import Circuit, Field
+
+
+def noted(
+    layout: Layout, call: TracedCall, circuit: Circuit, inputs: Sequence[Input], action: str
+) -> ExecutionPath:
+    """Describe an execution path as data."""
+    coins = tuple(
+        CoinAfter(
+            layout.number(type(coin)),
+            tuple(map(_terms, call.state_of(coin))),
+            tuple((ref, _terms(units_of(coin)[ref].element)) for ref in layout.refs)
+            + _chosen(call.tokens.kept(coin)),
+            _terms(units_of(coin)[SATS].element),
+        )
+        for coin in call.live
+    )
+    payments = tuple(
+        PaymentOut(
+            _terms(to.field),
+            tuple((r, _terms(n.element)) for r, n in units.items() if isinstance(r, str | FieldRef))
+            + _chosen([(token.value, n) for token, n in units.others.items()]),
+            _terms(CARRIER + (units[SATS].element if SATS in units else Field.constant(0))),
+        )
+        for to, units in call.paid
+    )
+    payouts = tuple(
+        Payout(
+            tuple((ref, _terms(units_of(coin)[ref].element)) for ref in layout.tokens),
+            _terms(units_of(coin)[SATS].element),
+        )
+        for coin in call.answered
+    )
+    claims, compiling = [], location.app_line()
+    for first, said in circuit.stated():
+        sides = tuple((role, each.name, _terms(each)) for role, each in said.operands)
+        # Some constraints come from no line of the app, such as a field's range check. They are
+        # recorded at the line that started the compiler. Errors should not blame that line.
+        at = (said.file, said.line)
+        file, line = ("", 0) if at == compiling else at
+        claims.append(Claim(first, file, line, said.message, sides))
+    returned = tuple(map(_terms, results.elements(call.answer)))
+    return ExecutionPath(
+        answers=tuple(call.went),
+        action=action,
+        inputs=tuple(inputs),
+        own=len(circuit.constraints),
+        questions=tuple(call.questions),
+        claims=tuple(claims),
+        coins=coins,
+        payments=payments,
+        payouts=payouts,
+        minted=_terms(call.minted.element),
+        burned=_terms(call.burned.element),
+        answer=returned[0] if returned else None,
+        more_answers=returned[1:],
+        answer_type=results.type_of(call.answer),
+        reads=call.known,
+        raw=TracedBytes(circuit),
+        accesses=tuple(call.recorder.accesses),
+        links=call.others.links() if call.others else NO_LINKS,
+    )
+
+
+def _chosen(units: Sequence[tuple[Field, Number]]) -> tuple[tuple[TokenOf, Terms], ...]:
+    return tuple((TokenOf(_terms(token)), _terms(n.element)) for token, n in units)
+
+
+def _terms(value: Field) -> Terms:
+    return tuple(value.terms.items())
