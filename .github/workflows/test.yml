@@ -53,4 +53,4 @@ jobs:
           python-version: "3.14"
       - run: rustup toolchain install 1.95.0 --profile minimal
       - run: .ci/setup quick
-      - run: .venv/bin/python -m pytest -q tests/grail/contract/{compiling,debug,merging}
+      - run: .venv/bin/python -m pytest -q tests/grail/contract/{reflection,watching,checks,debug,merging}
