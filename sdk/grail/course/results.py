@@ -226,6 +226,7 @@ def collect(folder: str | Path) -> ClassResults:
         except (OSError, ValueError) as error:
             unread[str(path)] = str(error)
     groups = _groups(files, Path(folder))
+    is_own = Path(folder) / FILE in paths and _is_of_one_student(files, Path(folder))
     loose = list[Path]()
     for path, read in [*files.items()]:
         if path.name != FILE and path.parent in {Path(folder), *groups}:
@@ -249,7 +250,7 @@ def collect(folder: str | Path) -> ClassResults:
             f"no {FILE} below {str(folder)!r:.200}",
             hint="put the files of course.hand_in there, or each student's folder",
         )
-    if (Path(folder) / FILE) in paths:  # one student's own folder: its subfolders are no students
+    if is_own:
         return ClassResults(students, unread)
     found_in = {path.relative_to(folder).parts[0] for path in paths}
     names = [each.name for each in sorted(Path(folder).iterdir()) if _is_handed_in(each)]
@@ -266,6 +267,17 @@ def _has_results(path: Path) -> bool:
     with suppress(OSError, ValueError):
         return path.match(FILES) or bool(_read(path)[0])
     return False
+
+
+def _is_of_one_student(files: dict[Path, tuple[str, dict[str, Any]]], folder: Path) -> bool:
+    """Whether this is one student's own folder, whose subfolders and notebooks are no students.
+
+    It has no archive, and all its results are copies of those in its own file.
+    """
+    own = files.get(folder / FILE, ("", {}))[1]
+    named = {student for student, _ in files.values() if student}
+    is_copy = (all(own.get(name) == done[name] for name in done) for _, done in files.values())
+    return len(named) <= 1 and all(is_copy) and not any(folder.glob("*.[zZ][iI][pP]"))
 
 
 def _groups(files: dict[Path, tuple[str, dict[str, Any]]], folder: Path) -> set[Path]:

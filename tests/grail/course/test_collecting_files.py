@@ -57,3 +57,34 @@ def test_names_with_marks_and_joiners_get_their_own_files(hand_in, tmp_path):
 def test_the_placeholder_of_the_instructions_is_no_name(hand_in):
     with pytest.raises(InvalidInput):
         hand_in("your name")
+
+
+@pytest.mark.parametrize("other", ["hand-in", "folder", "archive"])
+def test_a_raw_file_among_the_hand_ins_does_not_hide_who_is_missing(
+    hand_in, tmp_path, monkeypatch, other
+):
+    handed = tmp_path / "handed"
+    (handed / "Di").mkdir()
+    if other == "hand-in":
+        hand_in("Ann", solved=False)
+    elif other == "folder":
+        (handed / "Ann").mkdir()
+        monkeypatch.chdir(handed / "Ann")
+        results.keep("1a fee", solved=False, hints=0)
+    else:
+        (handed / "Ann.zip").write_bytes(b"PK")
+    monkeypatch.chdir(handed)
+    results.keep("1a fee", solved=True, hints=0)
+    found = course.collect(handed)
+    assert "Di" in found.without_results
+    assert len(found.students) == 3
+
+
+def test_nobody_is_missing_in_a_students_own_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "pictures").mkdir()
+    (tmp_path / "01.ipynb").write_text("{}")
+    results.keep("1a fee", solved=True, hints=0)
+    course.hand_in("Ann")
+    results.keep("1b choose", solved=True, hints=0)
+    assert not course.collect(tmp_path).without_results
