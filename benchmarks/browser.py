@@ -2,24 +2,29 @@
 
     make lite && python benchmarks/browser.py
 
-Both run this file's `measure` in a new process, and report CPU seconds. Pyodide runs in Node.js,
-which has Chromium's engine and, unlike a page, a clock for CPU time.
+Each runs this file's `measure` in a new process, and reports CPU seconds. Pyodide runs in Node.js,
+which has Chromium's engine and, unlike a page, a clock for CPU time. It runs twice: as the site has
+it, and without the bytecode, circuits and keys that the site's build has prepared.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
+import shutil
 import statistics
 import subprocess
 import sys
 import time
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from zipfile import ZIP_DEFLATED, ZipFile
 
 SWAPS = 9
 
 IN_NODE = """
-const [folder, source] = process.argv.slice(1);
+const [source, folder] = process.argv.slice(1);
 const { loadPyodide } = await import(`${folder}/pyodide.mjs`);
 const python = await loadPyodide({ packageBaseUrl: `${folder}/` });
 await python.loadPackage(["ipython", "jedi"], { messageCallback() {} });
@@ -57,18 +62,40 @@ def measure(cpu=time.process_time, begun=0.0) -> None:  # noqa: ANN001
     print(json.dumps({"to the first swap": start, "a swap's proof": statistics.median(proofs)}))
 
 
+def unprepared(site: Path, folder: Path) -> Path:
+    """Copy the site's Pyodide, without what lite/prepare.py has added."""
+    shutil.copytree(site, folder, dirs_exist_ok=True)
+    for path in [*site.glob("*.whl"), *site.glob("*.zip")]:
+        with ZipFile(path) as whole, ZipFile(folder / path.name, "w", ZIP_DEFLATED) as less:
+            for name in whole.namelist():
+                if not name.endswith(".pyc") and not name.startswith("grail/prepared/"):
+                    less.writestr(name, whole.read(name))
+    lock = json.loads((site / "pyodide-lock.json").read_text())
+    for entry in lock["packages"].values():
+        entry["sha256"] = hashlib.sha256((folder / entry["file_name"]).read_bytes()).hexdigest()
+    (folder / "pyodide-lock.json").write_text(json.dumps(lock))
+    return folder
+
+
 def main() -> None:
-    """Run both, and print their ratio. An argument names another folder with Pyodide."""
+    """Run all three, and print the ratios. The native build runs first to fill its cache."""
     here = Path(__file__).resolve()
-    usual = here.parents[1] / "build/lite/site/jupyter/static/pyodide"
-    folder = Path(sys.argv[1]).resolve() if sys.argv[1:] else usual
+    build = here.parents[1] / "build" / "lite"
+    site = build / "site/jupyter/static/pyodide"
     native = [sys.executable, "-c", f"import runpy; runpy.run_path({str(here)!r})['measure']()"]
-    node = ["node", "--input-type=module", "-e", IN_NODE, str(folder), here.read_text()]
-    one_thread = os.environ | {"RAYON_NUM_THREADS": "1"}
-    ours, theirs = (json.loads(subprocess.check_output(c, env=one_thread)) for c in (node, native))
-    for what, seconds in ours.items():
-        ratio = seconds / theirs[what]
-        print(f"{what}: {seconds:.3f} s, natively {theirs[what]:.3f} s: {ratio:.1f} times")
+    node = [build / "tools/bin/node", "--input-type=module", "-e", IN_NODE, here.read_text()]
+
+    def run(*command: str | Path) -> dict[str, float]:
+        one_thread = os.environ | {"RAYON_NUM_THREADS": "1"}
+        return json.loads(subprocess.check_output(command, env=one_thread))
+
+    run(*native)
+    with TemporaryDirectory() as folder:
+        peers = {"native": run(*native), "unprepared": run(*node, unprepared(site, Path(folder)))}
+    for what, seconds in run(*node, site).items():
+        print(f"{what}: {seconds:.3f} s")
+        for name, peer in peers.items():
+            print(f"  {name}: {peer[what]:.3f} s, ratio {seconds / peer[what]:.2f}")
 
 
 if __name__ == "__main__":
