@@ -1,13 +1,15 @@
-"""The site of `make lite` in Chromium, which can reach no other host."""
+"""The site of `make lite` in Chromium, and one lesson in Firefox. They reach no other host."""
 
 import os
+import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 from runpy import run_path
 
 import pytest
-from lite_site import Notebook, serving
+from lite_site import Notebook, in_firefox, serving
 from tabs import PATIENCE, expect
 
 from grail import course
@@ -57,7 +59,20 @@ def opened(tab, name):
 
 @pytest.mark.parametrize("path", NATIVE["LESSONS"], ids=lambda path: path.stem)
 def test_a_lesson_runs_with_its_solutions_in_little_memory(tab, path):
-    book = opened(tab, path.name)
+    solve(opened(tab, path.name), path)
+
+
+def test_a_lesson_with_proofs_runs_in_firefox(site, tmp_path):
+    program = shutil.which("firefox-esr") or shutil.which("firefox")
+    if program is None:
+        pytest.skip("no Firefox on PATH")
+    [path] = (each for each in NATIVE["LESSONS"] if each.name.startswith("04_"))
+    with in_firefox(program, tmp_path, site) as tab:
+        tab.goto(f"{site.url}/jupyter/notebooks/index.html?path=course/{path.name}")
+        solve(Notebook(tab), path)
+
+
+def solve(book, path):
     assert book.sources() == NATIVE["cells"](path)
     for at, source in enumerate(book.sources()):
         if source == "# try it here":
@@ -86,6 +101,13 @@ def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path
     (tmp_path / "ids.py").write_text("\n".join([*classes, asking]))
     native = subprocess.check_output([sys.executable, tmp_path / "ids.py"], text=True)
     assert book.printed(asking) == native.strip()
+    assert book.heap() <= LARGEST_HEAP
+
+
+def test_the_first_example_of_the_readme_runs(tab):
+    example = re.search(r"(?s)```python\n(.*?)```", (ROOT / "README.md").read_text())[1]
+    book = opened(tab, "00_")
+    assert "alice and 12 of 16 operators" in book.run(0, example)
     assert book.heap() <= LARGEST_HEAP
 
 

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
 import threading
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
+
+import websocket
+from waiting import until
 
 FOLDER = "/project/lite"
 """GitHub Pages serves a site below the root."""
@@ -42,6 +47,64 @@ def serving(site):
             yield server
         finally:
             server.shutdown()
+
+
+class FirefoxTab:
+    """What `Notebook` needs of a tab, over WebDriver BiDi. Playwright wants its own Firefox."""
+
+    def __init__(self, line):
+        self._line, self._asked = line, 0
+        self._send("session.new", capabilities={})
+        self._tab = {"context": self._send("browsingContext.getTree")["contexts"][0]["context"]}
+
+    def _send(self, method, **params):
+        self._asked += 1
+        self._line.send(json.dumps({"id": self._asked, "method": method, "params": params}))
+        while (said := json.loads(self._line.recv())).get("id") != self._asked:
+            pass  # an event
+        assert said["type"] == "success", said
+        return said["result"]
+
+    def goto(self, url):
+        self._send("browsingContext.navigate", url=url, wait="complete", **self._tab)
+
+    def evaluate(self, function, argument=None):
+        call = f"(async () => JSON.stringify(await ({function})({json.dumps(argument)})))()"
+        said = self._send("script.evaluate", expression=call, target=self._tab, awaitPromise=True)
+        assert said["type"] == "success", said
+        return json.loads(said["result"]["value"])
+
+    def wait_for_function(self, function, *, timeout, **_):
+        until(lambda: self.evaluate(function), seconds=timeout / 1000)
+
+
+@contextmanager
+def in_firefox(program, profile, server):
+    """A tab of a new Firefox, whose only way out is the server."""
+    settings = {
+        "network.proxy.type": 1,
+        **{f"network.proxy.{kind}": "127.0.0.1" for kind in ("http", "ssl")},
+        **{f"network.proxy.{kind}_port": server.server_port for kind in ("http", "ssl")},
+        "network.proxy.failover_direct": False,
+        "network.proxy.allow_bypass": False,
+        "network.dns.disablePrefetch": True,
+        "network.captive-portal-service.enabled": False,
+        "network.connectivity-service.enabled": False,
+        "network.trr.mode": 5,  # no DNS over HTTPS
+    }
+    lines = (f"user_pref({json.dumps(pair)[1:-1]});\n" for pair in settings.items())
+    (profile / "user.js").write_text("".join(lines))
+    options = ["--headless", "--no-remote", "--remote-debugging-port=0", "--profile", profile]
+    with subprocess.Popen([program, *options], stderr=subprocess.DEVNULL) as process:
+        try:
+            said = profile / "WebDriverBiDiServer.json"
+            until(lambda: said.exists() and "}" in said.read_text(), seconds=300)
+            address = f"ws://127.0.0.1:{json.loads(said.read_text())['ws_port']}/session"
+            line = websocket.create_connection(address, suppress_origin=True, timeout=600)
+            with closing(line):
+                yield FirefoxTab(line)
+        finally:
+            process.terminate()
 
 
 RUN = """async ([at, source]) => {
