@@ -16,8 +16,10 @@ import shutil
 import subprocess
 import sys
 import tarfile
+from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
+from typing import IO, Any, cast
 
 import packages
 import pages
@@ -29,6 +31,9 @@ SITE = BUILD / "site"
 
 COMPILERS = ("rust=1.93.1", "rust-std-wasm32-unknown-emscripten=1.93.1", "emscripten=4.0.9")
 """Packages of conda-forge. Emscripten brings Node.js and npm."""
+
+LOCKED = HERE / "compilers.txt"
+"""These packages and their dependencies: a comment, then names, versions, builds and hashes."""
 
 PYODIDE = "314.0.8"
 PYODIDE_SHA256 = "9a52704e0ae5b07aaacb8e4fed9f1658e8024694a078695ea45ac79dee4cefcb"
@@ -66,25 +71,41 @@ def emptied(folder: Path) -> Path:
     return folder
 
 
+def solved(specs: Sequence[str]) -> list[Any]:
+    """The packages of conda-forge that these specifications need."""
+    rattler = import_module("rattler")
+    system = rattler.VirtualPackage.detect()
+    return list(asyncio.run(rattler.solve(["conda-forge"], specs, virtual_packages=system)))
+
+
+def lock_line(package: Any) -> str:
+    """A package's line in the lock file of the compilers."""
+    return f"{package.name.normalized} {package.version} {package.build} {package.sha256.hex()}"
+
+
+def lock_compilers() -> None:
+    """Write the lock file anew, with the newest dependencies of the compilers."""
+    head = LOCKED.read_text().splitlines()[0]
+    LOCKED.write_text("\n".join([head, *sorted(map(lock_line, solved(COMPILERS))), ""]))
+
+
 def install_compilers() -> None:
-    """Install Rust and Emscripten, unless these versions are there."""
-    tools, wanted = BUILD / "tools", " ".join(COMPILERS)
-    if (tools / "wanted").exists() and (tools / "wanted").read_text() == wanted:
+    """Install the locked Rust and Emscripten, unless they are there."""
+    tools, wanted = BUILD / "tools", LOCKED.read_text()
+    if (tools / LOCKED.name).exists() and (tools / LOCKED.name).read_text() == wanted:
         return
     say("installing Rust and Emscripten")
-    rattler = import_module("rattler")
-
-    async def install() -> None:
-        system = rattler.VirtualPackage.detect()
-        records = await rattler.solve(["conda-forge"], COMPILERS, virtual_packages=system)
-        await rattler.install(records, tools, show_progress=sys.stderr.isatty())
-
-    asyncio.run(install())
-    (tools / "wanted").write_text(wanted)
+    lines = wanted.splitlines()[1:]
+    found = solved(["{} =={} {}".format(*line.split()) for line in lines])
+    if others := sorted({*map(lock_line, found)} - {*lines}):
+        sys.exit(f"lite: conda-forge offers what {LOCKED.name} does not list: {', '.join(others)}")
+    # It compares each download with the package's hash.
+    asyncio.run(import_module("rattler").install(found, tools, show_progress=sys.stderr.isatty()))
+    shutil.copy(LOCKED, tools)
 
 
-def fetch_pyodide() -> Path:
-    """Fetch Pyodide from npm, and return its folder."""
+def fetch_pyodide(folder: Path) -> None:
+    """Fetch Pyodide from npm, and put its runtime and its lock file into the folder."""
     packed = BUILD / f"pyodide-{PYODIDE}.tgz"
     if not packed.exists():
         run("npm", "pack", "--silent", f"pyodide@{PYODIDE}")
@@ -92,8 +113,9 @@ def fetch_pyodide() -> Path:
         packed.unlink()
         sys.exit(f"lite: {packed.name} has the SHA-256 {got}, expected {PYODIDE_SHA256}")
     with tarfile.open(packed) as archive:
-        archive.extractall(emptied(BUILD / "pyodide"), filter="data")
-    return BUILD / "pyodide" / "package"
+        for name in (*RUNTIME, packages.LOCK):  # Debian 12's Python has no safe `extractall`
+            member = cast("IO[bytes]", archive.extractfile(f"package/{name}"))
+            (folder / name).write_bytes(member.read())
 
 
 def fetch_wheels() -> list[Path]:
@@ -112,10 +134,8 @@ def fetch_wheels() -> list[Path]:
 
 def build_runtime(folder: Path, distribution: str) -> None:
     """Put Pyodide and all packages into the folder, with bytecode and prepared keys."""
-    pyodide = fetch_pyodide()
-    for name in RUNTIME:
-        shutil.copy(pyodide / name, folder)
-    lock = json.loads((pyodide / packages.LOCK).read_text())
+    fetch_pyodide(folder)
+    lock = json.loads((folder / packages.LOCK).read_text())
     wheels = [*fetch_wheels(), packages.own_wheel(ROOT, BUILD / "_native.wasm", BUILD)]
     extras = {}
     if distribution:
@@ -164,9 +184,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--pyodide", default="", help="URL or folder of Pyodide's distribution")
     parser.add_argument("--manual", default="", help="URL of the manual, for links")
+    parser.add_argument("--lock", action="store_true", help=f"write {LOCKED.name} anew first")
     given = parser.parse_args()
     if (platform.system(), platform.machine()) != ("Linux", "x86_64") or not shutil.which("cc"):
         sys.exit("lite: the build needs Linux on x86-64 with a C compiler; the site runs anywhere")
+    if given.lock:
+        lock_compilers()
     install_compilers()
     say("compiling the crate (ten minutes the first time)")
     run(HERE / "crate.sh")

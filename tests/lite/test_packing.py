@@ -4,6 +4,7 @@ import hashlib
 import json
 import re
 import tomllib
+from ast import literal_eval
 from pathlib import Path
 from runpy import run_path
 from types import SimpleNamespace
@@ -75,3 +76,10 @@ def test_extras_come_with_their_dependencies_and_only_with_their_hashes(tmp_path
     (tmp_path / "numpy").write_text("another")
     with pytest.raises(ValueError, match="numpy"):
         packages.fetch_extras(entries, str(tmp_path), site)
+
+
+def test_the_compilers_are_locked_with_hashes_in_the_versions_that_the_build_names():
+    lines = (ROOT / "lite" / "compilers.txt").read_text().splitlines()[1:]
+    assert all(re.fullmatch(r"\S+ \S+ \S+ [0-9a-f]{64}", line) for line in lines)
+    named = re.search(r"(?m)^COMPILERS = (.*)", (ROOT / "lite" / "build.py").read_text())[1]
+    assert {*literal_eval(named)} <= {"=".join(line.split()[:2]) for line in lines}
