@@ -21,13 +21,13 @@ from typing import Any, NamedTuple, NoReturn
 from grail.client.app_history import history as real_history
 from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.connection.connection import Connection
-from grail.contract.abi.scalars import APP, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
+from grail.contract.abi.scalars import APP, HASH, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, SATS, coins_of
-from grail.contract.maps.hashes import Digest, Note
-from grail.contract.maps.journal import Column
+from grail.contract.maps.hashes import HASHED, Digest, Note
+from grail.contract.maps.journal import ID_BITS, Column
 from grail.contract.own_tokens.fields import own_tokens_in
 from grail.contract.price import AgreedPrice, Oracle, OracleGroup, Price, SignedPrice
 from grail.contract.secret import Secret
@@ -371,7 +371,19 @@ class _Sender:
             return self._oracle(state, number)
         if type_ is APP:
             return self._tokens[number] if number else NOBODY
+        if type_ is HASH and number in self._world.directory.preimages:
+            number = self._hashed(number)
         return self._tokens[number] if type_ is TOKEN else type_.to_python(number)
+
+    def _hashed(self, number: int) -> int:
+        """Return the counterpart of a hash, or of a number that a hash covers."""
+        directory = self._world.directory
+        if parts := directory.preimages.get(number):
+            return poseidon([HASHED, *map(self._hashed, parts)]) % (1 << ID_BITS)
+        if number in directory.tokens and number in self._tokens:
+            return int(self._tokens[number].fe)
+        is_owner = number in directory.owners or directory.apps.get(number) in self._apps
+        return self._number(number) if is_owner else number
 
     def _arguments(self, state: AppState, row: Logged) -> dict[str, Any]:
         found = {}

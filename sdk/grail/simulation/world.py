@@ -18,6 +18,7 @@ from grail.contract.abi.scalars import OWNER, TOKEN, scalar
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.app import PlainApp, Rules
 from grail.contract.plain.around import Waiting
+from grail.contract.plain.brought import Preimages
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Stored
 from grail.contract.pooled_compiler import note_removing, outline, with_other_apps
@@ -66,6 +67,15 @@ class Directory(Immutable):
         """The number of each token, by its identity."""
         self.apps: dict[int, bytes] = {}
         """The key of each app, by its number as an owner."""
+        self.preimages: Preimages = {}
+        """What the hashes of owners and tokens cover, so that a replay can compute them anew."""
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the preimages, which may hold secrets."""
+        return {name: value for name, value in vars(self).items() if name != "preimages"}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state, preimages={})
 
     def add_token(self, token: App) -> int:
         """Learn a token, and return its number."""
@@ -90,6 +100,7 @@ class Deployed(Immutable):
         note_removing(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
         self.plain.own_token, self.plain.own_address = contract.token.fe, self.owner
+        self.plain.preimages = directory.preimages
         self.plain.divisions.with_other_apps = with_other_apps
         self.outline = outline(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)

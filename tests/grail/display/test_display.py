@@ -15,7 +15,7 @@ from grail.bitcoin.network import REGTEST, Network
 from grail.client.deposits import PendingDeposit
 from grail.client.wallet import Holdings
 from grail.crypto.schnorr import NUMS, KeyPair
-from grail.display import Id, frame_of, html_table, markup, text_table
+from grail.display import Id, Listed, frame_of, html_table, markup, text_table
 from grail.display.coin_bands import GAP, LINE, THINNEST, WIDEST
 from grail.draft.assembled import Context
 from grail.draft.escrow import Terms
@@ -456,3 +456,14 @@ def test_amounts_beside_a_gap_are_exact_in_a_frame() -> None:
         column = frame_of([{"taken": most}, {"txid": "ab"}])["taken"]
         assert int(column[0]) == most
         assert pandas.isna(column[1])
+
+
+def test_a_result_shows_the_id_of_a_token_without_a_name_only_once():
+    child, other = (str(Contract(bytes([n]) * 32, bytes(32)).token) for n in (1, 2))
+    rows = [("gets", f"2 {child}"), (child, "returned"), ("pays", f"5 {other}")]
+    result = Listed(f"alice got 2 {child}", ("", ""), tuple, rows)
+    assert str(result).count(child) == str(result).count(other) == 1
+    assert str(result).splitlines()[:3] == ["alice got 2 [1]", "gets  2 [1]", "[1]   returned"]
+    assert str(result).endswith(f"[1] {child}")
+    assert "2 [1]" in result._repr_html_()
+    assert f"[1] {markup(Id(child))}" in result._repr_html_()

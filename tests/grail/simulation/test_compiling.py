@@ -117,3 +117,27 @@ def test_check_names_each_faulty_app_and_passes_over_replaced_ones(alice):
     with pytest.raises(InvalidInput, match=r"(?s)\.py:6: .*ONE.*\.py:6: .*TWO") as refusal:
         sim.check()
     assert "FEE" not in str(refusal.value)
+
+
+class Child(grail.PooledApp):
+    keeper: grail.Owner = grail.NOBODY
+
+    def start(self, tx):
+        self.keeper = tx.sender
+
+    @grail.action
+    def leave(self, tx):
+        self.keeper = grail.NOBODY
+
+
+class Parent(grail.PooledApp):
+    @grail.action
+    def create(self, tx):
+        tx.deploy(Child())
+
+
+def test_a_factory_warns_of_a_child_that_no_chain_would_take(alice):
+    with pytest.warns(DeployWarning, match=rf"\.py:{Child.start.__code__.co_firstlineno + 1}: "):
+        parent = alice.deploy(Parent)
+    with pytest.raises(InvalidInput):
+        alice.use(parent.create())

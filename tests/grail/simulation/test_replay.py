@@ -1,5 +1,7 @@
 """A replay finds every difference, and takes no other height, name or id for one."""
 
+import pickle
+
 import pytest
 
 import grail
@@ -155,3 +157,39 @@ def test_a_replaced_class_is_left_out(sim, alice, net):
         t.use(new.fill(1))
     with pytest.raises(InvalidInput):
         sim.replay(net)
+
+
+class Claims(PooledApp):
+    """Takes hashes that cover wallets: the root of a tree, a sibling, and a ticket of its own."""
+
+    root: Hash
+    token: Token
+    tickets: grail.Set[Hash] = grail.Set(capacity=3)
+
+    @action
+    def claim(self, tx, n: U64, sibling: Hash, is_left: bool):
+        leaf = grail.hash(tx.sender, n)
+        pair = grail.where(is_left, leaf, sibling), grail.where(is_left, sibling, leaf)
+        tx.require(grail.hash(*pair) == self.root, "not in the tree")
+        self.tickets.add(ticket := grail.hash(leaf, self.token, self))
+        return ticket
+
+    @action
+    def show(self, tx, ticket: Hash):
+        tx.require(ticket in self.tickets, "no such ticket")
+
+
+def test_an_argument_that_hashes_wallets_tokens_or_apps_is_hashed_anew(sim, alice, net):
+    bob, gold = sim.wallet("bob"), alice.issue(9, "GOLD")
+    left, right = grail.hash(alice, 1), grail.hash(bob, 2)
+    claims = alice.deploy(Claims(root=grail.hash(left, right), token=gold))
+    ticket = alice.use(claims.claim(1, right, is_left=True)).returned
+    bob.use(claims.claim(2, left, is_left=False))
+    bob.use(claims.show(ticket))
+    assert len(sim.replay(net).receipts) == 3
+
+
+def test_a_pickle_does_not_have_what_was_hashed(sim, alice):
+    alice.use(alice.deploy(Notes()).sign())
+    assert sim.world.directory.preimages
+    assert not pickle.loads(pickle.dumps(sim)).world.directory.preimages

@@ -9,8 +9,9 @@ is an ordinary branch of the execution path, and each answer gets its own circui
 from __future__ import annotations
 
 import sys
+from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from types import CellType, FrameType
 from typing import Any
@@ -125,6 +126,16 @@ class Flow:
     def is_certain(self, value: object) -> bool:
         """Return whether a number was computed without a guard. Else it may be out of range."""
         return id(value) in self._certain
+
+    def constants(self) -> list[int | None]:
+        """Return each variable of the running block if it is an `int`, or its length, or None."""
+        found: list[int | None] = []
+        for cell in getattr(self._blocks[-1], "__closure__", None) or ():
+            with suppress(ValueError):  # it has no value yet
+                value = cell.cell_contents
+                number = len(value) if isinstance(value, list | tuple | dict | deque) else value
+                found.append(number if isinstance(number, int) else None)
+        return found
 
     # ---- forks
 

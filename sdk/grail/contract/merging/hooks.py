@@ -33,6 +33,10 @@ from grail.zk.circuit import enforce_zero
 MAX_ROUNDS = 256
 """Maximum number of rounds of a `while` loop whose test is unknown when the app is compiled."""
 
+IDLE_ROUNDS, IDLE_CONSTRAINTS = 4, 10_000
+"""A `while` loop is refused sooner if it counts nothing: once so many rounds, with so many
+constraints in all, have changed no constant among the variables of its function."""
+
 
 def _flow() -> Flow:
     found: Flow = merging.get()
@@ -461,8 +465,12 @@ class Hooks:
     def rounds(end: Hashable, test: Block) -> Iterator[None]:
         """Yield once for each round of a `while` loop."""
         flow, unknown = _flow(), 0
+        constants, idle, size_then = None, 0, 0
         while (found := test()) is not False:
-            if (unknown := unknown + (found is not True)) > MAX_ROUNDS:
+            size, before, constants = len(flow.circuit.constraints), constants, flow.constants()
+            idle, size_then = (idle + 1, size_then) if constants == before else (0, size)
+            unknown += found is not True
+            if unknown > MAX_ROUNDS or (idle > IDLE_ROUNDS and size - size_then > IDLE_CONSTRAINTS):
                 misused(
                     f"this loop may take more than {MAX_ROUNDS} rounds, or never end",
                     "write `for _ in range(32):` with the most rounds that it needs, and `break`",

@@ -103,6 +103,8 @@ class PlainApp:
     action = staticmethod(interfaces.action)
     invoke = staticmethod(interfaces.invoke)
     deploy = staticmethod(interfaces.deploy)
+    preimages: brought.Preimages | None = None
+    """Where a simulation keeps what the methods have hashed."""
 
     def __init__(
         self,

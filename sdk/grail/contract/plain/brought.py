@@ -8,7 +8,16 @@ from typing import Any
 from grail.contract.language.public_names import described
 from grail.contract.maps.hashes import HASHED, NOTE_PART, Digest, Note
 from grail.contract.maps.journal import ID_BITS
-from grail.contract.plain.ids import PlainHash, PlainId, PlainKey, PlainSeal, PlainText, PlainToken
+from grail.contract.plain.ids import (
+    PlainAppId,
+    PlainHash,
+    PlainId,
+    PlainKey,
+    PlainOwner,
+    PlainSeal,
+    PlainText,
+    PlainToken,
+)
 from grail.contract.plain.numbers import NO, YES, Truth, Unsigned, u64, used
 from grail.contract.plain.refusal import Refusal
 from grail.contract.price import ANOTHER, ELSEWHERE, AgreedPrice, Price
@@ -18,6 +27,9 @@ from grail.contract.values import BIAS, NOBODY, in_python, misused
 from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
+
+Preimages = dict[int, tuple[int, ...]]
+"""The numbers that each hash covers."""
 
 
 class PlainPrice(Price):
@@ -106,9 +118,16 @@ def reader_of(hint: type, base: type[PlainPrice] = PlainPrice) -> Any:
     )
 
 
-def hash_of(parts: Sequence[object]) -> PlainHash:
-    """See `grail.hash`."""
-    return PlainHash(poseidon([HASHED, *map(_element, parts)]) % (1 << ID_BITS))
+def hash_of(parts: Sequence[object], preimages: Preimages | None = None) -> PlainHash:
+    """See `grail.hash`. `preimages` gets a hash that covers an owner or a token, at any depth."""
+    elements = (*map(_element, parts),)
+    found = PlainHash(poseidon([HASHED, *elements]) % (1 << ID_BITS))
+    if preimages is not None and any(
+        isinstance(part, PlainOwner | PlainToken | PlainAppId) or number in preimages
+        for part, number in zip(parts, elements, strict=True)
+    ):
+        preimages[found.number] = elements
+    return found
 
 
 def _element(part: object) -> int:

@@ -157,7 +157,10 @@ class PlainCall(Call):
     isqrt = staticmethod(numbers.isqrt)
     ceil_div = staticmethod(numbers.ceil_div)
     state_that = staticmethod(numbers.state_that)
-    hash = staticmethod(brought.hash_of)
+
+    def hash(self, parts: Sequence[object]) -> object:
+        """See `grail.hash`."""
+        return brought.hash_of(parts, self.inputs[0].preimages)
 
     def mul_div(self, a: object, b: object, c: object, *, round_up: bool) -> Any:
         """See `grail.mul_div`."""

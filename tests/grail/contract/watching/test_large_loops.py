@@ -5,8 +5,10 @@ import pytest
 import grail
 from grail import U64, PooledApp, action
 from grail.contract.circuits import compact
+from grail.contract.merging import hooks
+from grail.contract.pooled_compiler import check_without_keys
 from grail.contract.watching import endless_loops
-from grail.errors import TooLarge
+from grail.errors import InvalidInput, TooLarge
 
 
 class Halving(PooledApp):
@@ -25,3 +27,23 @@ def test_the_hint_is_about_the_loop(monkeypatch):
     with grail.local(1, 1, proofs=False) as net, pytest.raises(TooLarge) as caught:
         net.wallet("alice").deploy(Halving)
     assert caught.value.hint == endless_loops.HINT
+
+
+class Counting(PooledApp):
+    total: U64 = 0
+
+    @action
+    def add(self, _tx, n: U64):
+        count = 0
+        while count < 12 and n:
+            self.total = (self.total * self.total + n) // 1_000_003
+            n, count = n >> 1, count + 1
+
+
+def test_large_rounds_that_count_nothing_are_refused_before_the_class_is_too_large(monkeypatch):
+    monkeypatch.setattr(hooks, "IDLE_CONSTRAINTS", 500)
+    monkeypatch.setattr(compact, "MAX_SUMS", 60_000)
+    check_without_keys(Counting)
+    with pytest.raises(InvalidInput, match=r"loops\.py:20: ") as caught:
+        check_without_keys(Halving)
+    assert not isinstance(caught.value, TooLarge)
