@@ -347,9 +347,10 @@ class _Checked:
             if type(found).__module__.startswith(_NETWORK):
                 self._refuse(
                     node,
-                    f"an app cannot read another app, a wallet or the network, such as `{name}`: "
-                    "its methods run only once, when it is compiled",
-                    "keep the value in a field of this app, or take it as a signed `Price`",
+                    f"a method cannot read `{name}`, which is a deployed app, a wallet or the "
+                    "network: it runs only once, when it is compiled",
+                    "name another app in a field, `pool: Pool`, and read self.pool.fee; keep any "
+                    "other value in a field, or take it as a signed `Price`",
                 )
 
     def _is_class(self, node: ast.expr) -> bool:

@@ -33,8 +33,9 @@ def holder(name: str, *, is_pool: bool) -> str:
 def with_escrows(action: str) -> InvalidInput:
     """Return the error for an action that could take a coin's token out of an escrow unseen."""
     return InvalidInput(
-        f"{action} has escrows, and also coins of any token",
-        hint="settle the escrows in an action of their own",
+        f"{action} takes escrows, and may also move a token that no Token field of the pool names",
+        hint="settle the escrows in an action without coins of any token, and without calls "
+        "through an interface. If a field of the pool holds an app as a value, no action takes any",
     )
 
 

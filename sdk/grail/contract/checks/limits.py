@@ -118,7 +118,8 @@ def check_runs(
         raise InvalidInput(
             f"{app.__name__} has {paths} execution paths in its actions, expected at most "
             f"{MAX_ACTIONS}: {most_paths} has {len(runs[most_paths])}",
-            hint="use where(condition, a, b) in place of an `if`, or split the app in two",
+            hint="split the app in two, or allow fewer lengths of lists. An `if` adds a path only "
+            "for what forks, such as tx.open (docs/limits.md)",
         )
 
 

@@ -79,5 +79,5 @@ def _how_to_give(expected: str, value: object) -> str:
         case "Owner", "int" | "NoneType":
             return "for no owner, write grail.NOBODY"
         case "Owner", _ if hasattr(type(value), "holds"):
-            return "the app is not an owner: to pay its pool, write tx.pay_in(token, n)"
+            return "a coin is not an owner: to fill it, write tx.pay_in(token, n, to=coin)"
     return "pass a value of that type"
