@@ -2,11 +2,10 @@
 
 import pytest
 
-import grail
 from grail import U64, PooledApp, action
 from grail.contract.circuits import compact
 from grail.contract.merging import hooks
-from grail.contract.pooled_compiler import check_without_keys
+from grail.contract.pooled_compiler import check_without_keys, describe
 from grail.contract.watching import endless_loops
 from grail.errors import InvalidInput, TooLarge
 
@@ -24,8 +23,8 @@ class Halving(PooledApp):
 
 def test_the_hint_is_about_the_loop(monkeypatch):
     monkeypatch.setattr(compact, "MAX_SUMS", 9_000)
-    with grail.local(1, 1, proofs=False) as net, pytest.raises(TooLarge) as caught:
-        net.wallet("alice").deploy(Halving)
+    with pytest.raises(TooLarge) as caught:
+        describe(Halving)
     assert caught.value.hint == endless_loops.HINT
 
 
@@ -44,6 +43,6 @@ def test_large_rounds_that_count_nothing_are_refused_before_the_class_is_too_lar
     monkeypatch.setattr(hooks, "IDLE_CONSTRAINTS", 500)
     monkeypatch.setattr(compact, "MAX_SUMS", 60_000)
     check_without_keys(Counting)
-    with pytest.raises(InvalidInput, match=r"loops\.py:20: ") as caught:
+    with pytest.raises(InvalidInput, match=r"loops\.py:19: ") as caught:
         check_without_keys(Halving)
     assert not isinstance(caught.value, TooLarge)
