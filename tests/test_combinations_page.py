@@ -1,7 +1,5 @@
 """What docs/limits.md says of features that combine is what the compiler does."""
 
-
-
 import linecache
 from pathlib import Path
 from typing import Annotated, NamedTuple
