@@ -7,13 +7,15 @@ ends that. This module tests that with random calls, so it can miss a rare way o
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from copy import copy
 from dataclasses import replace
 from random import Random
+from typing import Any
 
 from grail.contract.audit.invariant import NO_LOCK, Promise, Step
+from grail.contract.audit.messages import Message
 from grail.contract.audit.random_steps import WAITS, Players
 from grail.contract.audit.simulation import Chain, Deed, Refusal, State
 
@@ -21,22 +23,31 @@ CALLS = 24
 """Number of random calls of each action that are tried in one state."""
 
 
-def no_lock(players: Players, refused: Deed, *, exits: Collection[str]) -> Promise:
+def no_lock(
+    players: Players, refused: Deed, *, exits: Collection[str], accepted: Sequence[Deed] = ()
+) -> Promise:
     """Return the promise that an overflow does not refuse this deed's action for ever.
 
     `exits` are the actions that pay somebody. Another action counts only if all actions are locked.
+    `accepted` are calls of the action that have worked in some state.
     """
     chain = players.chain
+    smallest = replace(refused, given={name: _small(each) for name, each in refused.given.items()})
+    known = refused, smallest, *accepted[:CALLS]
+
+    def works(state: State) -> bool:
+        """Return whether the app allows the action, with these arguments or with others."""
+        return any(_allowed(chain, (*known, *_calls(players, refused.action, state)), state))
 
     def holds(step: Step) -> bool:
         state = step.state
-        if _overflow(chain, refused, state) is None or _works(players, refused, state):
+        if _overflow(chain, refused, state) is None or works(state):
             return True
         later = [state.at(state.height + blocks) for blocks in WAITS]
         others = [*_next_states(players, state)]
         if others and refused.action not in exits:
             return True
-        return any(_works(players, refused, each) for each in (*later, *others))
+        return any(map(works, (*later, *others)))
 
     def explain(step: Step) -> str:
         why = _overflow(chain, refused, step.state)
@@ -54,11 +65,13 @@ def _overflow(chain: Chain, deed: Deed, state: State) -> Refusal | None:
     return None
 
 
-def _works(players: Players, deed: Deed, state: State) -> bool:
-    """Return whether the app allows this deed, or the same action with other arguments."""
-    smallest = {name: 1 if type(value) is int else value for name, value in deed.given.items()}
-    tried = (deed, replace(deed, given=smallest), *_calls(players, deed.action, state))
-    return any(_allowed(players.chain, tried, state))
+def _small(value: Any) -> Any:
+    """Return an argument with 1 for each of its numbers, also in lists and messages."""
+    if isinstance(value, Message):
+        return replace(value, values=_small(value.values))
+    if type(value) in {list, tuple}:
+        return type(value)(map(_small, value))
+    return 1 if type(value) is int else value
 
 
 def _next_states(players: Players, state: State) -> Iterator[State]:

@@ -4,9 +4,11 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import pytest
 
-from grail import I64, SATS, U64, U128, PooledApp, Token, action, ceil_div, invariant
+from grail import I64, SATS, U64, U128, Length, PooledApp, Token, action, ceil_div, invariant
 from grail.contract.audit.search import Search
 
 
@@ -81,6 +83,31 @@ def test_an_overflow_that_the_caller_can_avoid_or_undo_is_no_lock():
             self.total = 0
 
     search = Search(Scaled, 1)
+    assert not any(search.play())
+    assert search.overflows
+
+
+class Weights(PooledApp):
+    total: U64 = 0
+
+    @action
+    def weigh(self, tx, items: Annotated[list[U64], Length(8)]):
+        self.total = sum(items) * 10**18
+
+
+class Guess(PooledApp):
+    total: U64 = 0
+
+    @action
+    def guess(self, tx, a: U64, b: U64):
+        self.total = a * 10**18
+        assert a == 2, "not two"
+        assert b <= 10, "too much"
+
+
+@pytest.mark.parametrize("app", [Weights, Guess])
+def test_an_action_that_random_calls_hardly_ever_pass_is_not_locked(app):
+    search = Search(app, 1)
     assert not any(search.play())
     assert search.overflows
 
