@@ -129,7 +129,8 @@ class CircuitCall:
         python, chain = self._description.python, self._chain
         if python is None or chain is None:
             return None
-        if not (python.uses_others or chain.waiting or self._description.identity):
+        needs_own = self._description.identity or self._description.any_token
+        if not (python.uses_others or chain.waiting or needs_own):
             return None
         return around_of(chain, python, self._met, has_maps=has_maps)
 

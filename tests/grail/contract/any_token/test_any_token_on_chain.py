@@ -136,9 +136,10 @@ def test_G7_no_prover_opens_a_coin_whose_token_the_operators_do_not_count(net):
 
 def test_a_simulation_shows_and_refuses_what_a_network_does(net):
     def told(net):
-        alice, app = net.wallet("alice"), net.app("B")
-        with pytest.raises(Unsatisfied, match=refusals.OWN_SHARES):
+        alice, app = net.wallet("alice"), net.app("B", Baskets)
+        with pytest.raises(Unsatisfied, match=refusals.OWN_SHARES) as refused:
             alice.use(app.make("B", "GOLD", 1, 1))
+        assert "tx.open(" in refused.value.explanation
         with pytest.raises(Unsatisfied, match=refusals.unnamed("the pool")):
             alice.use(app.tip(1, "GOLD", 2, "bob"))
         with pytest.raises(InsufficientFunds, match="SALT"):
