@@ -1,4 +1,4 @@
-"""The facts `invoke`, `created` and `external`, against a builder whose proofs all pass."""
+"""The facts about other apps, against a builder whose proofs all pass."""
 
 import hashlib
 from dataclasses import replace
@@ -16,7 +16,7 @@ from grail.protocol.charms import call_rules
 from grail.protocol.charms.app import Contract, identity_of, script_fe
 from grail.protocol.charms.bundle import Bundle, vk_of
 from grail.protocol.charms.case import SpellCase
-from grail.protocol.charms.fact_list import Action, Fact, FieldRef, NextRef, automatic, width
+from grail.protocol.charms.fact_list import Action, Fact, FieldRef, Name, NextRef, automatic, width
 from grail.protocol.charms.spell import Inputs
 from grail.protocol.charms.state import Kind
 from grail.runtime.lru import Bounded
@@ -49,6 +49,8 @@ def bundle(*given, **named):
 
 OLD = bundle([([], {"args": 4, "signers": 1})], version=1)
 START = sum(width(fact, OLD.actions[0]) for fact in OLD.actions[0].facts)
+TWINS = bundle([([], {}), ([], {})], version=1)
+TWIN = sum(width(fact, TWINS.actions[1]) for fact in TWINS.actions[1].facts)
 ACTIONS = {
     "external": ([[19]], {"args": 4, "signers": 1}),
     "invokes": ([[17, 0, 2]], {"args": 1}),
@@ -62,6 +64,12 @@ ACTIONS = {
     "creates for a caller": ([[19], [18, 0, START, 0]], {"args": 4}),
     "reads": ([[19], [15, 1, OLD.class_id, 6]], {"args": 4}),
     "internal": ([], {"args": 4}),
+    "calls": ([[14, 1, TWINS.class_id, TWIN, 1]], {}),
+    "reads with another width": ([[15, 1, OLD.class_id, 7]], {"args": 4}),
+    "invokes and reads": ([[17, 0, 2], [15, 1, OLD.class_id, 6]], {"args": 1}),
+    "has two signers": ([[19]], {"args": 4, "signers": 2}),
+    "collects gold": ([[19], [16, HELD]], {"args": 4}),
+    "settles": ([[19], [Name.ROWS.value, "t", HELD]], {"args": 4, "rows": 1, "terms": 1}),
 }
 NEW = bundle([*ACTIONS.values()], [OLD.vk])
 A, B, C = (Contract(label(name), NEW.vk) for name in "abc")
@@ -75,7 +83,7 @@ def state(other=A):
 
 def transaction(*steps):
     """Each step is a contract, its action, its x and its change of GOLD. Its pool is input i."""
-    bundles = book.BUNDLES | {each.vk: each for each in (OLD, NEW)}
+    bundles = book.BUNDLES | {each.vk: each for each in (OLD, NEW, TWINS)}
     draft = Draft([], [], bundles=bundles)
     for at, (app, action, x, gold) in enumerate(steps):
         spent = coin(5_000, guard(app), {app.nft: state(), GOLD: 100})
@@ -94,6 +102,19 @@ def invoking(action="invokes", gold=30):
 
 def called_by(at):
     return Inputs(HASH, signers=(at,))
+
+
+def naming(draft, other):
+    """The first pool has this app in its field."""
+    held = coin(5_000, guard(A), {A.nft: state(other), GOLD: 100})
+    draft.inputs[0], draft.outs[0] = (outpoint("pool 0"), held), (5_000, guard(A), held.charms)
+    return draft
+
+
+def reading(action="reads", other=RELEASED):
+    draft = naming(transaction((A, action, Inputs(HASH), 0), (other, "internal", None, 0)), other)
+    del draft.acts[other], draft.x[other]
+    return draft
 
 
 def with_child(draft, child=CHILD, gold=40):
@@ -128,6 +149,34 @@ def refusal(draft):
     return refused.value.rule
 
 
+# ---------------------------------------------------------------------- call, read, received
+
+
+def test_G16_a_callee_cannot_act_by_another_action_with_the_same_facts():
+    twin = Contract(label("twin"), TWINS.vk)
+    draft = naming(transaction((A, "calls", Inputs(), 0), (twin, "", Inputs(), 0)), twin)
+    draft.check()
+    draft.acts[twin] = 2
+    assert refusal(draft) == "PortCount"
+
+
+def test_G18_an_app_that_is_read_has_the_declared_class_and_width():
+    reading().check()
+    assert refusal(reading(other=B)) == refusal(reading("reads with another width")) == "PortCount"
+
+
+def test_G18_a_read_mints_nothing_of_the_app_that_is_read():
+    draft = reading()
+    draft.outs.append((1_000, person("bob"), {RELEASED.token: 9}))
+    assert refusal(draft) == "ProofMissing"
+
+
+def test_G19_an_action_that_collects_a_token_cannot_spend_the_smallest_payment_of_sats():
+    draft = transaction((A, "collects gold", Inputs(HASH), 0))
+    draft.inputs.append((outpoint("waits"), coin(1_000, guard(A))))
+    assert refusal(draft) == "PortCount"
+
+
 # ---------------------------------------------------------------------- invoke
 
 
@@ -151,9 +200,46 @@ def test_G22_a_released_token_for_which_the_fact_has_no_room_is_refused():
     assert refusal(draft) == "PortCount"
 
 
+@pytest.mark.parametrize("end", [min, max])
+def test_released_tokens_are_listed_by_rising_ids(end):
+    callee = end(
+        (Contract(label(f"callee {n}"), NEW.vk) for n in range(99)), key=lambda c: c.token.fe
+    )
+    draft = transaction((A, "invokes", Inputs((1,)), -30), (callee, "external", called_by(0), 30))
+    draft.outs.append((1_000, person("bob"), {callee.token: 9}))
+    assert elements(draft, 17)[3::2] == sorted([GOLD.fe, callee.token.fe])
+
+
 def test_G22_what_the_callees_callee_takes_counts():
     steps = (B, "both", Inputs((*HASH, 2)), 5), (C, "external", called_by(1), 20)
-    assert released(transaction((A, "invokes", Inputs((1,)), -25), *steps)) == {GOLD.fe: -25}
+    draft = transaction((A, "invokes", Inputs((1,)), -25), *steps)
+    draft.outs[2] = (5_700, *draft.outs[2][1:])
+    assert released(draft) == {"sats": -700, GOLD.fe: -25}
+
+
+def test_G22_a_payment_that_the_callee_collects_is_not_charged_to_the_caller():
+    draft = transaction((A, "invokes", Inputs((1,)), 0), (B, "collects gold", Inputs(HASH), 30))
+    draft.inputs.append((outpoint("waits"), coin(1_000, guard(B), {GOLD: 20})))
+    draft.outs[2] = (1_000, person("bob"), {GOLD: 990})
+    assert released(draft) == {GOLD.fe: -10}
+
+
+def test_G22_what_the_callee_pays_for_an_escrow_is_not_the_callers():
+    row = book.deposit_row(3, 3)
+    callee = B, "settles", Inputs(HASH, rows=(row,)), -10
+    draft = transaction((A, "invokes", Inputs((1,)), 0), callee)
+    draft.inputs.append((outpoint("order"), coin(1_000, book.escrow(B, row))))
+    draft.outs[2] = (1_000, person("bob"), {GOLD: 1_004})
+    draft.outs.append((1_000, row.owner_script, {GOLD: 6}))
+    assert released(draft) == {GOLD.fe: 4}
+
+
+def test_G22_a_missing_arg_and_a_payment_past_the_outputs_are_refusals():
+    draft = invoking()
+    draft.x[A] = Inputs()
+    assert refusal(draft) == "PortCount"
+    draft = transaction((A, "invokes", Inputs((1,)), 0), (B, "pays", Inputs(HASH, pays=(3,)), 0))
+    assert refusal(draft) == "PayInvalid"
 
 
 def test_G22_a_callees_coins_are_added_up_once_however_many_callers_are_above_it(monkeypatch):
@@ -217,6 +303,8 @@ def test_G17_a_callee_sees_no_sender_but_its_caller():
     draft = invoking()
     draft.x[B] = called_by(2)  # the user
     assert refusal(draft) == "SignerInvalid"
+    callee = B, "has two signers", Inputs(HASH, signers=(0, 2)), 0
+    assert refusal(transaction((A, "invokes", Inputs((1,)), 0), callee)) == "SignerInvalid"
 
 
 def test_G17_an_app_is_not_the_sender_of_an_action_that_it_does_not_invoke():
@@ -295,11 +383,15 @@ def test_G20_no_read_depends_on_an_order_that_an_invoke_hides(callers, invoked, 
     assert bool(call_rules.reads_in_no_order(tree, [tuple(read)], invoked)) == is_refused
 
 
-def test_G20_enclaves_see_the_calls_that_invoke_makes():
-    draft = transaction((A, "invokes", Inputs((1,)), 0), (B, "reads", Inputs(HASH), 0))
+@pytest.mark.parametrize(
+    ("caller", "callee", "read"),
+    [("invokes", "reads", (B, A)), ("invokes and reads", "internal", (A, B))],
+)
+def test_G20_enclaves_see_the_calls_that_invoke_makes(caller, callee, read):
+    draft = naming(transaction((A, caller, Inputs((1,)), 0), (B, callee, Inputs(HASH), 0)), B)
     prevouts = tuple(spent for _, spent in draft.inputs)
     case = SpellCase(draft.tx(), prevouts, draft.bundles, draft.record, draft.network, book.yes)
-    assert call_rules.unordered_reads(case) == [(B, A)]
+    assert call_rules.unordered_reads(case) == [read]
 
 
 # ---------------------------------------------------------------------- bundles
