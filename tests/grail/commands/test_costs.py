@@ -69,6 +69,18 @@ def test_two_classes_of_one_name_keep_their_own_figures():
         assert shell.told("app", "costs", source, "--check")["changes"] == []
 
 
+def test_a_source_is_saved_as_a_path_from_the_costs_file(monkeypatch):
+    Path("tills").mkdir()
+    Path("own_till.py").write_text(TILL.format(1))
+    monkeypatch.syspath_prepend(".")
+    for source, file, saved in [
+        ("own_till:Till", "costs.json", "own_till.py:Till"),
+        ("own_till.py:Till", "tills/costs.json", "../own_till.py:Till"),
+    ]:
+        shell.told("app", "costs", source, "--save", "--file", file)
+        assert json.loads(Path(file).read_text())["Till"]["deploy"]["source"] == saved
+
+
 def test_a_file_without_sources_still_fits(saved):
     costs = json.loads(saved)
     del costs["Poll"]["deploy"]["source"]

@@ -1,4 +1,5 @@
 """`U128` and `I64` as fields and parameters, on a network."""
+# ruff: noqa: ARG002 -- every action takes `tx`
 
 from __future__ import annotations
 
@@ -91,3 +92,23 @@ def test_a_quotient_is_rounded_up_even_if_its_product_is_too_large():
         with pytest.raises(Refusal):
             chain.act(Deed(who, "go", {"a": a, "b": -7}), state)
     assert len(branches.ways(Layout(Rounds), "go")) == 1
+
+
+def test_only_a_comparison_with_a_signed_number_needs_room_for_a_sign():
+    class Compares(grail.PooledApp):
+        @grail.action
+        def unsigned(self, tx, a: grail.U128):
+            return (a * 2**124) // 1 > 5
+
+        @grail.action
+        def signed(self, tx, a: grail.U128, b: grail.I64):
+            return b < a * 2**124
+
+    with grail.local(1, 1, proofs=False, automine=True) as chain:
+        for net in grail.simulate(), chain:
+            alice = net.wallet("alice")
+            app = alice.deploy(Compares)
+            assert alice.use(app.unsigned(2**127)).returned
+            assert alice.use(app.signed(2**127 - 1, -1)).returned
+            with pytest.raises(Unsatisfied):
+                alice.use(app.signed(2**127, -1))

@@ -39,7 +39,9 @@ def test_students_in_one_subfolder_do_not_share_their_results(hand_in, tmp_path)
 def test_a_renamed_file_counts_and_other_files_do_not(hand_in, tmp_path):
     hand_in("Cy", "Cy homework.json")
     (tmp_path / "handed" / "settings.json").write_text("{}")
-    assert [*course.collect(tmp_path / "handed").students] == ["Cy"]
+    (tmp_path / "handed" / "._course-results-Cy.json").write_bytes(b"\0\5\26\7")  # by macOS
+    collected = course.collect(tmp_path / "handed")
+    assert ([*collected.students], collected.unread) == (["Cy"], {})
 
 
 def test_a_file_that_was_saved_twice_is_one_student(hand_in, tmp_path):

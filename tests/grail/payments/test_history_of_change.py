@@ -11,6 +11,7 @@ import pytest
 import grail
 from grail.errors import QuorumNotReached, Refused
 from grail.payments import signing
+from grail.protocol.charms.bundle import vk_of
 from grail.protocol.requests.evidence import SigningRequest, has_spell
 from grail_enclave.rules.history import History
 
@@ -129,3 +130,33 @@ def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_f
             monkeypatch.setattr(History, "height", refusing)
         swapped = alice.swap("POOL", "GOLD", 1_000)
         assert swapped.txid in net.portal.call(net.network.node.getrawmempool)
+
+
+class Jar(grail.PooledApp):
+    kept: grail.Token
+
+    @grail.action
+    def put(self, tx):
+        tx.pay_in(self.kept, 1)
+
+
+def test_a_lean_request_is_signed_without_the_bundles_that_only_anchors_name(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """An enclave of an earlier release could not read such a bundle."""
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        open_pool(net, alice)
+        jar = alice.deploy(Jar(kept="GOLD"))
+        alice.use(jar.put())  # the swap spends the GOLD that this call leaves over
+        has_jar, request_for = {}, signing.request_for
+
+        async def lean(*given: Any, **named: Any) -> Any:
+            for is_lean in (False, True):
+                request, history = await request_for(*given, **named | {"lean": is_lean})
+                has_jar[is_lean] = jar.contract.vk in map(vk_of, request.bundles)
+            return request, history
+
+        monkeypatch.setattr(signing, "request_for", lean)
+        assert alice.swap("POOL", "GOLD", 1_000).signers == 1
+        assert has_jar == {False: True, True: False}

@@ -38,6 +38,7 @@ class Box(PooledApp):
 
 
 class Middle(PooledApp):
+    apps_may_read = True
     box: Box
 
     @action
@@ -106,6 +107,14 @@ class Guards(PooledApp):
         return 1 if self.box.items == [1, 2] else 2
 
 
+class Third(PooledApp):
+    middle: Middle
+
+    @action
+    def go(self, tx):
+        return self.middle.box.token
+
+
 def boxes(net):
     alice = net.wallet("alice")
     box = alice.deploy(Box())
@@ -132,6 +141,13 @@ def test_another_apps_list_equals_a_list_of_its_items(chain, is_simulated):
     app = alice.deploy(Compares(box=apps["box"]))
     calls = app.whole(), app.part(), app.other(), app.extends()
     assert [alice.use(call).returned for call in calls] == [True, True, False, 10]
+
+
+@pytest.mark.parametrize("is_simulated", [False, True])
+def test_the_token_of_a_third_app_can_be_read(chain, is_simulated):
+    _, alice, apps = boxes(grail.simulate()) if is_simulated else chain
+    app = alice.deploy(Third(middle=apps["middle"]))
+    assert alice.use(app.go()).returned == apps["box"].token
 
 
 def test_a_class_that_compares_such_a_list_is_still_compiled_as_0_5_did():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import pickle
+import re
 from fractions import Fraction
 
 import pytest
@@ -174,7 +175,8 @@ def test_views_draw_any_curve_and_can_be_pickled(sim):
     assert [*map(str, pickle.loads(pickle.dumps([pool, quote])))] == [str(pool), str(quote)]
     sim.wallet("alice").swap(quote)
     prices = sim.prices("SOLID")
-    assert "<path" in prices._repr_html_()
+    first, last = re.search(r'<path d="M(.*?)"', prices._repr_html_())[1].split()
+    assert float(first.split(",")[1]) > float(last.split(",")[1])  # the line rises, as the price
     assert prices.to_frame()["price"].tolist()[1:] == [sim.prices("SOLID", 1)[0].price]
 
 

@@ -2,6 +2,8 @@
 
 # ruff: noqa: ARG002 -- every action takes `tx`
 
+from itertools import islice
+
 import pytest
 from uniswap_v2 import ONE, Pair
 
@@ -9,6 +11,8 @@ import grail
 from grail import U64, U128, Call, Guarded, Owner, PooledApp, Token, action, invariant
 from grail.apps.pool.rules import Pool
 from grail.contract.audit import thief
+from grail.contract.audit.sandwich import SandwichThief
+from grail.contract.audit.search import Search
 
 
 class SpotLender(PooledApp):
@@ -123,6 +127,14 @@ def test_three_transactions_of_a_block_rob_a_lender_that_reads_the_spot_price(sp
     calls = [line.split()[2].partition("(")[0] for line in spot.story if line.startswith("zoe")]
     assert calls == ["pair.sell", "borrow", "pair.sell"]
     assert robbed(spot, simulated, monkeypatch) > 0
+
+
+def test_the_thief_tries_calls_in_which_she_neither_pays_nor_gets():
+    search = Search(Buyer, seed=1)
+    assert not any(islice(search.play(), 3))
+    zoe = SandwichThief(search.chain, seed=1)
+    states = (moment.state for moment, _ in search.accepted["buy"])
+    assert {move.deed.action for each in states for move in zoe._without_payments(each)} == {"buy"}
 
 
 @pytest.mark.nightly

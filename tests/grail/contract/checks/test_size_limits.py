@@ -45,6 +45,25 @@ def test_an_app_that_no_wallet_could_open_is_refused_before_its_keys_are_made():
 
 
 @pytest.mark.usefixtures("no_keys")
+def test_the_three_costliest_lines_are_named(monkeypatch):
+    monkeypatch.setattr(compact, "MAX_SUMS", 30_000)
+
+    class Four(PooledApp):
+        @action
+        def go(self, tx, a: U64):
+            for i in range(10**4):
+                tx.require(a > i, "first")
+                tx.require(all(a > i + j for j in range(2)), "second")
+                tx.require(all(a < i + j for j in range(3)), "third")
+                tx.require(all(a + j < i for j in range(4)), "fourth")
+
+    with pytest.raises(TooLarge) as refused:
+        grail.compile_app(Four)
+    lines = (line_of(Four.go, text) for text in ("first", "second", "third", "fourth"))
+    assert [line in str(refused.value) for line in lines] == [False, True, True, True]
+
+
+@pytest.mark.usefixtures("no_keys")
 def test_a_runaway_loop_is_stopped(monkeypatch):
     monkeypatch.setattr(compact, "MAX_SUMS", 30_000)
 

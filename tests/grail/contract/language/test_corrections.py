@@ -171,3 +171,32 @@ def test_what_python_cannot_ask_of_a_placeholder_is_refused_with_advice(line, ad
     with pytest.raises(InvalidInput, match=r"\.py:5: ") as refusal:
         describe(app_with('last: str = ""', "name: str", line))
     assert advice in refusal.value.hint
+
+
+class Jar(grail.PooledApp):
+    kept: grail.Token
+
+    @grail.action
+    def put(self, tx):
+        tx.pay_in(self.kept, 5)
+
+
+class Passes(grail.PooledApp, any_token=True):
+    fee: grail.Token
+    jar: Jar
+
+    @grail.action
+    def go(self, tx, token: grail.Token):
+        tx.pay_in(token, 5)
+        tx.call(self.jar.put())
+
+
+def test_any_token_passes_through_a_caller_without_coins_and_did_not_in_0_5():
+    alice = grail.simulate().wallet("alice")
+    fee, gold = (alice.issue(9, name).token for name in ("FEE", "GOLD"))
+    app = alice.deploy(Passes(fee=fee, jar=alice.deploy(Jar(kept=gold))))
+    assert alice.use(app.go(gold)).gets == {"GOLD": -5}
+    now, then = describe(Passes), describe_as_released(Passes, edition.Edition.FOURTH)
+    assert (
+        now.compiled.vk.hex()[:16] != then.compiled.vk.hex()[:16] == "809dc700e6b89a25"
+    )  # of 0.5.0

@@ -3,9 +3,10 @@
 import inspect
 from collections import Counter
 from textwrap import indent
+from unittest import mock
 
 import pytest
-from merged_methods import campaign, class_of, compare
+from merged_methods import Traced, campaign, class_of, compare
 
 import grail
 from grail import U64, PooledApp, action
@@ -13,6 +14,7 @@ from grail.contract import branches
 from grail.contract.language.edition import differing
 from grail.contract.measure.coverage import items_of
 from grail.contract.measure.recording import recording
+from grail.contract.merging.flow import Flow
 from grail.contract.pooled_compiler import describe, describe_as_released
 
 HEAD = """import grail
@@ -113,6 +115,20 @@ def test_a_key_of_a_side_that_is_not_taken_refuses_nothing(made, key):
     counts = Counter()
     compare(app(body), counts, proven=True, calls=16, searched=0)
     assert not counts["calls refused"]
+
+
+def test_a_return_outside_all_branches_copies_no_state():
+    """Else a method with many calls of small helpers compiles many times slower."""
+
+    def copies(calls):
+        body = (
+            f"def one():\n    return 1\nif a > b:\n    self.f = sum(one() for _ in range({calls}))"
+        )
+        with mock.patch.object(Flow, "_save", autospec=True, side_effect=Flow._save) as save:
+            Traced(app(body), merged=True)
+        return save.call_count
+
+    assert copies(9) == copies(1) > 0
 
 
 def test_too_many_forks_name_their_effect():
