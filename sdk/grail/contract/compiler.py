@@ -327,7 +327,9 @@ class CompiledApp(Table, Immutable):
     ) -> None:
         """Raise the same errors as `prove()`, without making a proof."""
         circuit = self._circuit(action)
-        circuit.witness(circuit.inputs(digest, facts, private or {}))
+        inputs = circuit.inputs(digest, facts, private or {})
+        if circuit.raw.loaded.run(inputs)[1] is not None:
+            circuit.explain(inputs)
 
     def _circuit(self, action: str) -> CompiledCircuit:
         if action not in self.circuits:

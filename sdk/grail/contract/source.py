@@ -8,6 +8,7 @@ import inspect
 import sys
 import sysconfig
 from collections.abc import Iterator
+from functools import lru_cache
 from tokenize import TokenError
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
@@ -181,9 +182,16 @@ def library_of(called: object) -> str:
 
 
 def tree_of(function: FunctionType) -> Function | None:
-    """Return a function's syntax tree, or None if there is no source, as at Python's prompt."""
-    text = text_of(function.__code__, function.__globals__)
-    first = function.__code__.co_firstlineno - 1
+    """Return a function's syntax tree, or None if there is no source, as at Python's prompt.
+
+    All callers share the tree: copy it before you change it.
+    """
+    code = function.__code__
+    return _tree_at(text_of(code, function.__globals__), code.co_firstlineno - 1)
+
+
+@lru_cache(256)
+def _tree_at(text: str, first: int) -> Function | None:
     try:
         lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[first:]])
     except (TokenError, SyntaxError):  # the code was taken from a page, and has the page's name

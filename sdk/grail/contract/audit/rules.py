@@ -10,6 +10,7 @@ from __future__ import annotations
 import ast
 import inspect
 from collections.abc import Collection, Iterator, Sequence
+from copy import deepcopy
 from dataclasses import dataclass
 from pathlib import PurePath
 from types import CodeType, FunctionType
@@ -125,7 +126,7 @@ def _source(function: FunctionType) -> ast.FunctionDef:
 
     Raises `InvalidInput` if the source is not available.
     """
-    found = source.tree_of(inspect.unwrap(function))
+    found = deepcopy(source.tree_of(inspect.unwrap(function)))
     if not isinstance(found, ast.FunctionDef):
         raise InvalidInput(
             f"the source of {function.__qualname__} is not available", hint="save the app in a file"
