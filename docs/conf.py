@@ -34,6 +34,7 @@ extensions = [
 ]
 root_doc = "docs/index"
 include_patterns = ["*.md", "docs/**.md", "examples/**.md", "notebooks/**.ipynb"]
+exclude_patterns = [".*", "build", "sdk", "tests"]  # or Sphinx searches them for seconds
 
 # A reference to a name that docs/reference lists must lead somewhere. Other names, ours or not,
 # have no place here.
