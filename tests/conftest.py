@@ -8,12 +8,13 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 from guards import without
+from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings
 from sample_size import sample_size
 from tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
@@ -104,6 +105,14 @@ def _verdicts_once() -> Iterator[None]:
             patch.setattr(native, name, once(getattr(native, name)))
         # Their hosts all unpack the same description of an app, of up to 128 MB, to hash it.
         patch.setattr(compression, "digest", lru_cache(maxsize=2)(compression.digest))
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _certificates_once() -> Iterator[None]:
+    """Each `httpx.get` would read all authorities' certificates, even for `http://`: 30 ms."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(default, "create_ssl_context", cache(default.create_ssl_context))
         yield
 
 

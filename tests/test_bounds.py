@@ -46,7 +46,7 @@ def test_A14_A10_Z22_lengths_of_four_gibibytes_and_2_28_constraints() -> None:
     assert refused > 2_000
 
 
-@pytest.mark.parametrize("examples", [30, pytest.param(1_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("examples", [10, pytest.param(1_000, marks=pytest.mark.nightly)])
 @pytest.mark.parametrize("name", MADE)
 def test_what_is_made_is_read_again_and_no_cut_of_it(name: str, examples: int) -> None:
     """A round trip of any object and of its bytes; these less some, or more, are no object."""

@@ -134,7 +134,7 @@ class Thief:
         at = built.spell.contracts.index(part.contract)
         with suppress(AssertionError, InvalidInput, Unsatisfied):  # no facts, or none that fit
             facts = derive_facts(action, case.classes[part.contract], case)
-            proof = act.app.prove(act.action, digest, facts, act.private)
+            proof = act.app.prove(act.action, digest, facts, act.private, explain=False)
             return spell.ContractProof(at, action.number, proof)
         proof = act.app.prove(act.action, digest, part.facts, act.private)
         return spell.ContractProof(at, action.number, proof)

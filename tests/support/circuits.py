@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 
-from grail import native
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.contract import shipped_cache
@@ -57,4 +56,4 @@ def holds(
     """Whether the action's rule holds of these facts."""
     circuit = compiled(app).circuits[action]
     inputs = circuit.inputs(DIGEST, ordered(app, action, facts), private or {})
-    return native.r1cs_check(circuit.r1cs, circuit.prover.witness(inputs)) is None
+    return circuit.raw.loaded.run(inputs)[1] is None

@@ -15,7 +15,7 @@ import upstream_real as real
 from typer.testing import CliRunner, Result
 
 from grail.bitcoin.tx import Tx
-from grail.cli import build
+from grail.cli import build, only
 from grail.commands.terminal import exit_code
 from grail.errors import GrailError
 from grail.protocol.charms.upstream import item, versions
@@ -29,7 +29,7 @@ V12 = "tx/v12_op_return_283559062cb6.hex"
 
 
 def grail(*arguments: str) -> Result:
-    return CliRunner().invoke(build(), list(arguments))
+    return CliRunner().invoke(only(build(), arguments), list(arguments))
 
 
 def shown_of(tx: Tx, folder: Path, keys: str) -> dict[str, Any]:

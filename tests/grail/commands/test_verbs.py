@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
-from grail.cli import build
+from grail.cli import build, only
 from grail.commands.shared_options import amounts
 from grail.commands.spell import WANTED
 from grail.errors import InvalidInput, Unavailable
@@ -42,7 +42,7 @@ def empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def grail(*arguments: str) -> Result:
-    return CliRunner().invoke(build(), arguments)
+    return CliRunner().invoke(only(build(), arguments), arguments)
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=" ".join)

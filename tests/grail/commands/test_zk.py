@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
-from grail.cli import build
+from grail.cli import build, only
 from grail.commands import input_files, zk
 from grail.commands.terminal import exit_code
 from grail.errors import (
@@ -55,7 +55,8 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def grail(line: str) -> Result:
-    return CliRunner().invoke(build(), ["zk", *shlex.split(line)])
+    words = ["zk", *shlex.split(line)]
+    return CliRunner().invoke(only(build(), words), words)
 
 
 def fails(line: str) -> GrailError:

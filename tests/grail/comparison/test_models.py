@@ -164,11 +164,11 @@ def check(kind, seeds, stated):
 @pytest.mark.parametrize("stated", [True, False])
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_figures_are_the_models_or_nan_and_no_better_trade_is_left(kind, stated):
-    check(kind, range(2 if kind == "ranges" else 4), stated)
+    check(kind, range(2), stated)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("stated", [True, False])
 @pytest.mark.parametrize("kind", KINDS)
 def test_many_more_exchanges_and_markets(kind, stated):
-    check(kind, range(4, 100), stated)
+    check(kind, range(4 if kind == "ranges" else 2, 100), stated)

@@ -6,7 +6,10 @@ Some members are plain ones (tests/support/plain_frost.py), which may lie.
 from __future__ import annotations
 
 import copy
+import os
 import pickle
+import subprocess
+import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -214,6 +217,13 @@ def test_F21_a_share_shows_its_seat_and_group():
 
 @pytest.mark.skipif(not own_memory.MEMORY.exists(), reason="memory is looked through on Linux")
 def test_F21_a_share_is_gone_from_memory_when_nobody_holds_it():
+    """In a process of its own: this one may have gigabytes to look through."""
+    code = f"import runpy; runpy.run_path({__file__!r})['drop_a_share']()"
+    paths = {"PYTHONPATH": os.pathsep.join(sys.path)}
+    subprocess.run([sys.executable, "-c", code], env=os.environ | paths, check=True)
+
+
+def drop_a_share():
     dealing, others, firsts = mixed()
     packets = dealing.deal(without(1, firsts), SESSION)
     key = dealing.first[-32:]

@@ -2,6 +2,7 @@
 
 # ruff: noqa: ARG002 -- actions have fixed parameters
 
+import gc
 import importlib
 import os
 import time
@@ -35,6 +36,14 @@ class Till(PooledApp):
         tx.require(key < 100, "too large")
         self.seen[key] += 1
 """
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _older_objects_hidden():
+    """Each reload searches all objects for instances of the class: millions, after other tests."""
+    gc.freeze()
+    yield
+    gc.unfreeze()
 
 
 @pytest.fixture(scope="module")
