@@ -8,6 +8,7 @@ import threading
 from contextlib import closing, contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from subprocess import DEVNULL
 from urllib.parse import urlsplit
 
 import websocket
@@ -95,7 +96,7 @@ def in_firefox(program, profile, server):
     lines = (f"user_pref({json.dumps(pair)[1:-1]});\n" for pair in settings.items())
     (profile / "user.js").write_text("".join(lines))
     options = ["--headless", "--no-remote", "--remote-debugging-port=0", "--profile", profile]
-    with subprocess.Popen([program, *options], stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen([program, *options], stdout=DEVNULL, stderr=DEVNULL) as process:
         try:
             said = profile / "WebDriverBiDiServer.json"
             until(lambda: said.exists() and "}" in said.read_text(), seconds=300)
