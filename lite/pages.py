@@ -47,7 +47,8 @@ def notebook(page: str, manual: str) -> dict[str, object]:
     cells = list[dict[str, object]]()
     for at, part in enumerate(re.split(r"(?ms)^```python\n(.*?)^```$", page)):
         if text := part.strip():
-            code = {"cell_type": "code", "source": text, "outputs": [], "execution_count": None}
+            unrun: dict[str, object] = {"outputs": [], "execution_count": None}
+            code = {"cell_type": "code", "source": text, **unrun}
             prose = {"cell_type": "markdown", "source": LINK.sub(linked, text)}
             cells.append({"id": f"cell-{at}", "metadata": {}, **(code if at % 2 else prose)})
     metadata = {"language_info": {"name": "python"}}
