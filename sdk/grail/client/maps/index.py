@@ -36,7 +36,9 @@ class MapIndex:
 
     def __init__(self, description: Description, contract: Contract) -> None:
         assert description.journal is not None  # the caller has found maps
-        self._description, self._journal = description, description.journal
+        # Not the whole description: it may refer to its session, which would then never be freed.
+        self._name, self._fields = description.name, description.coins[0].fields
+        self._journal = description.journal
         self._contract = contract
         self._file = f"{APPS}/{hashlib.sha256(bytes(contract)).hexdigest()}.maps"
         self._trees: list[Tree] = []
@@ -106,12 +108,12 @@ class MapIndex:
 
     def _no_past(self) -> Unavailable:
         return Unavailable(
-            f"{self._description.name} has maps, and this connection lacks a part of its history",
+            f"{self._name} has maps, and this connection lacks a part of its history",
             hint="try again; the chain may have changed meanwhile",
         )
 
     def _check(self, state: Sequence[Any]) -> None:
-        names = [name for name, _ in self._description.coins[0].fields]
+        names = [name for name, _ in self._fields]
         fields = dict(zip(names, state[1:], strict=True))
         for tree in self._trees:
             shape, size = tree.shape, tree.size
@@ -121,7 +123,7 @@ class MapIndex:
                 or (tree.root.to_bytes(32), size) != stated
             ):
                 raise DecodeError(
-                    f"{self._description.name}.{shape.name} is not what the app has published: it "
+                    f"{self._name}.{shape.name} is not what the app has published: it "
                     "may have hidden entries",
                     hint="do not use this app",
                 )

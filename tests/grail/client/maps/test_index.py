@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import gc
+import weakref
 from dataclasses import replace
 
 import pytest
-from map_apps import Airdrop, elsewhere, operators_say, planned
+from map_apps import Airdrop, Ledger, elsewhere, operators_say, planned
 
 from grail.contract.maps.tree import Tree
 from grail.errors import DecodeError, Unavailable
@@ -35,6 +37,17 @@ def puts(monkeypatch):
 def test_another_machine_sees_confirmed_and_unconfirmed_writes(world, history):
     world.alice.use(world.ledger.send(world.bob, 7))
     assert balances(world, history=history) == [49_993, 7, 0]
+
+
+def test_an_index_does_not_keep_a_closed_connection_in_memory(world):
+    def session_after_a_read():
+        with world.net.connect() as other:
+            assert other.app(world.ledger.contract, Ledger).state.balances[world.alice] == 50_000
+            return weakref.ref(other.session)
+
+    session = session_after_a_read()
+    gc.collect()
+    assert session() is None
 
 
 def test_a_later_program_replays_only_newer_writes(world, puts):
