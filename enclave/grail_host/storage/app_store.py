@@ -9,7 +9,7 @@ storage. Wallets check the hash of what they receive.
 from __future__ import annotations
 
 import logging
-from collections import OrderedDict
+from collections import OrderedDict, defaultdict
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Literal
@@ -53,8 +53,16 @@ class AppStore:
         return self._bundles
 
     def factories(self, vk: bytes) -> list[bytes]:
-        """The vks of the stored bundles that list this one among their children."""
-        return [each.vk for each in [*self._bundles.values()] if vk in each.children]
+        """The vks of the stored bundles that deploy this one, or deploy a factory of it."""
+        above = defaultdict[bytes, set[bytes]](set)
+        for each in [*self._bundles.values()]:
+            for child in each.children:
+                above[child].add(each.vk)
+        found, seen = [vk], {vk}
+        for child in found:
+            found += (new := above[child] - seen)
+            seen |= new
+        return found[1:]
 
     def _read(self, path: Path) -> None:
         """Read a bundle and its description. A damaged file is deleted."""

@@ -176,11 +176,19 @@ class KnownApps:
         upload is then repeated at the next use of the app.
         """
         taken = await self._offer(vk, txid, hosts)
-        raw = self._store.read(f"{APPS}/{vk.hex()}.bundle") or b""
-        with contextlib.suppress(GrailError):  # others cannot use a factory without its children
-            for child in Bundle.parse(raw).children if is_second_version(raw) else ():
-                await self._offer(child, txid, hosts)
+        for child in self._descendants(vk):  # others cannot use a factory without them
+            await self._offer(child, txid, hosts)
         return taken
+
+    def _descendants(self, vk: bytes) -> list[bytes]:
+        """Return the vks of a factory's children, and of theirs. Each comes after its factory."""
+        found = [vk]
+        for factory in found:
+            with contextlib.suppress(GrailError):
+                raw = self._store.read(f"{APPS}/{factory.hex()}.bundle") or b""
+                children = Bundle.parse(raw).children if is_second_version(raw) else ()
+                found += [child for child in dict.fromkeys(children) if child not in found]
+        return found[1:]
 
     async def _offer(self, vk: bytes, txid: Txid, hosts: HostTransport) -> int:
         name, taken = f"{APPS}/{vk.hex()}", list[int]()

@@ -10,6 +10,8 @@ from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx
 from grail.payments.known_apps import needed_bundles
+from grail.protocol.charms import spell
+from grail.protocol.charms.bundle import is_second_version, vk_of
 from grail.protocol.requests import evidence
 from grail.protocol.requests.evidence import (
     HistoryPart,
@@ -42,21 +44,38 @@ async def request_for(
       bundles, so the request gets only the bundles of apps that its transactions use.
     - `most`: maximum number of ancestors in a request.
     - `of_change`: see `KnownChain`.
-    - `lean`: leave out the bundles that enclaves do not need in order to sign. Hosts want these for
-      their later full checks.
+    - `lean`: leave out the bundles of version 2 that enclaves do not need in order to sign. Hosts
+      want these for their later full checks.
 
     Raises `NodeError` for an input that neither the chain nor the mempool has.
     """
     known = await _known(psbt, ledger, of_change=of_change)
     request = evidence.assemble(psbt, (), known)
     txs = [psbt.tx, *(item.tx for item in request.evidence)]
+    needed = {*named(set(bundles), txs), *needed_bundles(ledger.bundles, txs)}
     if lean:
         judged = set(ancestors(known.sources(psbt.tx), known, anchored=True))
         unsigned = (item.tx for item in request.evidence if item.prevouts is None)
         txs = [psbt.tx, *(tx for tx in unsigned if tx.txid in judged)]
-    needed = {*named(set(bundles), txs), *needed_bundles(ledger.bundles, txs)}
+        used = {vk for tx in txs for vk in _checked_with(tx, known, ledger)}
+        needed = {raw for raw in needed if not is_second_version(raw) or vk_of(raw) in used}
     items = tuple([await _as_checkable(item, psbt, ledger) for item in request.evidence])
     return fitted(replace(request, bundles=tuple(sorted(needed)), evidence=items), known, most)
+
+
+def _checked_with(tx: Tx, known: KnownChain, ledger: Ledger) -> set[bytes]:
+    """Return the vks of the bundles that a spell's check needs. A transfer needs none."""
+    if (found := spell.readable(tx)) is None:
+        return set()
+    scripts = {output.script for output in (*known.spent(tx)[0], *tx.outputs)}
+    proven = {found.contracts[proof.contract] for proof in found.proofs}
+    return {
+        contract.vk
+        for contract in found.contracts
+        if contract in proven
+        or contract.nft in found.apps
+        or not scripts.isdisjoint(ledger.record.guarded(contract, ledger.network))
+    }
 
 
 async def _as_checkable(item: TxEvidence, psbt: Psbt, ledger: Ledger) -> TxEvidence:

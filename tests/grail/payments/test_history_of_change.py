@@ -10,7 +10,7 @@ import pytest
 
 import grail
 from grail.errors import QuorumNotReached, Refused
-from grail.payments import signing
+from grail.payments import request_evidence, signing
 from grail.protocol.charms.bundle import vk_of
 from grail.protocol.requests.evidence import SigningRequest, has_spell
 from grail_enclave.rules.history import History
@@ -150,6 +150,8 @@ def test_a_lean_request_is_signed_without_the_bundles_that_only_anchors_name(
         jar = alice.deploy(Jar(kept="GOLD"))
         alice.use(jar.put())  # the swap spends the GOLD that this call leaves over
         has_jar, request_for = {}, signing.request_for
+        as_new = {jar.inner.description.compiled.bundle.serialize()}
+        monkeypatch.setattr(request_evidence, "is_second_version", as_new.__contains__)
 
         async def lean(*given: Any, **named: Any) -> Any:
             for is_lean in (False, True):
