@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -19,11 +20,12 @@ CORRECTED: dict[str, set[str]] = {"cb63ad4": set(), "7af970e": set()}
 
 
 @pytest.fixture
-def run(tmp_path: Path):
+def run():
     """Run Python in a folder of the records, as a user with nothing stored."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    state = tempfile.TemporaryDirectory()  # short, as a socket's path must be
     env = os.environ | {
-        "XDG_STATE_HOME": str(tmp_path),
+        "XDG_STATE_HOME": state.name,
         "PATH": path,
         "PYTHONDONTWRITEBYTECODE": "1",
     }
@@ -34,7 +36,8 @@ def run(tmp_path: Path):
             command, cwd=RECORDS / folder, env=env, capture_output=True, text=True, check=False
         )
 
-    return python
+    with state:
+        yield python
 
 
 @pytest.mark.parametrize(
