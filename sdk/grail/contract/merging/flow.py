@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from types import CellType, FrameType
+from types import CellType, FrameType, FunctionType, ModuleType
 from typing import Any
 
 from grail.contract.description import OPPOSITE
@@ -33,6 +33,17 @@ from grail.zk.circuit import Circuit, Field, enforce_zero
 from grail.zk.gadgets.bits import Bool
 
 Block = Callable[[], Any]
+
+
+def _snapshot(value: object, depth: int = 4) -> object:
+    """Copy the constants in a value. What may hide a counter equals no other snapshot."""
+    if value is None or isinstance(value, int | float | str | bytes):
+        return value
+    if depth and isinstance(value, list | tuple | set | frozenset | deque | dict):
+        parts = value.items() if isinstance(value, dict) else value
+        return [_snapshot(part, depth - 1) for part in parts]
+    is_traced = any(each.__module__.startswith("grail.") for each in type(value).__mro__)
+    return None if is_traced or isinstance(value, type | FunctionType | ModuleType) else object()
 
 
 class Left(BaseException):
@@ -127,14 +138,12 @@ class Flow:
         """Return whether a number was computed without a guard. Else it may be out of range."""
         return id(value) in self._certain
 
-    def constants(self) -> list[int | None]:
-        """Return each variable of the running block if it is an `int`, or its length, or None."""
-        found: list[int | None] = []
+    def constants(self) -> list[object]:
+        """Return a snapshot of the constants in the variables of the running block."""
+        found: list[object] = []
         for cell in getattr(self._blocks[-1], "__closure__", None) or ():
             with suppress(ValueError):  # it has no value yet
-                value = cell.cell_contents
-                number = len(value) if isinstance(value, list | tuple | dict | deque) else value
-                found.append(number if isinstance(number, int) else None)
+                found.append(_snapshot(cell.cell_contents))
         return found
 
     # ---- forks

@@ -465,12 +465,15 @@ class Hooks:
     def rounds(end: Hashable, test: Block) -> Iterator[None]:
         """Yield once for each round of a `while` loop."""
         flow, unknown = _flow(), 0
-        constants, idle, size_then = None, 0, 0
+        constants, since, size_then = None, 0, 0
         while (found := test()) is not False:
-            size, before, constants = len(flow.circuit.constraints), constants, flow.constants()
-            idle, size_then = (idle + 1, size_then) if constants == before else (0, size)
             unknown += found is not True
-            if unknown > MAX_ROUNDS or (idle > IDLE_ROUNDS and size - size_then > IDLE_CONSTRAINTS):
+            size, since, is_idle = len(flow.circuit.constraints), since + 1, False
+            is_due = since > IDLE_ROUNDS and size - size_then > IDLE_CONSTRAINTS
+            if is_due or (constants is None and since > 1):  # the first round sets variables
+                before, constants = constants, flow.constants()
+                since, size_then, is_idle = 0, size, constants == before
+            if unknown > MAX_ROUNDS or is_idle:
                 misused(
                     f"this loop may take more than {MAX_ROUNDS} rounds, or never end",
                     "write `for _ in range(32):` with the most rounds that it needs, and `break`",
