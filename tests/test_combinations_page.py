@@ -88,6 +88,13 @@ CANNOT_PASS, NOT_SINGLE, ESCROWS = "cannot pass to another", "no call through an
 REFUSED = {
     "`start`": {
         "`tx.sender`": (start("self.who = tx.sender", "who: Owner = NOBODY"), "who deploys"),
+        "a coin or an order as a parameter": (
+            [
+                app(ORDER, "class Box(Guarded): n: U64", PAYS, f"def start(self, tx, x: {t}): pass")
+                for t in ("Order", "list[Order]", "Box")
+            ],
+            "start takes x",
+        ),
         "a read of another app": (
             start("self.n = self.safe.total", "safe: Safe", "n: U64 = 0"),
             "cannot read another app",
