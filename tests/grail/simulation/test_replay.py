@@ -6,6 +6,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
+from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, SimulationDiffers
 
 
@@ -71,6 +72,7 @@ def alice(sim):
 
 def plant_rounding(monkeypatch):
     """Make the simulation's divisions give one too little."""
+    describe(Notes)  # else the compiler finds the fault, before any replay
     low = lambda a, b: divmod(int(a) - int(b), int(b))  # noqa: E731
     monkeypatch.setattr("grail.contract.plain.numbers._divmod", low)
 
@@ -193,3 +195,17 @@ def test_a_pickle_does_not_have_what_was_hashed(sim, alice):
     alice.use(alice.deploy(Notes()).sign())
     assert sim.world.directory.preimages
     assert not pickle.loads(pickle.dumps(sim)).world.directory.preimages
+
+
+class Commitment(PooledApp):
+    promised: Hash
+
+    @action
+    def reveal(self, tx, token: Token):
+        tx.require(grail.hash(token, tx.sender) == self.promised, "another token")
+
+
+def test_a_token_has_the_same_hash_outside_a_method(sim, alice, net):
+    gold = alice.issue(9, "GOLD").token
+    alice.use(alice.deploy(Commitment(promised=grail.hash(gold, alice))).reveal(gold))
+    assert len(sim.replay(net).receipts) == 1

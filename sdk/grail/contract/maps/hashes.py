@@ -30,7 +30,7 @@ from grail.contract.values import (
 )
 from grail.crypto.poseidon import MAX_INPUTS
 from grail.errors import InvalidInput
-from grail.protocol.charms.app import script_fe
+from grail.protocol.charms.app import App, script_fe
 from grail.zk.circuit import Circuit, Field, as_field, circuit_of, existing_circuit
 from grail.zk.gadgets.bits import decompose_whole, select
 from grail.zk.gadgets.poseidon import poseidon
@@ -137,7 +137,7 @@ def checked_elements(values: Iterable[Number | Condition | Id]) -> list[Field]:
 
 
 def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
-    """Return the Poseidon hash of 1 to 15 numbers, bools, texts, owners, notes or hashes.
+    """Return the Poseidon hash of 1 to 15 numbers, bools, texts, owners, tokens, notes or hashes.
 
     A `Bytes32` counts as two numbers: its first and its last 16 bytes.
 
@@ -188,6 +188,8 @@ def _element(part: Any) -> Field | int:
         return part.sint.field if isinstance(part, Signed) else checked_element(part)
     if isinstance(part, str):
         return Text(part).field
+    if isinstance(part, App) and answering.get(None) is None:  # a method names tokens by fields
+        return part.fe
     if isinstance(getattr(part, "script", None), bytes):
         return script_fe(part.script)
     if not isinstance(part, int) or not -BIAS <= part < 1 << ID_BITS:
