@@ -142,11 +142,21 @@ class CircuitCall:
                     place = self._refs.index(fact.refs[0]) if fact.refs else -1
                     yield place, self._facts.get(fact, 0)
 
-    def _too_large(self, name: str, amount: int) -> AmountTooLarge:
-        """No constraint of the app checks its amounts, so only its class knows the line."""
+    def uncounted(self, why: str) -> Unsatisfied:
+        """Return the error for tokens that no output can hold. Only the class knows its line."""
+        _, file, line = self._refused_line()
+        at = f"{location.place(file, line)}: " if file else ""
+        return Unsatisfied(escaped(at + why), file=file, line=line)
+
+    def _refused_line(self) -> tuple[Any, str, int]:
         call = self.refused(Unsatisfied("")).call
         refusal = call.replay.run.refusal if call.replay else None
         file, line = refusal.place if refusal else ("", 0)
+        return call, file, line
+
+    def _too_large(self, name: str, amount: int) -> AmountTooLarge:
+        """No constraint of the app checks its amounts, so only its class knows the line."""
+        call, file, line = self._refused_line()
         at = location.place(file, line) if file else f"{self._description.name} {call.name}"
         size = "a hidden number" if call.has_secrets else f"{amount:,}"
         text = f"{at}: {name} would be {size}, which does not fit in 64 bits"

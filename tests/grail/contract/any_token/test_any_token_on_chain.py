@@ -140,6 +140,7 @@ def test_a_simulation_shows_and_refuses_what_a_network_does(net):
         with pytest.raises(Unsatisfied, match=refusals.OWN_SHARES) as refused:
             alice.use(app.make("B", "GOLD", 1, 1))
         assert "tx.open(" in refused.value.explanation
+        assert f".py:{refused.value.line}: " in str(refused.value)
         with pytest.raises(Unsatisfied, match=refusals.unnamed("the pool")):
             alice.use(app.tip(1, "GOLD", 2, "bob"))
         with pytest.raises(InsufficientFunds, match="SALT"):
