@@ -134,6 +134,7 @@ def test_a_map_that_removes_keys_is_a_dict_in_a_simulation_and_on_a_chain():
         assert key not in real.preview(alice, real.move(key, 50)).state.items
         receipt = alice.use(real.move(key, 50))
         assert re.search(rf"removes +items\[{key}\]", str(receipt))
+        assert f"removes items[{key}]" in str(real.history())
         assert net.trace(receipt).calls[0].wrote[f"items[{key}]"] == (model[key], "absent")
 
 
