@@ -236,3 +236,13 @@ from grail.zk.field import MODULUS, ONE, Field, inverse
 assert Rpc and grail.operators.frames.Frame and Session and signed.Vote and Pool and Deposit
 """
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+@pytest.mark.parametrize("old", ["language.fixed_point", "language.any_app", "bytes32.hashing"])
+def test_a_moved_module_is_an_attribute_of_its_old_package(old, monkeypatch) -> None:
+    name = f"grail.contract.{old}"
+    package, _, module = name.rpartition(".")
+    monkeypatch.delitem(sys.modules, name, raising=False)
+    monkeypatch.delitem(vars(importlib.import_module(package)), module, raising=False)
+    with pytest.warns(DeprecationWarning, match=MODULES[name]):
+        assert getattr(sys.modules[package], module) is importlib.import_module(MODULES[name])
