@@ -50,7 +50,7 @@ def pack(raw: bytes) -> bytes:
     _check_size("description", raw, MAX_UNPACKED)
     if len(raw) <= _MAX_ZSTD:
         option = zstd.CompressionParameter
-        packed = zstd.compress(
+        packed: bytes = zstd.compress(
             raw,
             options={
                 option.compression_level: 5,
