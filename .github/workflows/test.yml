@@ -1,4 +1,4 @@
-# Both tiers of tests, on Debian 12; and the compiler's tests on the newest Python.
+# Both tiers of tests, on Debian 12; and the quick tier and the compiler's tests on the newest Python.
 name: test
 on:
   push:
@@ -52,5 +52,5 @@ jobs:
         with:
           python-version: "3.14"
       - run: rustup toolchain install 1.95.0 --profile minimal
-      - run: .ci/setup quick
-      - run: .venv/bin/python -m pytest -q tests/grail/contract/{reflection,watching,checks,debug,merging}
+      - run: make test
+      - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,watching,checks,debug,merging}

@@ -21,6 +21,7 @@ PROJECT = ("grail", "grail_enclave")
 them."""
 
 LATER = (
+    "array",
     "cryptography.hazmat.backends.openssl.backend",
     "encodings.idna",
     "linecache",
@@ -30,8 +31,8 @@ LATER = (
     "traceback",
     "unicodedata",
 )
-"""Modules that Python or a library imports only when it needs them: for ECDSA, `-m`, wrong
-arguments, tracebacks and host names."""
+"""Modules that Python or a library imports only when it needs them: for passed file descriptors,
+ECDSA, `-m`, wrong arguments, tracebacks and host names."""
 
 NOT_MEASURED = "grail_devnet"
 """The package of this tool. The package is not part of the enclave."""
