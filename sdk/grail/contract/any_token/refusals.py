@@ -35,7 +35,7 @@ def with_escrows(action: str) -> InvalidInput:
     return InvalidInput(
         f"{action} takes escrows, and may also move a token that no Token field of the pool names",
         hint="settle the escrows in an action without coins of any token, and without calls "
-        "through an interface. If a field of the pool holds an app as a value, no action takes any",
+        "through an interface. A pool with an app as a value in a field cannot take escrows",
     )
 
 
