@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import pickle
+import sys
 from collections.abc import Iterator, Mapping
 
 import pytest
@@ -16,6 +17,9 @@ PICKLES = {
         gzip.decompress((RECORDS / release / "results.pickle.gz").read_bytes())
     ).items()
 }
+
+if sys.version_info[:2] != (3, 11):  # pickles of 0.5.0 know only the bytecode of their Python
+    pytestmark = pytest.mark.filterwarnings("ignore:.*pickled by another version of Python")
 
 FREE = {
     "assumed": "a sentence for people, which may be reworded",

@@ -187,11 +187,12 @@ def tree_of(function: FunctionType) -> Function | None:
     All callers share the tree: copy it before you change it.
     """
     code = function.__code__
-    return _tree_at(text_of(code, function.__globals__), code.co_firstlineno - 1)
+    return tree_at(text_of(code, function.__globals__), code.co_firstlineno - 1)
 
 
 @lru_cache(256)
-def _tree_at(text: str, first: int) -> Function | None:
+def tree_at(text: str, first: int) -> Function | None:
+    """Return the function that begins after `first` lines of a text, as `tree_of` does."""
     try:
         lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[first:]])
     except (TokenError, SyntaxError):  # the code was taken from a page, and has the page's name

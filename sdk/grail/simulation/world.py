@@ -107,7 +107,7 @@ class Deployed(Immutable):
         self.as_deployed = DeployedClass(self.plain.rules.app)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Deployed, (self.plain.rules, self.contract, self.directory)
+        return Deployed, (self.plain.portable_rules, self.contract, self.directory)
 
 
 class Position(NamedTuple):

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import hashlib
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import chain
 from operator import call
 from typing import Any, NamedTuple, cast
 
-from grail.contract import source, values
+from grail.contract import values
 from grail.contract.abi.results import leaves, packed, type_text
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.bytes32.halves import split
@@ -36,7 +35,7 @@ from grail.contract.interfaces.signatures import children_of, read_into
 from grail.contract.maps.removing import maps_in
 from grail.contract.other_apps.rules import check_fields
 from grail.contract.own_tokens import identity
-from grail.contract.plain import brought, interfaces, other_apps
+from grail.contract.plain import brought, edits, interfaces, other_apps
 from grail.contract.plain.any_token import AnyPlaces
 from grail.contract.plain.around import Around
 from grail.contract.plain.call import ANSWERS, PlainCall
@@ -51,8 +50,9 @@ from grail.contract.plain.coins import (
     first_value,
 )
 from grail.contract.plain.divisions import Divisions
+from grail.contract.plain.edits import Rules as Rules  # noqa: PLC0414 -- pickles name it here
 from grail.contract.plain.field_types import class_of, field_types
-from grail.contract.plain.frozen import Constants, Frozen
+from grail.contract.plain.frozen import Code, Frozen
 from grail.contract.plain.ids import NameOf, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
@@ -78,14 +78,6 @@ class Method(NamedTuple):
     is_action: bool
     types: Mapping[str, Any]
     read: Sequence[Callable[[Any], Any]]
-
-
-class Rules(NamedTuple):
-    """What it takes to make the same `PlainApp` in another process."""
-
-    app: type[Pooled]
-    constants: Constants
-    code: bytes
 
 
 class PlainApp:
@@ -118,7 +110,8 @@ class PlainApp:
         Raises `InvalidInput` for a field or a parameter that no app can have.
         """
         check_asserts()
-        app, constants, code = app if isinstance(app, Rules) else (app, None, None)
+        then, app = (app, app.app) if isinstance(app, Rules) else (None, app)
+        constants = None if then is None else then.constants
         check_fields(app)
         self.apps, self._name_of = apps_of(app), name_of
         own = (each for each in app.__mro__[1:] if each.__module__.startswith("grail.contract."))
@@ -142,12 +135,11 @@ class PlainApp:
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
-        digest = _digest(frozen) + b"".join(each.rules.code for each in self.children.values())
-        self.rules: Rules = Rules(app, frozen.constants, digest)
         self.code = frozen.code()
-        if code not in (None, self.rules.code):
-            said = f"{app.__name__} was edited after it was deployed: its new methods run here"
-            warnings.warn(said, stacklevel=2)
+        digest = b"".join(map(edits.bytecode_digest, self._codes()))
+        self.rules: Rules = Rules(app, frozen.constants, digest, edits.PYTHON)
+        if then is not None and then.code != digest:
+            edits.warn_if_edited(then, self.portable_rules)
         pool = self.kinds[0]
         self.token_fields = [
             at for at, type_ in enumerate(pool.classes.values()) if type_ is values.Token
@@ -158,6 +150,16 @@ class PlainApp:
         self.divisions = Divisions(self.layout)
         self._places: dict[tuple[int, ...], Places] = {}
         self._remembered = Remembered(frozen.mutable.values()) if frozen.mutable else None
+
+    def _codes(self) -> Iterator[Code]:
+        yield self.code
+        for each in self.children.values():
+            yield from each._codes()  # noqa: SLF001 -- the same class
+
+    @cached_property
+    def portable_rules(self) -> Rules:
+        """The rules for a pickle, which another version of Python may load."""
+        return self.rules._replace(syntax=edits.syntax_digest(self._codes()))
 
     @cached_property
     def others(self) -> Mapping[str, PlainApp]:
@@ -372,13 +374,3 @@ def _each(kind: type, read: Callable[[Any], Any], several: Sequence[Any]) -> Any
 
 def _refusal(message: str, error: Exception) -> Refusal:
     return Refusal(message).with_traceback(error.__traceback__)
-
-
-def _digest(frozen: Frozen) -> bytes:
-    """Identify the code of an app's functions, without the lines at which it stands."""
-    codes = (code for each in frozen.functions for code in source.codes(each.__code__))
-    parts = sorted(
-        repr((c.co_code, c.co_names, [n for n in c.co_consts if isinstance(n, int | str | tuple)]))
-        for c in codes
-    )
-    return hashlib.sha256("".join(parts).encode()).digest()

@@ -1,0 +1,82 @@
+"""Tells whether a class was edited between the deploy of an app and the load of its pickle.
+
+A pickle names a class, and has no copy of it. Bytecode is the best evidence, since it is what has
+run. But each version of Python has its own, so between versions the syntax trees are compared.
+"""
+
+from __future__ import annotations
+
+import ast
+import hashlib
+import sys
+import warnings
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from grail.contract import source
+from grail.contract.held import Pooled
+from grail.contract.plain.frozen import Code, Constants
+
+PYTHON = sys.version_info[:2]
+
+
+class Rules(NamedTuple):
+    """What it takes to make the same `PlainApp` in another process."""
+
+    app: type[Pooled]
+    constants: Constants
+    code: bytes
+    python: tuple[int, int] | None = None
+    """The version that has compiled `code`. Pickles of 0.5.0 do not say."""
+    syntax: bytes | None = None
+    """Only pickles have it, and only if all functions have their source."""
+
+
+def bytecode_digest(code: Code) -> bytes:
+    """Identify the code of an app's functions, without the lines at which it stands."""
+    codes = (part for each in code.functions for part in source.codes(each.__code__))
+    return _digest(
+        (c.co_code, c.co_names, [n for n in c.co_consts if isinstance(n, int | str | tuple)])
+        for c in codes
+    )
+
+
+def syntax_digest(codes: Iterable[Code]) -> bytes | None:
+    """Identify the same on every version of Python. Returns None if a function has no source."""
+    trees = [
+        source.tree_at(code.texts[each.__code__.co_filename], each.__code__.co_firstlineno - 1)
+        for code in codes
+        for each in code.functions
+        if not source.is_generated(each)
+    ]
+    return None if None in trees else _digest([*_words(each)] for each in trees)
+
+
+def _words(node: object) -> Iterator[object]:
+    """Yield a syntax tree without its empty parts, of which later versions of Python have more."""
+    if isinstance(node, ast.Constant):
+        yield from [ascii(node.value)] if node.value != "" else []
+    elif isinstance(node, ast.AST):
+        yield type(node).__name__
+        for name, part in ast.iter_fields(node):
+            if words := [*_words(part)]:
+                yield name, words
+    elif isinstance(node, list):
+        yield from (word for each in node for word in _words(each))
+    elif node is not None:
+        yield node
+
+
+def _digest(parts: Iterable[object]) -> bytes:
+    return hashlib.sha256("".join(sorted(map(repr, parts))).encode()).digest()
+
+
+def warn_if_edited(then: Rules, now: Rules) -> None:
+    """Warn of rules whose bytecode differs, unless the version of Python is the only cause."""
+    is_same_python = then.python == now.python
+    if not is_same_python and then.syntax is not None and then.syntax == now.syntax:
+        return
+    is_certain = is_same_python or None not in (then.syntax, now.syntax)
+    doubt = "" if is_certain else ", or pickled by another version of Python"
+    said = f"{now.app.__name__} was edited after it was deployed{doubt}: its new methods run here"
+    warnings.warn(said, stacklevel=3)
