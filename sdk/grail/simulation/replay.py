@@ -66,6 +66,11 @@ POORER = (
     "grail.local(funds=..)"
 )
 
+PICKLED = (
+    "a pickle leaves out what a hash covers, since that may be secret. If an argument hashes a "
+    "wallet or a token, replay in the process that ran the simulation"
+)
+
 _HASH = re.compile("([0-9a-f]{64})")
 
 FURTHEST = 10_000
@@ -216,6 +221,7 @@ class _Sender:
         """The simulation's name of each of the network's wallets, by its name there."""
         self._oracles: dict[int, Any] = {}
         self._hashes: dict[tuple[bool, str], str] = {}
+        self._has_unknown_hash = False
         self._ahead: list[int] = [0]
         """By how many blocks the network has been ahead of the simulation."""
 
@@ -373,6 +379,8 @@ class _Sender:
             return self._tokens[number] if number else NOBODY
         if type_ is HASH and number in self._world.directory.preimages:
             number = self._hashed(number)
+        elif type_ is HASH and number and self._world.directory.has_lost_preimages:
+            self._has_unknown_hash = True
         return self._tokens[number] if type_ is TOKEN else type_.to_python(number)
 
     def _hashed(self, number: int) -> int:
@@ -692,6 +700,8 @@ class _Sender:
                     self._differs(found)
 
     def _hint(self) -> str:
+        if self._has_unknown_hash:
+            return PICKLED
         if self._ahead[-1]:
             return (
                 f"the network was {self._ahead[-1]:,} blocks ahead, which changes "

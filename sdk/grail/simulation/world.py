@@ -59,6 +59,9 @@ def new_contract() -> Contract:
 class Directory(Immutable):
     """The owners and tokens that a simulation has met. Its copies and snapshots share this."""
 
+    has_lost_preimages = False
+    """Whether it comes from a pickle that has left out some."""
+
     def __init__(self) -> None:
         self.network_id = secrets.token_bytes(32)
         self.owners: dict[int, str] = {}
@@ -72,7 +75,8 @@ class Directory(Immutable):
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the preimages, which may hold secrets."""
-        return {name: value for name, value in vars(self).items() if name != "preimages"}
+        state = {name: value for name, value in vars(self).items() if name != "preimages"}
+        return state | {"has_lost_preimages": self.has_lost_preimages or bool(self.preimages)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state, preimages={})

@@ -8,6 +8,7 @@ import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, SimulationDiffers
+from grail.simulation.replay import PICKLED
 
 
 class Notes(PooledApp):
@@ -209,3 +210,11 @@ def test_a_token_has_the_same_hash_outside_a_method(sim, alice, net):
     gold = alice.issue(9, "GOLD").token
     alice.use(alice.deploy(Commitment(promised=grail.hash(gold, alice))).reveal(gold))
     assert len(sim.replay(net).receipts) == 1
+
+
+def test_a_replay_of_a_pickle_says_that_it_cannot_hash_anew(sim, alice, net):
+    gold = alice.issue(9, "GOLD").token
+    alice.use(alice.deploy(Commitment(promised=grail.hash(gold, alice))).reveal(gold))
+    with pytest.raises(SimulationDiffers) as caught:
+        pickle.loads(pickle.dumps(sim)).replay(net)
+    assert caught.value.hint == PICKLED
