@@ -84,6 +84,7 @@ class HostProcess:
             self.peers = Peers(_hosts(settings), renewed=renewed, cut=cut)
         else:
             self.peers = Peers((), renewed=partial(peers.hosts, settings.local_url), cut=cut)
+        self._journal = _journal(settings)
         self.host = OperatorHost(
             self.node,
             self.enclave,
@@ -91,7 +92,7 @@ class HostProcess:
             self.peers,
             settings.local_url,
             finish_after=settings.finish_after,
-            journal=_journal(settings),
+            journal=self._journal,
             bundles=_bundles(settings.bundles),
             apps=AppStore(Path(settings.apps)) if settings.apps else None,
         )
@@ -187,6 +188,7 @@ class HostProcess:
             self._is_working = True
             yield
         self.files.close()
+        self._journal.close()
         await self.enclave.aclose()
         await self.node.aclose()
 

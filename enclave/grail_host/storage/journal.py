@@ -44,6 +44,9 @@ class Journal:
         """The stored frames, oldest first."""
         return list(self.kept.values())
 
+    def close(self) -> None:
+        """A hook for subclasses, which finish their writes and close their database."""
+
 
 class FolderJournal(Journal):
     """Stores `commit` frames by family, each in a file of a private folder.

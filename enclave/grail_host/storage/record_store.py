@@ -75,6 +75,15 @@ class RecordStore(ABC):
     def close(self) -> None:
         """Close the database."""
 
+    @contextmanager
+    def _closed_on_error(self) -> Iterator[None]:
+        """For a constructor: if it raises, nobody else can close the database."""
+        try:
+            yield
+        except BaseException:
+            self.close()
+            raise
+
     def _make_tables(self, blob: str, alone: str = "") -> None:
         """Create missing tables. `alone` is a statement that locks out other processes."""
         with self._transaction() as run:
@@ -225,11 +234,12 @@ class SqliteStore(RecordStore):
         _make_private(path)
         with _sqlite_errors():
             self._database = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+        with self._closed_on_error(), _sqlite_errors():
             # With FULL, a commit survives a loss of power.
             synchronous = f"synchronous = {'FULL' if durable else 'NORMAL'}"
             for setting in ("journal_mode = WAL", synchronous, "trusted_schema = OFF"):
                 self._database.execute(f"PRAGMA {setting}").fetchall()
-        self._make_tables("BLOB")
+            self._make_tables("BLOB")
 
     @contextmanager
     def _transaction(self) -> Iterator[Run]:
@@ -308,7 +318,8 @@ class PostgresStore(RecordStore):
         self._address = address
         self._commit = "on" if durable else "off"
         self._connection: psycopg.Connection[tuple[Any, ...]] | None = None
-        self._make_tables("BYTEA", "SELECT pg_advisory_xact_lock(1)")
+        with self._closed_on_error():
+            self._make_tables("BYTEA", "SELECT pg_advisory_xact_lock(1)")
 
     @contextmanager
     def _transaction(self) -> Iterator[Run]:

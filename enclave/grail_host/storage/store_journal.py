@@ -57,6 +57,12 @@ class StoreJournal(Journal):
             return []
         return [kept[1] for raw in raws if (kept := commit_of(raw)) is not None]
 
+    def close(self) -> None:
+        """Finish the writes that wait, and close the database."""
+        self._thread.shutdown()
+        if self._store is not None:
+            self._store.close()
+
     def _ask(self, ask: Callable[[RecordStore], None]) -> None:
         def run() -> None:
             try:

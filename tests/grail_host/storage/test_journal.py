@@ -190,3 +190,5 @@ def test_the_machine_that_takes_over_finds_what_the_lost_one_had_to_finish(world
     assert [each.raw for each in following.frames()] == [frame.raw]
     following.drop(family)
     assert following.frames() == []
+    lost.close()
+    following.close()

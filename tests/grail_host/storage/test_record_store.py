@@ -7,7 +7,9 @@ import subprocess
 import sys
 import traceback
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
+import psutil
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -204,6 +206,20 @@ def test_P6_a_file_that_is_no_database_is_refused(tmp_path):
     path.write_bytes(b"no database" * 100)
     with pytest.raises(Unavailable, match="not a database"):
         open_store(str(path))
+
+
+@pytest.mark.parametrize("is_database", [True, False])
+def test_a_store_that_is_refused_leaves_no_file_open(tmp_path, is_database):
+    path = tmp_path / "records.sqlite"
+    if is_database:
+        open_store(str(path)).close()
+        with closing(sqlite3.connect(path, isolation_level=None)) as database:
+            database.execute("UPDATE grail_store SET format = 99")
+    else:
+        path.write_bytes(b"no database" * 100)
+    with pytest.raises((TooNew, Unavailable)) as caught:  # its traceback keeps the store alive
+        open_store(str(path))
+    assert str(path) not in {each.path for each in psutil.Process().open_files()}, caught
 
 
 def test_what_one_connection_wrote_outlives_another_process_that_closes_the_file(tmp_path):
