@@ -1,5 +1,6 @@
 """Writes docs/reference/names.txt: each name that the reference lists, with its public members."""
 
+import inspect
 import runpy
 import sys
 from importlib import import_module
@@ -19,8 +20,8 @@ def members(found, others):
     """The public members of a class, but for those of its bases among `others`."""
     bases = [each for each in getattr(found, "__mro__", ()) if each.__module__.startswith("grail")]
     shown = {base for each in bases[1:] if id(each) in others for base in each.__mro__}
-    own = [vars(each) for each in bases if each not in shown]
-    names = {name for each in own for name in (*each, *each.get("__annotations__", ()))}
+    own = [each for each in bases if each not in shown]
+    names = {name for each in own for name in (*vars(each), *inspect.get_annotations(each))}
     return sorted(name for name in names if not name.startswith("_"))
 
 

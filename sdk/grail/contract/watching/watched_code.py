@@ -319,7 +319,8 @@ def _gets_by_name(function: FunctionType) -> bool:
 
 def _may_run(name: str, value: object) -> bool:
     """Return whether an app may use an attribute of a class. Python itself adds many others."""
-    return name[:2] != "__" or (isinstance(value, FunctionType) and name != "__new__")
+    is_written = isinstance(value, FunctionType) and value.__name__ != "__annotate__"
+    return name[:2] != "__" or (is_written and name != "__new__")
 
 
 def _is_known(value: object) -> bool:
