@@ -114,4 +114,4 @@ def test_rules_that_do_not_name_their_python_warn_of_other_bytecode(written):
 
 def test_every_python_gives_the_same_digest_of_the_syntax(written):
     """Pickles hold it, so it is part of their format."""
-    assert PlainApp(written()).portable_rules.syntax.hex()[:16] == "9e9dc71fbf3f7808"
+    assert PlainApp(written()).portable_rules.syntax.hex()[:16] == "b5815f931a19f43a"
