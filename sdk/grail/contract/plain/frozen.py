@@ -83,7 +83,9 @@ class Frozen:
             return self._made[id(value)]
         kind = type(value)
         if kind is FunctionType:
-            return self._function(value) if self._is_own(value.__module__) else value
+            # Python 3.14 keeps annotations in a function. The classes that they name are no rules.
+            is_own = self._is_own(value.__module__) and value.__name__ != "__annotate__"
+            return self._function(value) if is_own else value
         if isinstance(value, type):
             return (
                 self._enum(value)

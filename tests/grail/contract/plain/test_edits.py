@@ -115,3 +115,11 @@ def test_rules_that_do_not_name_their_python_warn_of_other_bytecode(written):
 def test_every_python_gives_the_same_digest_of_the_syntax(written):
     """Pickles hold it, so it is part of their format."""
     assert PlainApp(written()).portable_rules.syntax.hex()[:16] == "b5815f931a19f43a"
+
+
+def test_a_class_that_only_an_annotation_names_is_not_among_the_rules(written):
+    """Python 3.14 keeps annotations in a function, which must not lead to the class."""
+    holder = "class Holder(PooledApp):\n    till: Till\n\n    @action\n    def rest(self, tx):\n"
+    written("sum(doubled([n, 1]))\n", f"n\n\n\n{holder}        pass\n")
+    functions = PlainApp(sys.modules["till"].Holder).code.functions
+    assert {each.__name__ for each in functions} == {"rest"}
