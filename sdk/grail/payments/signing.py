@@ -11,12 +11,13 @@ import anyio
 
 from grail.bitcoin.psbt import Psbt
 from grail.draft.assembled import Assembled
-from grail.errors import GrailError, NodeError, QuorumNotReached, Refused
+from grail.errors import GrailError, Incorrect, NodeError, QuorumNotReached, Refused
 from grail.node import clusters
 from grail.payments.known_apps import needed_bundles
 from grail.payments.request_evidence import request_for
 from grail.payments.request_log import LoggedRequest
 from grail.payments.send_context import SendContext
+from grail.protocol.charms.anchor import check_anchor
 from grail.protocol.charms.first_release import is_first_format
 from grail.protocol.requests.evidence import SigningRequest
 from grail.protocol.requests.signing_job import SigningJob
@@ -107,6 +108,8 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
                 request = await renewed(session, request, of_change=bool(switches % 2), lean=lean)
                 continue
             rule = exc.rule
+            if rule == "ParentUnsafe" and _denies_an_anchor(session, request, report):
+                rule = "ViewStale"
             may_switch = not switches or rule in {"QuorumNotReached", *BEHIND}
             if may_switch and report.refusing("HistoryMissing"):
                 rule = "HistoryMissing"  # few enclaves are old, but the quorum needs them
@@ -132,6 +135,20 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
         await anyio.sleep(pause)
         await session.refresh()
         request = await renewed(session, request, of_change=bool(switches % 2), lean=lean)
+
+
+def _denies_an_anchor(session: SendContext, request: bytes, report: Report) -> bool:
+    """Return whether operators have refused a parent that their own quorum has signed.
+
+    An enclave does so just after a restart, until it has read the rosters on the chain again.
+    """
+    refused = {answer.got for answer in report.latest.values() if answer.verdict == REFUSED}
+    for item in SigningRequest.parse(request).evidence:
+        if item.prevouts is not None and str(item.tx.txid) in refused:
+            with contextlib.suppress(Incorrect):
+                check_anchor(item.tx, item.prevouts, session.ledger.record, session.ledger.network)
+                return True
+    return False
 
 
 async def _fetch_rival(session: SendContext, scope: Scope, report: Report, rival: str) -> None:

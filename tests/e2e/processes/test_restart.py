@@ -176,12 +176,14 @@ def test_salvaged_network_gives_back_coins_and_unserved_deposits(daemon) -> None
 
 SWAPS = """
 import time
+from grail.calls.open_payments import call_context
 from grail.connection.connection import connect
 with connect(progress=False) as client:
     alice, pool = client.existing("alice"), client.pool("POOL")
     print("ready", flush=True)
-    alice.swap(pool, client.zkbtc, 10_000, least=1)
-    time.sleep(600)  # where it was quick: killed here, it has not closed its record
+    with call_context():  # as a command does: the record stays open until the output is written
+        alice.swap(pool, client.zkbtc, 10_000, least=1)
+        time.sleep(600)  # a quick machine is killed here
 """
 
 
