@@ -7,8 +7,6 @@ from grail.errors import Incorrect, QuorumNotReached
 from grail.payments import signing
 from grail_enclave.rules import history
 
-pytestmark = pytest.mark.devnet
-
 
 @pytest.fixture
 def alice():
