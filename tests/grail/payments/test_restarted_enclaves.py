@@ -23,7 +23,7 @@ def alice():
 
 
 @pytest.fixture
-def requests(alice, monkeypatch):  # noqa: ARG001 -- after her requests
+def requests(alice, monkeypatch):  # noqa: ARG001 -- starts after alice's first swap
     """The requests that wallets send from now on."""
     sent, collect = [], signing.collect
 

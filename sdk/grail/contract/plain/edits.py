@@ -48,12 +48,12 @@ def syntax_digest(codes: Iterable[Code]) -> bytes | None:
         source.tree_at(code.texts[each.__code__.co_filename], each.__code__.co_firstlineno - 1)
         for code in codes
         for each in code.functions
-        if _is_authors(each)
+        if _is_portable(each)
     ]
     return None if None in trees else _digest([*_words(each)] for each in trees)
 
 
-def _is_authors(function: FunctionType) -> bool:
+def _is_portable(function: FunctionType) -> bool:
     """Leave out what differs between versions, such as the wrapper of a dataclass's `__repr__`."""
     module, file = function.__globals__.get("__name__", ""), function.__code__.co_filename
     return not source.is_generated(function) and not source.is_foreign(module, file)

@@ -39,6 +39,15 @@ class Till(PooledApp):
         tx.require(n < 90, f"at most {89:>{TERMS.step}}, in {'one'!r} call")
         self.total += sum(doubled([n, 1]))
 '''
+HOLDER = """
+
+class Holder(PooledApp):
+    till: Till
+
+    @action
+    def rest(self, tx):
+        pass
+"""
 EDITS = {
     "a number": ("[n, 1]", "[n, 3]"),
     "an operator": ("total += ", "total -= "),
@@ -119,7 +128,6 @@ def test_every_python_gives_the_same_digest_of_the_syntax(written):
 
 def test_a_class_that_only_an_annotation_names_is_not_among_the_rules(written):
     """Python 3.14 keeps annotations in a function, which must not lead to the class."""
-    holder = "class Holder(PooledApp):\n    till: Till\n\n    @action\n    def rest(self, tx):\n"
-    written("sum(doubled([n, 1]))\n", f"n\n\n\n{holder}        pass\n")
+    written(SOURCE, SOURCE + HOLDER)
     functions = PlainApp(sys.modules["till"].Holder).code.functions
     assert {each.__name__ for each in functions} == {"rest"}
