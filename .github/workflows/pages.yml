@@ -22,7 +22,7 @@ jobs:
         with:
           persist-credentials: false
       - id: pages
-        uses: actions/configure-pages@v5
+        uses: actions/configure-pages@v6
       - run: rustup toolchain install 1.95.0 --profile minimal
       - run: make docs
       # The build puts Pyodide's version in the place of VERSION, and checks each file's hash.
@@ -30,7 +30,7 @@ jobs:
         env:
           BASE_URL: ${{ steps.pages.outputs.base_url }}
       - run: cp -r build/lite/site build/site/lite
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
   publish:
@@ -45,4 +45,4 @@ jobs:
       url: ${{ steps.published.outputs.page_url }}
     steps:
       - id: published
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

@@ -1,4 +1,4 @@
-# Both tiers of tests, on Debian 12; and the quick tier and the compiler's tests on the newest Python.
+# Both tiers of tests, on Debian 12; and the quick tier and the compiler's tests on the newest Pythons.
 name: test
 on:
   push:
@@ -36,21 +36,27 @@ jobs:
           apt-get install -y --no-install-recommends python3 make nodejs npm  # Node.js runs snarkjs
           rustup component add clippy rustfmt
           make setup
-      # Published vectors lie beside the repository. Without CI, the tests that lack them skip.
-      - run: env -u CI make test test-slow
+      # The published vectors are no part of a clone, so their tests skip.
+      - run: make test test-slow
+        env:
+          REQUIRE: setup,snarkjs,chromium
   newest-python:  # the compiler reads bytecode, which each version of Python changes
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.14", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     env:
       RUSTUP_TOOLCHAIN: 1.95.0
-      UV_PYTHON: python3.14
+      UV_PYTHON: python${{ matrix.python }}
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.14"
+          python-version: ${{ matrix.python }}
       - run: rustup toolchain install 1.95.0 --profile minimal
       - run: make test
       - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,watching,checks,debug,merging}

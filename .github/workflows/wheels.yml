@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 60
     env:
       RUSTUP_TOOLCHAIN: 1.95.0
-      CIBW_BUILD: cp311-* cp314-*
+      CIBW_BUILD: cp311-* cp315-*
       CIBW_SKIP: "*-musllinux_*"
       CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.95.0
       CIBW_ENVIRONMENT_LINUX: PATH=$HOME/.cargo/bin:$PATH
@@ -30,7 +30,7 @@ jobs:
         with:
           python-version: "3.12"
       - run: rustup toolchain install 1.95.0 --profile minimal
-      - run: python -m pip install "cibuildwheel>=3.1,<4"
+      - run: python -m pip install "cibuildwheel>=4.4,<5"
       - run: python -m cibuildwheel --output-dir dist
       - uses: actions/upload-artifact@v7
         with:
