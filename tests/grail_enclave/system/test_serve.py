@@ -7,6 +7,7 @@ import hashlib
 import os
 import socket
 import struct
+import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -211,37 +212,36 @@ def test_D9_peer_of_another_user(path: Path, monkeypatch: pytest.MonkeyPatch) ->
     run(test)
 
 
+# It enters the folder as root, so that the folders above can stay closed.
+STRANGER = """
+import os, socket
+os.setuid(65534)
+with socket.socket(socket.AF_UNIX) as peer:
+    peer.connect("socket")
+    try:
+        peer.sendall(b"\\1\\0\\0\\0x")
+        print("answered" if peer.recv(4) else "closed")
+    except (BrokenPipeError, ConnectionResetError):
+        print("closed")
+"""
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_D9_connect_as_another_user(tmp_path: Path) -> None:
     """A child process of another uid, through a folder left open by mistake, is still refused."""
     path = tmp_path / "socket"
-    for folder in (tmp_path, *tmp_path.parents):
-        if folder != Path("/"):
-            folder.chmod(0o755)
 
     async def test() -> None:
-        listener = Server(path, digest)
-        ready = asyncio.Event()
-        # The folder check is what this test steps around, to reach the second defence.
-        os.chmod(tmp_path, 0o700)  # noqa: PTH101
-        task = asyncio.create_task(listener.run(ready.set))
-        await ready.wait()
-        os.chmod(tmp_path, 0o755)  # noqa: PTH101
-        os.chmod(path, 0o777)  # noqa: PTH101
-        child = await asyncio.create_subprocess_exec(
-            "python3",
-            "-c",
-            "import socket,sys;s=socket.socket(socket.AF_UNIX);s.connect(sys.argv[1]);"
-            "s.sendall(b'\\0\\0\\0\\0');print(len(s.recv(4)))",
-            str(path),
-            stdout=-1,
-            user=65534,
-        )
-        out, _ = await child.communicate()
-        assert out.strip() in {b"0", b""}
-        assert await ask(path, frame(b"own")) == digest(b"own")
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
+        async with serving(path) as seen:
+            # The folder is opened after the server has checked it, to reach the second defence.
+            os.chmod(tmp_path, 0o755)  # noqa: PTH101
+            os.chmod(path, 0o777)  # noqa: PTH101
+            child = await asyncio.create_subprocess_exec(
+                sys.executable, "-c", STRANGER, stdout=-1, cwd=tmp_path
+            )
+            out, _ = await child.communicate()
+            assert (child.returncode, out, seen) == (0, b"closed\n", [])
+            assert await ask(path, frame(b"own")) == digest(b"own")
 
     run(test)
 
