@@ -16,7 +16,9 @@ import pytest
 from guards import without
 from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings
+from own_folders import outer_folders, own_state, same_permissions  # noqa: F401  (fixtures)
 from sample_size import sample_size
+from skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
 from tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
 from tiers import pytest_itemcollected  # noqa: F401  (a hook)
 
@@ -130,10 +132,7 @@ def vectors() -> Path:
     """The folder of published vectors, which lies beside the repository and is no part of it."""
     folder = ROOT.parent / "shared" / "vectors"
     if not folder.is_dir():
-        reason = f"the published vectors are not at {folder}"
-        if os.environ.get("CI") == "true":
-            pytest.fail(reason)
-        pytest.skip(reason)
+        lacks("vectors", f"the published vectors are not at {folder}")
     return folder
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import tomllib
 from itertools import islice
 from pathlib import Path
@@ -11,6 +10,7 @@ import pytest
 from published import links, psbt
 from published.ledger import Case, Missing, Source, Tally, tally, total, unclaimed
 from published.sources import ELSEWHERE, SOURCES
+from skips import lacks
 
 EXPECTED = {
     # passed, and not applicable
@@ -31,13 +31,11 @@ EXPECTED = {
 
 
 def counted(folder: Path, source: Source) -> Tally:
-    """What a run over one source finds; without its vectors the test is skipped, in CI it fails."""
+    """What a run over one source finds; without its vectors the test is skipped."""
     try:
         return tally(folder, [source])[source.name]
     except Missing as exc:
-        if os.environ.get("CI") == "true":
-            raise
-        pytest.skip(str(exc))
+        lacks("vectors", str(exc))
 
 
 @pytest.mark.parametrize("source", SOURCES, ids=lambda source: source.name)

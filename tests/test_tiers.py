@@ -1,7 +1,10 @@
 """CI runs each test once, unless it is marked for the night or for containers."""
 
+import os
 import re
+import shutil
 import subprocess
+import sys
 from itertools import product
 from pathlib import Path
 from types import SimpleNamespace
@@ -51,3 +54,37 @@ def test_the_list_of_slow_tests_names_only_what_exists():
         return found.exists() and (not name or f"def {name}(" in found.read_text())
 
     assert [line for line in tiers.LISTED if not exists(line)] == []
+
+
+def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp_path):
+    (tmp_path / "test_inner.py").write_text(
+        "import os, skips\n"
+        "def test_optional(): skips.lacks('vectors', 'no vectors')\n"
+        "def test_required(): skips.lacks('snarkjs', 'no Node.js')\n"
+        "def test_outside(tmp_path): tmp_path.parents[1].chmod(0o711)\n"
+        f"def test_state(): assert os.environ['XDG_STATE_HOME'] != {str(tmp_path)!r}\n"
+    )
+    env = os.environ | {"CI": "true", "REQUIRE": "snarkjs", "XDG_STATE_HOME": str(tmp_path)}
+    env |= {"PYTHONPATH": str(tiers.TESTS / "support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    command = [sys.executable, "-m", "pytest", "-pskips", "-pown_folders", "--basetemp=inner"]
+    done = subprocess.run(command, cwd=tmp_path, env=env, stdout=-1, text=True, check=False)
+    assert "\n1 skipped: no vectors\n" in done.stdout
+    failed = re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", done.stdout, re.MULTILINE)
+    assert failed == ["test_required", "test_outside"]
+
+
+def test_no_test_needs_more_because_a_service_sets_ci():
+    asks = re.compile(r"(environ|getenv)\S*[\[(]\"CI\"")
+    assert [path for path in tiers.TESTS.rglob("*.py") if asks.search(path.read_text())] == []
+
+
+@pytest.mark.parametrize("has_vectors", [False, True])
+def test_ci_requires_the_vectors_where_they_are(tmp_path, has_vectors):
+    (scripts := tmp_path / "clone" / ".ci").mkdir(parents=True)
+    shutil.copy(ROOT / ".ci" / "run", scripts)
+    (scripts / "setup").symlink_to(shutil.which("true"))
+    (scripts.parent / "Makefile").write_text("test test-slow:\n\t@echo $$REQUIRE\n")
+    if has_vectors:
+        (tmp_path / "shared" / "vectors").mkdir(parents=True)
+    shown = subprocess.check_output([scripts / "run"], env={"PATH": os.environ["PATH"]}, text=True)
+    assert ("vectors" in shown.split()[-1].split(",")) == has_vectors

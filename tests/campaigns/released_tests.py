@@ -86,7 +86,8 @@ def run(release: str, folder: Path, *options: str) -> dict[str, str]:
     ]
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     env["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), env["PATH"]])
-    env.pop("CI", None)  # the published vectors do not lie beside this folder
+    for name in ("CI", "REQUIRE"):  # the published vectors do not lie beside this folder
+        env.pop(name, None)
     code = subprocess.run(command, cwd=root, env=env, check=False).returncode
     assert code in {0, 1}, f"pytest ended with {code}"
     return dict(map(json.loads, (root / OUTCOMES).read_text().splitlines()))

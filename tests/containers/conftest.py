@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
+from skips import lacks
 
 from grail.errors import Unavailable
 from grail_devnet.backend.backends import IMAGE
@@ -21,9 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def missing(what: str) -> NoReturn:
     """Skip; `make test-containers` sets REQUIRE, so that nothing is left out there."""
-    if os.environ.get("REQUIRE") == "engine":
-        pytest.fail(what)
-    pytest.skip(what)
+    lacks("engine", what)
 
 
 @pytest.fixture(scope="session")

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 import upstream_oracle as oracle
+from skips import lacks
 
 pytestmark = pytest.mark.nightly
 
@@ -18,9 +19,7 @@ def test_C6_upstream_and_we_differ_as_listed_only(vectors: Path) -> None:
     try:
         found = oracle.compare(vectors, COUNT, int(os.environ.get("SEED", "1")))
     except oracle.Missing as exc:
-        if "charms" in os.environ.get("REQUIRE", "").split(","):
-            pytest.fail(f"upstream's reader is required: {exc}")
-        pytest.skip(f"no reader of upstream: {exc}")
+        lacks("charms", f"no reader of upstream: {exc}")
     assert found.transactions == COUNT
     assert found.both_took > COUNT // 10
     assert set(found.differences) > {"trailing bytes", "undefined for null"}

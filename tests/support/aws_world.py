@@ -10,7 +10,6 @@ import asyncio
 import hashlib
 import io
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -21,6 +20,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from skips import lacks
 
 from grail_devnet.image.eif_writer import image_file
 from grail_operator import setting_up
@@ -163,9 +163,10 @@ class Machine:
 @cache
 def _bwrap():
     found = shutil.which("bwrap")
+    if found is None:
+        lacks("setup", "no bubblewrap here: make setup")
     trial = [found, "--unshare-all", "--ro-bind", "/", "/", "--proc", "/proc", "true"]
-    if found is None or subprocess.run(trial, capture_output=True, check=False).returncode:
-        assert found or os.environ.get("CI") != "true", "bubblewrap is in .ci/packages.txt"
+    if subprocess.run(trial, capture_output=True, check=False).returncode:
         pytest.skip("bubblewrap makes no sandbox here, and the boot script runs in no other way")
     return found
 

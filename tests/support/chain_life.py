@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import subprocess
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from skips import lacks
 from waiting import SECONDS, until
 
 from grail.bitcoin.tx import Tx, TxIn
@@ -133,15 +133,15 @@ class Life:
 def small_disk(folder: Path, size: str) -> Iterator[None]:
     """This folder on a file system of its own, empty at first and of this size ("96m").
 
-    Where this user may not mount the test is skipped; in CI, where he may and it fails, so does it.
+    If mounting fails, the test skips. In `.ci/run` it fails, if this user may mount.
     """
     mount = shutil.which("mount")
     command = [str(mount), "-t", "tmpfs", "-o", f"size={size},mode=0700", "tmpfs", str(folder)]
     done = subprocess.run(command, capture_output=True, text=True, check=False) if mount else None
     if done is None or done.returncode:
         reason = f"no mount here: {done.stderr.strip() if done else 'the command is missing'}"
-        if os.environ.get("CI") == "true" and _may_mount():
-            pytest.fail(reason)
+        if _may_mount():
+            lacks("setup", reason)
         pytest.skip(reason)
     try:
         yield

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import pytest
+from skips import lacks
 
 
 def programs() -> Path | None:
@@ -25,12 +25,11 @@ def programs() -> Path | None:
 def postgres() -> Iterator[str]:
     """The address of its one database; the server listens at a unix socket alone.
 
-    Skips the test where there is no PostgreSQL, but fails in CI.
+    Skips the test where there is no PostgreSQL, but fails in `.ci/run`.
     """
     found = programs()
     if found is None:
-        assert os.environ.get("CI") != "true", "postgresql is in .ci/packages.txt"
-        pytest.skip("no PostgreSQL here: install Debian's package postgresql")
+        lacks("setup", "no PostgreSQL here: install Debian's package postgresql")
     with tempfile.TemporaryDirectory(prefix="grail-pg-") as made:
         yield from _served(found, Path(made))
 

@@ -10,6 +10,7 @@ import os
 import shutil
 
 import pytest
+from skips import lacks
 
 FLAGS = (
     *("--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync"),
@@ -41,8 +42,7 @@ def chromium():
     except ImportError:
         program = None
     if program is None:
-        required = "chromium" in os.environ.get("REQUIRE", "").split(",")
-        (pytest.fail if required else pytest.skip)("no Chromium or Playwright: .ci/setup browser")
+        lacks("chromium", "no Chromium or Playwright: .ci/setup browser")
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=program, args=FLAGS)
         yield browser

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ import reference
 from curve import Q
 from phase2_keys import chain, changed, mixed_circuit, powers, small_app
 from sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
+from skips import lacks
 
 from grail.contract.ceremony import folder
 from grail.errors import CeremonyInvalid, DecodeError, ProofInvalid
@@ -29,9 +29,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[reference.Snarkjs
     try:
         started = reference.Snarkjs(tmp_path_factory.mktemp("snarkjs"))
     except reference.Missing as exc:
-        if "snarkjs" in os.environ.get("REQUIRE", "").split(","):
-            pytest.fail(f"snarkjs is required: {exc}")
-        pytest.skip(f"no snarkjs: {exc}")
+        lacks("snarkjs", f"no snarkjs: {exc}")
     with started:
         yield started
 

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
+from skips import lacks
 
 from grail.protocol.charms.upstream import keys
 from grail.protocol.charms.upstream.versions import TABLE
@@ -16,9 +15,6 @@ def test_the_crate_that_setup_fetches_has_the_key_of_every_version(
     monkeypatch.delenv(keys.VARIABLE, raising=False)
     crates = keys.folders()
     if not crates:
-        reason = "cargo has not unpacked the crate charms-client: make setup"
-        if os.environ.get("CI") == "true":
-            pytest.fail(reason)
-        pytest.skip(reason)
+        lacks("setup", "cargo has not unpacked the crate charms-client: make setup")
     found = keys.read(crates)
     assert [row.number for row in TABLE if row.key.digest not in found] == []
