@@ -1,0 +1,117 @@
+"""Summarises what a function's bytecode uses, in the same terms on every version of Python.
+
+Bytecode is there even where the source is not. Other modules ask `summary`, and read none.
+"""
+
+from __future__ import annotations
+
+import dis
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from types import CodeType
+from typing import NamedTuple
+
+Path = tuple[str, ...]
+"""A variable and its attributes: `self.pool.fee` is ("self", "pool", "fee"), `f(tx)` has ("tx",).
+
+It begins with "" if its first value is computed, or is a variable of an inner function.
+"""
+
+_GLOBALS = ("LOAD_GLOBAL", "LOAD_NAME")
+_VARIABLES = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST", *_GLOBALS)
+_ATTRIBUTES = ("LOAD_ATTR", "LOAD_METHOD")
+
+
+class Import(NamedTuple):
+    """An `import` statement. `module` begins with dots if it is relative."""
+
+    module: str
+    names: tuple[str, ...]
+
+
+class Summary(NamedTuple):
+    """What some code uses, in the order of its instructions."""
+
+    names: tuple[str, ...]
+    """All globals, attributes and imports."""
+    globals: tuple[str, ...]
+    """The globals and built-ins that it reads. `self.fee` reads no global `fee`."""
+    stored_globals: tuple[str, ...]
+    cells: tuple[str, ...]
+    """The variables that it reads, and shares with an inner or an outer function."""
+    stored_cells: tuple[str, ...]
+    paths: tuple[Path, ...]
+    constants: tuple[object, ...]
+    imports: tuple[Import, ...]
+    opnames: tuple[str, ...]
+
+    @property
+    def attributes(self) -> set[str]:
+        """The attributes that it reads or assigns, of any object."""
+        return {name for path in self.paths for name in path[1:]}
+
+    @property
+    def has_loop(self) -> bool:
+        """Whether it has a `for`, a `while` or a comprehension."""
+        return any("BACKWARD" in each for each in self.opnames)
+
+    @property
+    def has_handler(self) -> bool:
+        """Whether it has a `try` or a `with`."""
+        return "PUSH_EXC_INFO" in self.opnames
+
+
+@lru_cache(2048)
+def summary(code: CodeType) -> Summary:
+    """Summarise a function's code, with that of the functions inside it."""
+    whole = own_summary(code)
+    for inner in (each for each in code.co_consts if isinstance(each, CodeType)):
+        part = summary(inner)
+        local = {*inner.co_varnames, *inner.co_cellvars}
+        paths = tuple(("", *path[1:]) if path[0] in local else path for path in part.paths)
+        both = zip(whole, part._replace(paths=paths), strict=True)
+        whole = Summary._make((*first, *second) for first, second in both)
+    return whole
+
+
+@lru_cache(2048)
+def own_summary(code: CodeType) -> Summary:
+    """Summarise a function's code, without that of the functions inside it."""
+    steps = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
+
+    def operands(*opnames: str) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(each.argval for each in steps if each.opname in opnames))
+
+    return Summary(
+        names=code.co_names,
+        globals=operands(*_GLOBALS),
+        stored_globals=operands("STORE_GLOBAL"),
+        cells=operands("LOAD_DEREF"),
+        stored_cells=operands("STORE_DEREF"),
+        paths=tuple(dict.fromkeys(path for path in _paths(steps) if path != ("",))),
+        constants=(*code.co_consts, *operands("LOAD_SMALL_INT")),
+        imports=tuple(_imports(steps)),
+        opnames=tuple(dict.fromkeys(each.opname for each in steps)),
+    )
+
+
+def _paths(steps: Sequence[dis.Instruction]) -> Iterator[Path]:
+    path: Path = ("",)
+    for step in steps:
+        name, operand = step.opname, step.argval
+        if name in _ATTRIBUTES:
+            path += (operand,)
+        elif (name, operand) != ("COPY", 1):  # `self.n += 1` copies `self`
+            yield (*path, operand) if name == "STORE_ATTR" else path
+            path = ("", operand) if name == "LOAD_SUPER_ATTR" else ("",)
+            if name.startswith(_VARIABLES):  # since Python 3.13, one step may have two variables
+                *first, last = operand if isinstance(operand, tuple) else (operand,)
+                yield from ((each,) for each in first if name.startswith("LOAD"))
+                path = (last,)
+
+
+def _imports(steps: Sequence[dis.Instruction]) -> Iterator[Import]:
+    for level, names, step in zip(steps, steps[1:], steps[2:], strict=False):
+        if step.opname == "IMPORT_NAME":
+            dots = "." * level.argval if isinstance(level.argval, int) else ""
+            yield Import(dots + step.argval, names.argval if type(names.argval) is tuple else ())
