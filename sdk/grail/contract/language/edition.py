@@ -24,7 +24,9 @@ class Edition(IntEnum):
     """Release 0.4, commit cb63ad4e."""
     FOURTH = 4
     """Release 0.5, commit 7af970ec."""
-    CURRENT = 5
+    FIFTH = 5
+    """Release 0.6, commit 82f20601."""
+    CURRENT = 6
 
 
 class Correction(Enum):
@@ -45,11 +47,12 @@ class Correction(Enum):
     SET_ORDER = Edition.FOURTH, "nothing may depend on the order of a set of texts"
     SAME_MEANING = Edition.FOURTH, "a method's circuits do what its Python does on sample calls"
     ONE_SIGN = Edition.FOURTH, "a difference that may be negative is signed on every path"
-    FRESH_READS = Edition.CURRENT, "a read of another app sees the earlier calls, or is refused"
-    TOKEN_FIELD = Edition.CURRENT, "another app's field `token` is not taken for its shares"
-    SAME_EVERYWHERE = Edition.CURRENT, "a class has the id that it has in a plain file"
-    MERGED_BRANCHES = Edition.CURRENT, "branches merge if a method has too many execution paths"
-    PASSING_TOKENS = Edition.CURRENT, "`any_token=True` counts in a caller without such coins"
+    FRESH_READS = Edition.FIFTH, "a read of another app sees the earlier calls, or is refused"
+    TOKEN_FIELD = Edition.FIFTH, "another app's field `token` is not taken for its shares"
+    SAME_EVERYWHERE = Edition.FIFTH, "a class has the id that it has in a plain file"
+    MERGED_BRANCHES = Edition.FIFTH, "branches merge if a method has too many execution paths"
+    PASSING_TOKENS = Edition.FIFTH, "`any_token=True` counts in a caller without such coins"
+    FIXED_PAYMENTS = Edition.CURRENT, "an external action fixes each amount of its payments"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since
@@ -61,6 +64,11 @@ class Correction(Enum):
 
 
 _edition: ContextVar[Edition] = ContextVar("edition", default=Edition.CURRENT)
+
+
+def compiling() -> Edition:
+    """Return the edition that is compiling now."""
+    return _edition.get()
 
 
 def differing() -> list[Edition]:
