@@ -17,7 +17,7 @@ from grail.contract.call import DEPLOY, STATE
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Renderable
-from grail.display.user_input import as_given
+from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 from grail.simulation import old_handles
@@ -258,10 +258,15 @@ class SimulatedApp(Renderable):
         for name in (*self._deployed.outline.methods, "_is_checked"):
             vars(self).pop(name, None)
 
-    def _history(self) -> History:
-        """All actions since the app was deployed, with the app's state after each action."""
+    def _history(self, most: int | None = None) -> History:
+        """The actions since the deploy, each with the app's state; or only the `most` newest."""
         world = self._simulation.world
-        return History(LoggedRows(world, world.state_of(self._deployed)))
+        history = History(LoggedRows(world, world.state_of(self._deployed)))
+        if most is not None:
+            if (most := whole(most, "actions")) < 0:
+                raise InvalidInput(f"history: got {most:,} actions, expected 0 or more")
+            history = history[max(len(history) - most, 0) :]
+        return history
 
     def _waiting(self) -> Mapping[str, int]:
         """The payments to the app that it has not collected, in units by token."""

@@ -244,11 +244,11 @@ def _writes_back(world: World, state: AppState, row: int, at: int) -> Iterator[C
 class SimulatedSwap(SimulatedSum, SwapReceipt):
     """The receipt of a simulated swap. `market` is its only exchange, as the swap found it."""
 
-    market: Market | None
+    market: Market | None = None
 
     @property
     def pool_fee(self) -> int:
         """The part of the payment that is the exchange's fee; 0 for several exchanges."""
         if self.market is None:
-            return 0
+            return int(vars(self).get("pool_fee", 0))  # as `dataclasses.replace` has given it
         return self.market.fee_in(self.market.names.index(self.names[0]), self.gave, self.got)

@@ -7,6 +7,9 @@ from contextvars import copy_context
 from typing import Any, TypeVar
 
 from grail.contract.abi.message_shape import SIGNATURE
+from grail.contract.call import DEPLOY
+from grail.contract.plain.app import PlainApp
+from grail.contract.plain.constants import content
 from grail.payments.operation import key_taken, read_key
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import HELD, Change, commit
@@ -33,7 +36,7 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
     if key is None:
         return _paid(world, pay)
     at = wallet.number, read_key(key)
-    if (done := world.done.get(at) or world.done.get((wallet.number, key))) is None:
+    if (done := _done(wallet, key)) is None:
         context, held = copy_context(), list[Change]()
         context.run(HELD.set, held)
         result = context.run(_paid, world, pay)
@@ -45,6 +48,54 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
         raise key_taken(at[1], getattr(done[1], "what", "a deploy"))
     again: T = _as_earlier(done[1])
     return again
+
+
+def _done(wallet: Owned, key: str) -> Any:
+    """Return the identity and the result of the call with a key, or None."""
+    done = wallet.simulation.world.done
+    return done.get((wallet.number, read_key(key))) or done.get((wallet.number, key))
+
+
+def earlier_deploy(
+    wallet: Owned,
+    key: str | None,
+    app: Deployed,
+    name: str | None,
+    *,
+    arguments: Sequence[tuple[str, int]],
+    entries: Mapping[str, object],
+) -> Deployed | None:
+    """Return the app that a deploy with this key has made, or None. A new `name` names it too.
+
+    As on a chain, a repeat has the same rules, arguments and first entries. Raises `InvalidInput`.
+    """
+    if key is None or (done := _done(wallet, key)) is None or not isinstance(done[1], Deployed):
+        return None
+    world, old, (_, old_name, old_arguments) = wallet.simulation.world, done[1], done[0]
+    if old.outline.name != app.outline.name:
+        difference = "which is another class"
+    elif old.outline != app.outline or not _has_same_rules(old.plain, app.plain):
+        difference = "whose class, or a constant that it reads, was edited since"
+    elif old_arguments != arguments:
+        difference = "with other arguments"
+    elif entries and entries != next(s[4] for s in world.steps if s[:2] == (DEPLOY, old.key)):
+        difference = "with other first entries"
+    else:
+        if name is not None and name != old_name:
+            world.labels.give(name, old.contract.token)
+        return old
+    raise key_taken(read_key(key), f"a deploy of {old.outline.name}, {difference}")
+
+
+def _has_same_rules(old: PlainApp, new: PlainApp) -> bool:
+    then, now = old.portable_rules, new.portable_rules
+    has_two_sources = then.app is not now.app and None not in (then.syntax, now.syntax)
+    return (
+        then.code == now.code
+        and (not has_two_sources or then.syntax == now.syntax)  # `code` has only some literals
+        and content(then.constants) == content(now.constants)
+        and all(map(_has_same_rules, old.children.values(), new.children.values()))
+    )
 
 
 def _paid(world: World, pay: Callable[[], T]) -> T:

@@ -6,9 +6,9 @@ An action's result computes each member only when somebody reads it.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import fields, replace
+from dataclasses import dataclass, fields, replace
 from functools import cached_property
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Self
 
 from grail.client.app_coins import CoinView, Positions, flow_rows
 from grail.client.app_results import ActionResult, AppReceipt, CalledApp
@@ -21,6 +21,7 @@ from grail.contract.abi.scalars import OWNER
 from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
+from grail.display.plain_data import PlainScalar
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
@@ -96,6 +97,14 @@ class Simulated:
         return ()
 
 
+@dataclass(init=False, repr=False, eq=False)
+class _PaymentFields:
+    """A chain computes `told` from the transaction. Here it is a field, for frames and copies."""
+
+    what: str
+    told: str
+
+
 class SimulatedTransaction(Simulated, Receipt):
     """The base class of simulated receipts."""
 
@@ -108,7 +117,7 @@ class SimulatedTransaction(Simulated, Receipt):
         return f"{self.what}, simulated"
 
 
-class SimulatedPayment(SimulatedTransaction):
+class SimulatedPayment(SimulatedTransaction, _PaymentFields):
     """The receipt of a payment, a transfer, an issue or an order."""
 
     def __init__(self, what: str, told: str = "", **members: Any) -> None:
@@ -125,15 +134,26 @@ class SimulatedIssue(SimulatedPayment, Issued):
         super().__init__(what, told, token=token, **more)
 
 
-class ActionName(str):
+class ActionName(str, PlainScalar):
     """The name of an action. Like an action of an app, it has the attribute `name`."""
 
     __slots__ = ()
+
+    def __new__(cls, name: str) -> Self:
+        """Wrap a name."""
+        return str.__new__(cls, name)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ActionName, (str(self),)
 
     @property
     def name(self) -> str:
         """The name as a plain text."""
         return str(self)
+
+
+# Pickles of 0.6.0 call `__new__`, which `Enum` has replaced by a search of its members.
+ActionName.__new__ = str.__new__  # type: ignore[assignment,method-assign]
 
 
 class _Result(Simulated, ActionResult):

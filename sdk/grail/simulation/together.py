@@ -69,7 +69,15 @@ class SimulatedSum(SimulatedTransaction, TogetherReceipt):
         return {name: value for name, value in vars(self).items() if name != "_results"}
 
 
-class SimulatedPlans(Simulated, TogetherPreview):
+@dataclass(init=False, repr=False, eq=False)
+class _ReceiptFields:
+    """Released programs read these fields of a simulated preview, as of its receipt."""
+
+    what: str = f"{NAME}, if it were sent now"
+    earlier: bool = False
+
+
+class SimulatedPlans(Simulated, _ReceiptFields, TogetherPreview):
     """What a simulated transaction of several steps would do now."""
 
 

@@ -50,7 +50,7 @@ from grail.simulation.changes import Effect, Flow, balances_after, commit
 from grail.simulation.compiling import warn_if_undeployable
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
-from grail.simulation.once import call_identity, paid_once
+from grail.simulation.once import call_identity, earlier_deploy, paid_once
 from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
 from grail.simulation.other_apps import blocks_before, check_apps
 from grail.simulation.payees import check_collected
@@ -344,10 +344,12 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         given |= {each.shape.name: [item.cells[0] for item in each.entries] for each in lists}
         arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), given)
         check_apps(world, deployed, fields)
+        entries, once = read_maps(outline, given, read), options.get("once")
+        first, numbers = {e.shape.name: dict(e.pairs()) for e in entries}, sorted(fields.items())
+        if old := earlier_deploy(self, once, deployed, name, arguments=numbers, entries=first):
+            return SimulatedApp(self.simulation, old)
 
         def pay() -> Deployed:
-            entries = read_maps(outline, given, read)
-            first = {each.shape.name: dict(each.pairs()) for each in entries}
             token = self._new_token(deployed.contract.token, name, outline.name)
             called = token_names(name, own_tokens_in(outline.apps))
             minters = {f: self._minter(deployed, f, n) for f, n in called.items()}
@@ -378,8 +380,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             old_handles.check_again()
             return deployed
 
-        identity = outline.name, name, sorted(fields.items())
-        return SimulatedApp(self.simulation, paid_once(self, options.get("once"), identity, pay))
+        identity = outline.name, name, numbers
+        return SimulatedApp(self.simulation, paid_once(self, once, identity, pay))
 
     def _minter(self, app: Deployed, field: str, name: str | None) -> AppState:
         """Return the minter of an own token of an app, before its deploy."""

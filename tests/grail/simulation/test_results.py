@@ -7,7 +7,9 @@ import pickle
 import sys
 import tracemalloc
 
+import msgspec
 import pytest
+import yaml
 
 import grail
 from grail import U64, Map, Set
@@ -55,7 +57,7 @@ def test_a_wallet_and_its_results_have_the_classes_of_a_chain(sim, alice):
 
 def test_a_receipt_is_a_dataclass_without_the_members_of_a_transaction(alice):
     paid = alice.pay(500, alice)
-    assert dataclasses.asdict(paid) == {"what": "payment", "earlier": False}
+    assert dataclasses.asdict(paid) == {"what": "payment", "told": paid.told, "earlier": False}
     assert pickle.loads(pickle.dumps(paid)) == copy.copy(paid) == paid != alice.pay(500, alice)
 
 
@@ -139,3 +141,36 @@ def test_reading_an_entry_between_writes_copies_no_map(alice):
         tracemalloc.stop()
     assert found == (1, 7, 10_001, True)
     assert peak < 100_000  # a copy takes 300,000 bytes
+
+
+def test_an_actions_name_is_written_as_a_text_and_has_a_name(sim, alice):
+    receipt = alice.use(sim.app("POOL").swap(9, a_to_b=True))
+    of_0_6_0 = pickle.loads(b"cgrail.simulation.receipts\nActionName\nVswap\n\x85\x81.")
+    for name in (receipt.action, pickle.loads(pickle.dumps(receipt)).action, of_0_6_0):
+        assert (name, name.name, hash(name)) == ("swap", "swap", hash("swap"))
+        for write in (yaml.safe_dump, msgspec.json.encode, repr):
+            assert write([name]) == write(["swap"])
+
+
+def test_replace_keeps_all_other_members_of_a_result(sim, alice):
+    with alice.together() as steps:
+        steps.use(sim.app("POOL").swap(1_000, a_to_b=True))
+        preview = steps.preview()
+    swap = alice.swap("POOL", "A", 1_000)
+    for result in (alice.pay(500, alice), alice.issue(5), swap, preview, steps.receipt):
+        copied = dataclasses.replace(result, what="rent")
+        assert (copied.what, copied.earlier) == ("rent", False)
+        for name in {*dir(result)} - {"what"}:
+            if name[0] != "_" and not callable(member := getattr(result, name, len)):
+                assert getattr(copied, name) == member
+
+
+def test_a_payment_is_written_with_its_fields(alice):
+    paid = alice.pay(500, alice)
+    assert msgspec.to_builtins(paid) == dataclasses.asdict(paid)
+
+
+@pytest.mark.parametrize(("most", "actions"), [(0, []), (1, ["swap"]), (9, ["deploy", "swap"])])
+def test_a_history_has_only_the_newest_actions_if_asked(sim, alice, most, actions):
+    alice.swap("POOL", "A", 1_000)
+    assert [each.action for each in sim.app("POOL").history(most)] == actions

@@ -124,6 +124,7 @@ class Frozen:
         methods = {n: m for n, m in vars(old).items() if isinstance(m, FunctionType | property)}
         base = type("Member", (Member,), {n: m for n, m in methods.items() if n[-1] != "_"})
         members = {name: int(member) for name, member in old.__members__.items()}
+        self.constants[old.__qualname__, "__members__"] = members  # so that an edit is seen
         make: Any = Enum
         return self._keep(old, make(old.__name__, members, type=base, module=old.__module__))
 

@@ -1,0 +1,91 @@
+"""A repeated `deploy(once=)` returns its app only for the same rules, arguments and entries."""
+
+import linecache
+import pickle
+
+import pytest
+
+import grail
+from grail.errors import InvalidInput
+
+CELL = """
+import enum, grail
+from grail import U64, U128, Map
+
+TAX = 3
+
+class Size(enum.IntEnum):
+    BOX = 12
+
+def taxed(price):
+    return price + TAX
+
+class Shop(grail.PooledApp):
+    prices: Map[U64, U64] = Map(..., capacity=7)
+    rent: U64
+    sold: U64 = 0
+    MARGIN = 5
+
+    @grail.action
+    def cost(self, tx, item: U64 = 1) -> U64:
+        return 2 * taxed(self.prices[item]) * Size.BOX + self.MARGIN + int(1e3)
+
+shop = alice.deploy(Shop, prices={1: 10}, rent=4, name="SHOP", once="shop")
+"""
+
+
+@pytest.fixture
+def run(monkeypatch):
+    """Run cells in one namespace, as a notebook does."""
+    names = {"__name__": "notebook", "alice": grail.simulate().wallet("alice")}
+
+    def run(cell):
+        file = f"<cell {hash(cell)}>"
+        monkeypatch.setitem(linecache.cache, file, (0, None, cell.splitlines(True), file))
+        exec(compile(cell, file, "exec"), names)
+        return names["shop"].contract
+
+    return run
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [
+        ("2 * taxed", "3 * taxed"),
+        ("price + TAX", "price * TAX"),
+        ("TAX = 3", "TAX = 4"),
+        ("MARGIN = 5", "MARGIN = 6"),
+        ("BOX = 12", "BOX = 6"),
+        ("1e3", "1e4"),
+        ("U64 = 0", "U64 = 9"),
+        ("U64 = 1", "U64 = 2"),
+        ("rent: U64", "rent: U128"),
+        ("capacity=7", "capacity=99"),
+        ("{1: 10}", "{1: 20}"),
+        ("rent=4", "rent=5"),
+        ("Shop", "Store"),
+    ],
+    ids=lambda edit: edit[1],
+)
+def test_an_edited_cell_is_refused_and_the_first_one_still_returns_its_app(run, edit):
+    first = run(CELL)
+    with pytest.raises(InvalidInput, match="once='shop'"):
+        run(CELL.replace(*edit))
+    assert run(CELL) == first
+
+
+def test_a_call_a_comment_and_another_name_leave_it_the_same_deploy(run):
+    first = run(f"{CELL}alice.use(shop.cost())")
+    assert run(f"# my shop\n{CELL}") == run(CELL.replace("SHOP", "STORE")) == first
+    assert run("shop = alice.simulation.app('STORE')") == first
+
+
+def test_a_key_in_a_pickle_returns_its_app():
+    def deploy(sim):
+        pool = grail.Pool(asset_a="A", asset_b="B", fee=30)
+        return sim.wallet("alice").deploy(pool, a=10**9, b=10**9, once="pool").contract
+
+    sim = grail.simulate()
+    for name in "AB":
+        sim.wallet("alice").issue(10**15, name)
+    assert deploy(sim) == deploy(pickle.loads(pickle.dumps(sim)))
