@@ -46,6 +46,7 @@ from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: P
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
+from grail.contract.watching.endless_loops import LoopTooLong
 from grail.contract.watching.mistakes import explained
 from grail.contract.watching.outside import ChangedOutside, Outside
 from grail.errors import GrailError, InvalidInput, TooLarge, Unsatisfied
@@ -189,6 +190,8 @@ def merging_if_too_large(
         first = _Attempt(app, merges_all=False)
         try:
             return attempt(first)
+        except LoopTooLong:
+            raise
         except (TooLarge, InvalidInput) as error:
             is_large = isinstance(error, TooLarge) or sum(first.circuits.values()) > MAX_ACTIONS
             if not (is_large and first.has_forked and Correction.MERGED_BRANCHES.applies):

@@ -131,12 +131,13 @@ class PlainApp:
         self.escrow = None if left is None else Kind(ESCROW, left, frozen.of(left), self.types)
         maps = maps_in(self.layout).values()
         self.maps = [MapType(of, self.types, frozen.of(of.record)) for of in maps]
-        self._loops = endless_loops.open_loops(frozen.functions)
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
         self.code = frozen.code()
-        digest = b"".join(map(edits.bytecode_digest, self._codes()))
+        digest = edits.bytecode_digest(self.code)
+        digest += b"".join(child.rules.code for child in self.children.values())
+        endless_loops.count_rounds(frozen.functions)
         self.rules: Rules = Rules(app, frozen.constants, digest, edits.PYTHON)
         if then is not None and then.code != digest:
             edits.warn_if_edited(then, self.portable_rules)
@@ -171,7 +172,7 @@ class PlainApp:
         types = dict(parameters(getattr(app, name), app))
         own = slice(is_static(app, name), 1 + is_action)
         read = [*map(self._reader, types, types.values())]
-        function = endless_loops.watched(getattr(self.kinds[0].plain, name), self._loops)
+        function = getattr(self.kinds[0].plain, name)
         return Method(function, own, is_action, types, read)
 
     def _reader(self, name: str, hint: Any) -> Callable[[Any], Any]:

@@ -1,40 +1,40 @@
-"""Refuses a loop that does not end, within seconds and with its line.
+"""Refuses a loop that runs longer than its budget, and names its line.
 
-Only open loops are watched: a `while`, and a `for` over a huge or an endless iterable. Such a loop
-goes on while it nears its end: one of its tests compares two constants whose distance shrinks.
-Work is counted and not timed, so a class gets the same verdict on every machine.
+Only open loops are watched: a `while`, and a `for` over a huge or an endless iterable. In plain
+Python, such a loop gets one more statement, which counts its rounds. The compiler counts them with
+a trace function, because it must run the author's own code.
 """
 
 from __future__ import annotations
 
 import ast
-import dis
-import inspect
 import itertools
-import operator
 import sys
-from collections import ChainMap, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import time
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
-from dataclasses import dataclass, field
-from functools import lru_cache, wraps
+from functools import lru_cache
 from types import CodeType, FrameType, FunctionType
-from typing import Any
+from typing import Any, NamedTuple
 
+from grail import browser
 from grail.contract import source
+from grail.contract.debug import printing
+from grail.contract.debug.recompile import hook, placed, recompiled, text_of_file
 from grail.contract.reflection import debuggers
 from grail.errors import TooLarge
+from grail.runtime import settings
 from grail.zk import location
 
-IDLE_ROUNDS, IDLE_WORK = 256, 600_000
-"""A loop is refused after this many rounds without progress, once they have also taken this much
-work: lines and calls of Python, here about a second."""
+LOOP_SECONDS = 30
+"""The CPU time for one run of a loop, unless `GRAIL_LOOP_SECONDS` sets another."""
 
-MAX_WORK = 500_000_000
-"""A loop makes no progress if, at its pace, the end is further away than this much work."""
+_ROUNDS = (None,) * 256
+"""A loop reads the clock once in so many rounds. So a short loop never reads it."""
 
-_HUGE, _MEASURED_EVERY = 500_000, 32
-_SIZED = frozenset({list, tuple, dict, set, frozenset, str, bytes, deque})
+_clock = time.monotonic if browser.HERE else time.thread_time
+
+_HUGE = 500_000
 _ENDLESS = (itertools.count, itertools.cycle, itertools.repeat)
 HINT = (
     "a loop is unrolled when the app is compiled, so it needs a fixed number of rounds: write "
@@ -42,15 +42,15 @@ HINT = (
 )
 
 
-@dataclass(frozen=True, eq=False)
-class Loop:
-    """An open loop: its lines, the line that begins a round, and the sides of its tests."""
+class LoopTooLong(TooLarge):
+    """A loop has used its budget. That depends on the machine, so no circuit may depend on it."""
+
+
+class Loop(NamedTuple):
+    """An open loop: its lines, and the line that begins a round."""
 
     lines: range
     round_line: int
-    tests: tuple[tuple[CodeType, CodeType], ...]
-    length: int
-    """The rounds of a `for` over a range, or 0."""
 
 
 Loops = Mapping[tuple[str, str], list[Loop]]
@@ -59,41 +59,20 @@ Loops = Mapping[tuple[str, str], list[Loop]]
 
 def open_loops(functions: Iterable[FunctionType]) -> Loops:
     """Return the open loops of these functions, and of the functions inside them."""
-    found: dict[tuple[str, str], list[Loop]] = {}
+    loops: dict[tuple[str, str], list[Loop]] = {}
     for function in functions:
-        if _may_loop(function.__code__) and (tree := source.tree_of(function)):
-            for name, node in _loops_in(tree, function.__code__.co_name):
-                length = 0 if isinstance(node, ast.While) else _open_length(node.iter, function)
-                if length is not None:
-                    key = function.__code__.co_filename, name
-                    found.setdefault(key, []).append(_loop(node, length))
-    return found
+        code, tree = function.__code__, source.tree_of(function)
+        for name, node in _loops_of(tree, code.co_name) if tree else ():
+            if isinstance(node, ast.While) or _is_open(node.iter, function):
+                last = node.body[-1].end_lineno or node.lineno
+                loop = Loop(range(node.lineno, last + 1), node.body[0].lineno)
+                loops.setdefault((code.co_filename, name), []).append(loop)
+    return loops
 
 
-def watching(loops: Loops) -> AbstractContextManager[None]:
-    """Return a block that raises `TooLarge` if one of these loops does not end.
-
-    Another check of the compiler keeps its trace function: it repeats a run that has ended.
-    """
-    is_checking = getattr(sys.gettrace(), "__module__", "").startswith("grail.contract.")
-    return debuggers.tracing(_Watch(loops).enter) if loops and not is_checking else nullcontext()
-
-
-def watched(method: Callable[..., Any], loops: Loops) -> Callable[..., Any]:
-    """Return a method that runs in `watching`, unless a debugger or another tracer is at work."""
-
-    @wraps(method)
-    def run(*given: object, **named: object) -> Any:
-        with watching(loops if sys.gettrace() is None else {}):
-            return method(*given, **named)
-
-    return run if loops else method
-
-
-@lru_cache(1024)
-def _may_loop(code: CodeType) -> bool:
-    steps = (step for each in source.codes(code) for step in dis.get_instructions(each))
-    return any("BACKWARD" in step.opname for step in steps)
+@lru_cache(256)
+def _loops_of(tree: ast.AST, name: str) -> list[tuple[str, ast.While | ast.For]]:
+    return [*_loops_in(tree, name)]
 
 
 def _loops_in(node: ast.AST, name: str) -> Iterator[tuple[str, ast.While | ast.For]]:
@@ -103,124 +82,124 @@ def _loops_in(node: ast.AST, name: str) -> Iterator[tuple[str, ast.While | ast.F
         yield from _loops_in(child, child.name if isinstance(child, ast.FunctionDef) else name)
 
 
-def _open_length(iterable: ast.expr, function: FunctionType) -> int | None:
-    """Return the length of a huge range, 0 for an endless iterator, and None for anything else."""
+def _is_open(iterable: ast.expr, function: FunctionType) -> bool:
+    """Return whether an expression has a huge range or an endless iterator."""
     names = {n.id for n in ast.walk(iterable) if isinstance(n, ast.Name)}
     names -= {*function.__code__.co_varnames}
     known = {n: value for n in names if (value := source.value_of(function, n)) is not None}
     for call in (each for each in ast.walk(iterable) if isinstance(each, ast.Call)):
         with suppress(Exception):  # a local name has no value yet
-            called = _value(_compiled(call.func), known)
+            called = _value(call.func, known)
             if called in _ENDLESS:
-                return 0
+                return True
             if called is range:
-                steps = range(*(_value(_compiled(each), known) for each in call.args))
-                return len(steps[: sys.maxsize]) if steps[_HUGE:] else None
-    return None
+                return bool(range(*(_value(each, known) for each in call.args))[_HUGE:])
+    return False
 
 
-def _loop(node: ast.While | ast.For, length: int) -> Loop:
-    sides: list[tuple[ast.expr, ast.expr]] = []
-    for test in (n.test for n in ast.walk(node) if isinstance(n, ast.While | ast.If)):
-        for part in ast.walk(test):
-            if isinstance(part, ast.Compare):
-                sides += itertools.pairwise([part.left, *part.comparators])
-            elif isinstance(part, ast.Name):  # as in `while n:` and `while queue:`
-                sides.append((part, ast.Constant(0)))
-    tests = tuple((_compiled(a), _compiled(b)) for a, b in sides)
-    last = node.body[-1].end_lineno or node.lineno
-    return Loop(range(node.lineno, last + 1), node.body[0].lineno, tests, length)
-
-
-def _compiled(node: ast.expr) -> CodeType:
-    """Compile an expression. If it calls anything but `len`, it gives None: that might act."""
+def _value(node: ast.expr, names: dict[str, Any]) -> Any:
+    """Evaluate an expression. If it calls anything but `len`, return None: that might act."""
     calls = (each for each in ast.walk(node) if isinstance(each, ast.Call | ast.NamedExpr))
     is_pure = all(isinstance(each, ast.Call) and ast.unparse(each.func) == "len" for each in calls)
-    return compile(ast.unparse(node) if is_pure else "None", "<test>", "eval")
+    return eval(ast.unparse(node), names) if is_pure else None  # noqa: S307 -- the app's own code
 
 
-class _Inert:
-    """Stands for an object in a test. Reading its attributes runs none of the app's code."""
-
-    def __init__(self, of: object) -> None:
-        self._of = of
-
-    def __getattr__(self, name: str) -> object:
-        return _inert(inspect.getattr_static(self._of, name))
-
-
-def _inert(value: object) -> object:
-    """Return a number as an `int`, and a collection as a range of its length."""
-    if isinstance(value, int):
-        return int.__int__(value)
-    return range(len(value)) if type(value) in _SIZED else _Inert(value)  # type: ignore[arg-type]
+def _timed_rounds(file: str, line: int) -> Iterator[None]:
+    """Yield once for each round of a loop, and raise `LoopTooLong` past the budget."""
+    start, seconds = _clock(), settings.number("GRAIL_LOOP_SECONDS", LOOP_SECONDS)
+    while _clock() - start < seconds:
+        yield from _ROUNDS
+    raise LoopTooLong(
+        f"{location.place(file, line)}: this loop has not ended after {seconds:g} seconds",
+        hint=f"{HINT}. If it needs more time, set the environment variable GRAIL_LOOP_SECONDS",
+    )
 
 
-def _distances(loop: Loop, frame: FrameType) -> Iterator[tuple[int, int]]:
-    """Yield the number of each test whose sides are constants now, and their distance."""
-    known = ChainMap(frame.f_locals, frame.f_globals)
-    for number, sides in enumerate(loop.tests):
-        names = {n: _inert(known[n]) for side in sides for n in side.co_names if n in known}
-        with suppress(Exception):  # a side is a value of the app
-            a, b = (_value(side, names) for side in sides)
-            yield number, abs(operator.index(len(a) if type(a) is range else a) - b)
+def _rounds(file: str, line: int) -> Iterator[None]:
+    return itertools.chain(_ROUNDS, _timed_rounds(file, line))
 
 
-def _value(code: CodeType, names: dict[str, Any]) -> Any:
-    return eval(code, names)  # noqa: S307 -- the app's own code
+# ---------------------------------------------------------------------- in plain Python
 
 
-@dataclass
-class _Run:
-    """One run of a loop: its rounds, and the round and work at which it last neared its end."""
-
-    work_then: int
-    rounds: int = 0
-    round_then: int = 0
-    nearest: dict[int, int] = field(default_factory=dict)
-
-    def is_endless(self, loop: Loop, frame: FrameType, work: int) -> bool:
-        """Count a round."""
-        self.rounds += 1
-        if self.rounds % _MEASURED_EVERY:
-            return False
-        spent = work - self.work_then
-        left = [(-1, max(loop.length - self.rounds, 0))] if loop.length else []
-        for test, distance in (*left, *_distances(loop, frame)):
-            step = self.nearest.setdefault(test, distance) - distance
-            if step > 0:
-                self.nearest[test] = distance
-                if distance * spent <= MAX_WORK * step:
-                    self.round_then, self.work_then = self.rounds, work
-        return self.rounds - self.round_then > IDLE_ROUNDS and work - self.work_then > IDLE_WORK
+def count_rounds(copies: Iterable[FunctionType]) -> None:
+    """Give the functions with open loops new code, which raises `LoopTooLong` past the budget."""
+    for function in copies:
+        if open_loops([function]):
+            code = function.__code__
+            function.__code__ = _counting(code, code.co_filename, text_of_file(code))
 
 
-class _Watch:
-    """A trace function that counts all calls, and the lines of the functions with open loops."""
+class _Counter(printing.Guard):
+    """The hooks of counting code. As a `Guard`, it leads other tools to the original code."""
 
-    def __init__(self, loops: Loops) -> None:
-        self._loops, self._work = loops, 0
+    def rounds(self, line: int) -> Iterator[None]:
+        return _rounds(self.original.co_filename, line)
 
-    def enter(self, frame: FrameType, *_: object) -> Any:
-        self._work += 1
-        code = frame.f_code
-        if (loops := self._loops.get((code.co_filename, code.co_name))) is None:
-            return None
-        # In Python 3.11, `while True: pass` begins no new line.
-        frame.f_trace_opcodes = any(len(each.lines) == 1 for each in loops)
-        runs: dict[Loop, _Run] = {}
 
-        def step(frame: FrameType, *_: object) -> Any:
-            self._work += 1
-            line = frame.f_lineno
-            for loop in loops if line else ():
-                if line not in loop.lines:
-                    runs.pop(loop, None)
-                elif line == loop.round_line:
-                    run = runs.get(loop) or runs.setdefault(loop, _Run(self._work))
-                    if run.is_endless(loop, frame, self._work):
-                        at = location.place(code.co_filename, loop.lines.start)
-                        raise TooLarge(f"{at}: this loop does not end, or far too late", hint=HINT)
-            return step
+@lru_cache(256)
+def _counting(code: CodeType, _file: str, text: str) -> CodeType:
+    """`_file` is part of the cache key, because equal code objects may differ in their files."""
+    guard, original = printing.guard_of(code), printing.original_of(code)
+    effects = guard.effects if guard else printing.Effects(frozenset(), frozenset())
 
+    def change(tree: ast.FunctionDef) -> None:
+        if guard is not None:
+            printing.Looks(tree, effects).guard()
+        _CountRounds().visit(tree)
+
+    return recompiled(original, text, change, _Counter(original, effects)) or code
+
+
+class _CountRounds(ast.NodeTransformer):
+    """Begins each round with a step of `_rounds`, in a variable that no source can name."""
+
+    def visit(self, node: ast.AST) -> Any:
+        self.generic_visit(node)
+        if not isinstance(node, ast.While | ast.For):
+            return node
+        name = f"@rounds{node.lineno}"
+        step = ast.Attribute(hook("rounds", node.lineno, at=node), "__next__", ast.Load())
+        head = node.test if isinstance(node, ast.While) else node.target
+        node.body.insert(0, placed(ast.Expr(ast.Call(ast.Name(name, ast.Load()), [], [])), head))
+        start = ast.Assign([ast.Name(name, ast.Store())], step)
+        for each in ast.walk(start):
+            ast.copy_location(each, head)
+        return [start, node]
+
+
+# ---------------------------------------------------------------------- in the compiler
+
+
+def watching(loops: Loops) -> AbstractContextManager[None]:
+    """Return a block that raises `LoopTooLong` if one of these loops runs past the budget.
+
+    Another check keeps its trace function: it repeats a run that has ended, or has its own budget.
+    """
+    if not loops or getattr(sys.gettrace(), "__module__", "").startswith("grail."):
+        return nullcontext()
+
+    def enter(frame: FrameType, _event: str, _value: object) -> Any:
+        own = loops.get((frame.f_code.co_filename, frame.f_code.co_name))
+        return own and _line_tracer(own, frame)
+
+    return debuggers.tracing(enter)
+
+
+def _line_tracer(loops: list[Loop], frame: FrameType) -> Any:
+    # In Python 3.11, `while True: pass` begins no new line.
+    frame.f_trace_opcodes = any(len(each.lines) == 1 for each in loops)
+    running: dict[int, Iterator[None]] = {}
+
+    def step(frame: FrameType, *_: object) -> Any:
+        line = frame.f_lineno
+        for lines, round_line in loops if line else ():
+            if line not in lines:
+                running.pop(round_line, None)
+            elif line == round_line:
+                if line not in running:
+                    running[line] = _rounds(frame.f_code.co_filename, lines.start)
+                next(running[line])
         return step
+
+    return step

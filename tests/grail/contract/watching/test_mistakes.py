@@ -3,6 +3,7 @@
 import itertools
 import linecache
 import re
+import sys
 
 import pytest
 
@@ -108,8 +109,9 @@ def test_swapped_arguments_get_their_order():
 
 @pytest.fixture
 def impatient(monkeypatch):
-    monkeypatch.setattr(endless_loops, "IDLE_ROUNDS", 64)
-    monkeypatch.setattr(endless_loops, "IDLE_WORK", 200)
+    """A second passes with each reading of the clock, so a loop gets 768 rounds."""
+    monkeypatch.setattr(endless_loops, "_clock", itertools.count().__next__)
+    monkeypatch.setenv("GRAIL_LOOP_SECONDS", "3")
 
 
 @pytest.mark.usefixtures("impatient")
@@ -137,6 +139,8 @@ def test_an_endless_loop_is_refused_with_its_line(run, loop):
 @pytest.mark.parametrize(
     "loop",
     [
+        ["while i * i % 601 or not i:", "    i += 1"],
+        ["while i < 3:", "    i += 1", "    continue", "else:", "    print(i)"],
         ["while i < 400:", "    i += 1"],
         ["while i < self.ROUNDS:", "    i += 1"],
         ["while True:", "    i += 1", "    if i == 400: break"],
@@ -146,8 +150,42 @@ def test_an_endless_loop_is_refused_with_its_line(run, loop):
     ],
     ids=" ".join,
 )
-def test_a_long_loop_that_nears_its_end_is_not_refused(run, loop):
+def test_a_long_loop_within_its_budget_is_not_refused(run, loop):
     run(app_with("i = 0", *loop, "self.total = n + i"))
+
+
+@pytest.mark.usefixtures("impatient")
+@pytest.mark.parametrize("run", [check_without_keys, simulate])
+def test_the_user_sets_the_budget_of_a_loop(run, monkeypatch):
+    app = app_with("i = 0", "while i < 1_000:", "    i += 1", "self.total = n + i")
+    with pytest.raises(TooLarge):
+        run(app)
+    monkeypatch.setenv("GRAIL_LOOP_SECONDS", "inf")
+    run(app)
+    monkeypatch.setenv("GRAIL_LOOP_SECONDS", "1 minute")
+    with pytest.raises(InvalidInput, match="GRAIL_LOOP_SECONDS"):
+        run(app)
+
+
+class Summing(grail.PooledApp):
+    total: grail.U64 = 0
+
+    @grail.action
+    def add(self, _tx, n: grail.U64):
+        done = 0
+        while done < 64:
+            self.total += n
+            done += 1
+
+
+def test_a_short_loop_runs_without_a_trace_function_and_without_the_clock(monkeypatch):
+    alice, used = grail.simulate().wallet("alice"), []
+    app = alice.deploy(Summing)
+    monkeypatch.setattr(sys, "settrace", used.append)
+    monkeypatch.setattr(endless_loops, "_clock", lambda: used.append("clock"))
+    alice.use(app.add(2))
+    assert (app.state.total, used) == (128, [])
+    assert "done += 1" in str(alice.trace(app.add(2)))
 
 
 def test_a_loop_switches_no_other_check_off():
