@@ -185,7 +185,7 @@ def test_a_short_loop_runs_without_a_trace_function_and_without_the_clock(monkey
     monkeypatch.setattr(endless_loops, "_clock", lambda: used.append("clock"))
     alice.use(app.add(2))
     assert (app.state.total, used) == (128, [])
-    assert "done += 1" in str(alice.trace(app.add(2)))
+    assert "done += 1" in str(alice.simulation.trace(alice.use(app.add(2))))
 
 
 def test_a_loop_switches_no_other_check_off():
