@@ -18,6 +18,9 @@ from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import element
 from grail.wallet.ledger import Ledger
 
+Described = Callable[[bytes], Description | None]
+"""Returns the description for a vk, or None if it is missing."""
+
 
 class Role(StrEnum):
     """What a member is to the app above it."""
@@ -46,10 +49,13 @@ class Member:
     parent: Member | None = field(default=None, repr=False)
     index: int = 0
 
+    @property
+    def key(self) -> Contract | bytes | None:
+        """What the members that stand for the same app have in common."""
+        return self.contract or self.vk
 
-def members(
-    ledger: Ledger, app: Contract, described: Callable[[bytes], Description | None]
-) -> Iterator[Member]:
+
+def members(ledger: Ledger, app: Contract, described: Described) -> Iterator[Member]:
     """Yield a deployed app, and then its family. Each member comes after its parent.
 
     `described` returns the description for a vk. It is asked only after that member was yielded, so
@@ -60,9 +66,8 @@ def members(
     queue, expanded = [Member(Role.APP, (), app.vk, app)], set[object]()
     for member in queue:
         yield member
-        key = member.contract or member.vk
-        if member.vk and key not in expanded and (description := described(member.vk)):
-            expanded.add(key)
+        if member.vk and member.key not in expanded and (description := described(member.vk)):
+            expanded.add(member.key)
             queue += _below(ledger, member, description)
 
 

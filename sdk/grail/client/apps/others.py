@@ -7,10 +7,12 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache
+from typing import cast
 
 import anyio
 
-from grail.client.apps import lookalikes
+from grail.client.apps import lookalikes, old_payments
 from grail.contract import shipped_cache
 from grail.contract.description import Description
 from grail.contract.held import Pooled
@@ -44,10 +46,29 @@ def app_values(session: Session, description: Description, fields: Sequence[int]
 
 def stored(session: Session, contract: Contract) -> Description | None:
     """Return an app's description, if this machine has it."""
-    about, bundle = session.known_apps.description(contract.vk), session.ledger.bundles
-    if about is None or contract.vk not in bundle:
+    return described(session, contract.vk)
+
+
+def described(session: Session, vk: bytes) -> Description | None:
+    """Return the description for a vk, if this machine has it."""
+    about, bundle = session.known_apps.description(vk), session.ledger.bundles.get(vk)
+    if about is None or bundle is None:
         return None
-    return shipped_cache.read(about, bundle[contract.vk].serialize())
+    return shipped_cache.read(about, bundle.serialize())
+
+
+def warn_of_open_payments(
+    session: Session, app: Contract, description: Description | None = None
+) -> None:
+    """Warn if an app is one of 0.6.0 whose callers can be robbed."""
+
+    @cache
+    def known(vk: bytes) -> Description | None:
+        return description if description and vk == app.vk else described(session, vk)
+
+    with suppress(GrailError):  # a call reports a damaged description
+        name = session.labels.show(app.token)
+        old_payments.warn_of_open_payments(session.ledger, name, app, known)
 
 
 async def fetch(
@@ -106,6 +127,7 @@ async def check_values(session: Session, app: type[Pooled], given: Mapping[str, 
             found = token and await fetch(session, token.contract, or_bundle=True)
             shown = session.labels.show(token) if token else f"{number:064x}"
             check_offers(f"deploy: {name}", declared, shown, found.offers if found else None)
+            warn_of_open_payments(session, cast(App, token).contract, found)
 
 
 async def _opened(
@@ -121,6 +143,17 @@ async def _opened(
                 more = named_apps(session, description, app.pool_fields) if pool else {}
                 found[at] = replace(app, peers=await _opened(session, more, visits))
     return found
+
+
+def warn_of_old_callees(session: Session, app: AppOnChain) -> None:
+    """Give `warn_of_open_payments` for an app, and for the app values that its family has now."""
+    warn_of_open_payments(session, app.contract, app.description)
+    queue, values = [app], list[Contract]()
+    for each in queue:
+        queue += each.peers.values()
+        values += app_values(session, each.description, each.pool_fields)
+    for contract in dict.fromkeys(values):
+        warn_of_open_payments(session, contract)
 
 
 def warn_of_other_rules(name: str, app: AppOnChain, session: Session) -> None:

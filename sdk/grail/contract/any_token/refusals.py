@@ -9,6 +9,7 @@ from grail.errors import InvalidInput
 
 UNNAMED_PAYMENT = "this payment is in a token that no coin of the call names"
 
+ADDED_TO_PAYMENT = "a payment holds a token that the action does not pay"
 NO_SUCH = "there is no such token"
 """For the token as which a map's missing key reads."""
 

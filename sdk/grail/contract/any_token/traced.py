@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any
@@ -225,6 +225,25 @@ class AnyTokens:
             return {ref: units.get(ref) for ref in listed if ref not in self.named}
         known = (ref for ref in listed if ref != OWN or self._layout.holds_own)
         return {ref: units[self.named.get(ref, ref)] for ref in known}
+
+    def uncounted(self, units: Units, listed: Mapping[Any, Field]) -> Iterator[tuple[Field, Field]]:
+        """Yield the pairs that must be equal to fix the amounts that `counted` leaves out.
+
+        If the circuit cannot tell whether a token is the one that is paid, its amount is 0 or the
+        whole payment. That leaves no choice: operators sign no payment with two tokens.
+        """
+        zero, knows_own = Field.constant(0), self._layout.holds_own
+        for ref, amount in listed.items():
+            if units.others:
+                if ref == OWN and not knows_own:
+                    [paid] = units.others.values()
+                    yield amount * (amount - paid.element), zero
+            elif ref in self.named:
+                if OWN in units and not knows_own:
+                    yield amount * (amount - units[OWN].element), zero
+                else:
+                    same = ((yes, units[of]) for of, yes in self.named[ref].among if of in units)
+                    yield amount, sum((yes.field * paid.element for yes, paid in same), zero)
 
 
 def is_same(one: Field, other: Field) -> Bool:

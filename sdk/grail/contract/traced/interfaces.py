@@ -14,6 +14,7 @@ from functools import partial
 from itertools import combinations
 from typing import Any, cast
 
+from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
 from grail.contract.any_token.traced import is_same
 from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import DEPLOY
@@ -22,6 +23,7 @@ from grail.contract.held import SATS, FieldClass, Pooled
 from grail.contract.interfaces import rules
 from grail.contract.interfaces.rules import Invoking
 from grail.contract.interfaces.signatures import Signature
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import fork
 from grail.contract.other_apps import rules as other_apps
 from grail.contract.other_apps.links import SALT, Child, Invoke, Links, Terms, signature_number
@@ -127,6 +129,7 @@ class OpenApps(OtherApps):
         self.invoked: list[_Invoked] = []
         self.created: dict[type[Pooled], Created] = {}
         self._offered: tuple[Signature, Sequence[Field]] | None = None
+        self.fixes_open_amounts = False
 
     @property
     def _circuit(self) -> Circuit:
@@ -293,6 +296,35 @@ class OpenApps(OtherApps):
             stated = facts.fact(Fact(Name.EXTERNAL, ()))
             off = stated - poseidon([signature_number(signature.text), *hashed])
             yield stated * off, ZERO, f"{signature.name} answers another call"
+            for pair in self._open_amounts(facts) if Correction.FIXED_PAYMENTS.applies else ():
+                self.fixes_open_amounts = True
+                yield *pair, ADDED_TO_PAYMENT
+
+    def _open_amounts(self, facts: Any) -> Iterator[tuple[Field, Field]]:
+        """Yield `_uncounted` for this run, and for its callees and children at all depths.
+
+        What a builder adds to a payment is his own gift, unless an `invoke` is above it: there the
+        operators count it against the caller. So only external actions need these equations.
+        """
+        yield from _uncounted(self._call, facts)
+        for run in (of.called[1] for of in self._fields.values() if of.called):
+            if isinstance(run.others, OpenApps):
+                yield from run.others._open_amounts(run._facts)
+            else:
+                yield from _uncounted(run, run._facts)
+        for child in self.created.values():
+            fact = self._fact(child)
+            elements = facts.parts(fact, 2 + cast(int, fact.args[1]))[2:]
+            yield from _uncounted(child.run, _Facts(child.action, elements))
+
+
+def _uncounted(run: TracedCall, facts: Any) -> Iterator[tuple[Field, Field]]:
+    """Yield the pairs that must be equal to fix every amount in the `pay` facts of one run."""
+    for fact, count in facts.widths():
+        if fact.number == Name.PAY:
+            _, units = run.paid[fact.args[0]]
+            amounts = facts.parts(fact, count)[2:]
+            yield from run.tokens.uncounted(units, dict(zip(fact.refs, amounts, strict=True)))
 
 
 def _check(what: str, amount: Field, limit: Field, *, is_most: bool) -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
+from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
 from grail.contract.circuits.circuit_bytes import TracedBytes
 from grail.contract.description import (
     Claim,
@@ -24,6 +26,7 @@ from grail.contract.held import (
 from grail.contract.other_apps.links import NO_LINKS
 from grail.contract.traced import results
 from grail.contract.traced.call import TracedCall
+from grail.contract.traced.interfaces import OpenApps
 from grail.contract.values import Number
 from grail.protocol.charms.fact_list import FieldRef
 from grail.zk import location
@@ -89,6 +92,17 @@ def noted(
         accesses=tuple(call.recorder.accesses),
         links=call.others.links() if call.others else NO_LINKS,
     )
+
+
+def with_payment_rule(path: ExecutionPath, call: TracedCall) -> ExecutionPath:
+    """List the rule that fixes a payment's last amounts, if the finished circuit has it.
+
+    By this claim a wallet tells the path from one that 0.6.0 compiled. It comes first and covers
+    no constraint, because a description keeps only the claims of the method's own constraints.
+    """
+    if isinstance(call.others, OpenApps) and call.others.fixes_open_amounts:
+        return replace(path, claims=(Claim(0, "", 0, ADDED_TO_PAYMENT, ()), *path.claims))
+    return path
 
 
 def _chosen(units: Sequence[tuple[Field, Number]]) -> tuple[tuple[TokenOf, Terms], ...]:

@@ -1,0 +1,86 @@
+"""Finds the external actions in which the compiler of 0.6.0 left a payment's amount open.
+
+The operators count such an amount against the action's caller, so the builder of a transaction can
+divert what the caller should get (threat G24). A description shows this without the app's class.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import islice
+from typing import cast
+
+from grail.calls.user_warnings import warn
+from grail.client.name_clashes import AppWarning
+from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
+from grail.contract.description import Description, ExecutionPath, TokenOf
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.fact_list import OWN, Name
+from grail.protocol.charms.spell import MAX_CONTRACTS
+from grail.wallet import family
+from grail.wallet.ledger import Ledger
+
+
+class OpenPaymentWarning(AppWarning):
+    """An app of 0.6.0 lets a transaction's builder take tokens from the apps that call it."""
+
+
+def warn_of_open_payments(
+    ledger: Ledger, name: str, app: Contract, described: family.Described
+) -> None:
+    """Warn if the callers of an app can be robbed."""
+    if actions := open_actions(ledger, app, described):
+        warn(
+            OpenPaymentWarning(
+                f"{name} was compiled by 0.6.0. When an app calls its {' or '.join(actions)} "
+                "through an interface, the sender can take all that pay= and get= leave open. "
+                f"Take your money out of apps that call it; its author should deploy it again"
+            )
+        )
+
+
+def open_actions(ledger: Ledger, app: Contract, described: family.Described) -> list[str]:
+    """Return an app's external actions that leave an amount open, in themselves or in a callee."""
+    if (description := described(app.vk)) is None or not description.offers:
+        return []
+    itself, *others = family.members(ledger, app, described)
+    below = {(m.parent.key, m.role is family.Role.CHILD, m.index): m for m in others if m.parent}
+
+    def reached(action: str) -> Iterator[tuple[Description, str]]:
+        queue = [(itself, description, action)]
+        for member, of, name in queue:
+            yield of, name
+            for fact in of.compiled.bundle.action(name).facts:
+                if fact.number in {Name.CALL, Name.CREATED}:
+                    at, *_, number = cast("tuple[int, ...]", fact.args)
+                    callee = below[member.key, fact.number == Name.CREATED, at]
+                    if callee.vk and (other := described(callee.vk)):
+                        queue.append((callee, other, other.compiled.bundle.actions[number].name))
+
+    names = set[str]()
+    for path in _paths(description):
+        if path.links.offers and all(claim.message != ADDED_TO_PAYMENT for claim in path.claims):
+            with suppress(LookupError):  # a stranger's description may contradict itself
+                if any(_is_open(*each) for each in islice(reached(path.action), MAX_CONTRACTS)):
+                    names.add(path.action.partition(".")[0])
+    return sorted(names)
+
+
+def _paths(app: Description) -> Iterable[ExecutionPath]:
+    paths = (path for method in app.methods.values() for path in method.ways)
+    return (path for path in paths if isinstance(path, ExecutionPath) and path.action)
+
+
+def _is_open(app: Description, action: str) -> bool:
+    """Whether a `pay` fact of an action names a token that `AnyTokens.counted` leaves out."""
+    payments = {path.action: path.payments for path in _paths(app)}[action]
+    for fact in app.compiled.bundle.action(action).facts:
+        if fact.number == Name.PAY:
+            units = payments[cast(int, fact.args[0])].units
+            if not any(isinstance(ref, TokenOf) for ref, _ in units):
+                if {*fact.refs} - {OWN, *app.tokens}:
+                    return True
+            elif OWN in fact.refs and not app.holds_own:
+                return True
+    return False
