@@ -119,6 +119,10 @@ class _Attempt:
     has_forked: bool = False
     circuits: dict[str, int] = field(default_factory=dict)
 
+    @property
+    def can_merge(self) -> bool:
+        return self.has_forked and not self.merges_all and Correction.MERGED_BRANCHES.applies
+
 
 _attempt: ContextVar[_Attempt | None] = ContextVar("attempt", default=None)
 
@@ -194,11 +198,17 @@ def merging_if_too_large(
             raise
         except (TooLarge, InvalidInput) as error:
             is_large = isinstance(error, TooLarge) or sum(first.circuits.values()) > MAX_ACTIONS
-            if not (is_large and first.has_forked and Correction.MERGED_BRANCHES.applies):
+            if not (is_large and first.can_merge):
                 raise
         return attempt(_Attempt(app, merges_all=True))
 
     return run
+
+
+def can_merge(app: type[Pooled]) -> bool:
+    """Return whether `TooLarge` would now lead to another attempt, with all methods merged."""
+    attempt = _attempt.get()
+    return attempt is not None and attempt.app is app and attempt.can_merge
 
 
 def merge(layout: Layout, name: str) -> Plan:
