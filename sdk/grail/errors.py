@@ -385,6 +385,10 @@ class Superseded(GrailError):
         self.winner = winner
 
 
+class Reorganised(GrailError):
+    """A reorganisation, a rival or a revert has undone actions of an app that were already read."""
+
+
 class Misbehaved(GrailError):
     """A peer has violated the protocol. `evidence` proves this to third parties."""
 

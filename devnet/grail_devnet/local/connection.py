@@ -168,6 +168,8 @@ class LocalConnection(Connection):
                 hint="to go back in time: net.revert(snapshot), or `with net.undo():`",
             )
         self.network.travel(blocks, self.session.faucet().script)
+        if blocks:
+            self.portal.hooks.after_block()
         return self.height
 
     def close(self) -> None:
@@ -218,6 +220,6 @@ def local(
     connection = LocalConnection(network, history, funds)
     if automine:
         network.line.automine = connection.session.faucet().script
-        connection.session.automine = True
+        connection.session.automine = network.portal.hooks.automine = True
     notebook.started(connection)
     return connection

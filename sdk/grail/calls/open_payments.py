@@ -12,7 +12,7 @@ records, but only sets a flag in the call's `CallContext`. `settle` closes them 
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
 from functools import wraps
 from threading import get_ident
@@ -171,6 +171,13 @@ def using(context: CallContext) -> Iterator[CallContext]:
     finally:
         with suppress(ValueError):  # the block has ended in another context
             _CURRENT.reset(before)
+
+
+def detached() -> AbstractContextManager[object]:
+    """Give each call in the `with` block its own `CallContext`, even inside a running call."""
+    ended = CallContext()
+    ended.acknowledged = True
+    return using(ended)
 
 
 @contextmanager

@@ -34,15 +34,7 @@ def loaded(which: str) -> type[PooledApp]:
             f"got {which[:80]!r}, expected FILE:CLASS",
             hint="give a file and a class, such as jar.py:Jar",
         )
-    try:
-        with prints_apart():
-            module = _of_file(Path(where)) if where.lower().endswith(".py") else _of_name(where)
-    except GrailError:
-        raise
-    except Exception as exc:
-        if isinstance(exc.__cause__, KeyboardInterrupt):
-            raise  # Python 3.11 turns Ctrl-C into a RuntimeError while it creates a class
-        raise InvalidInput(f"{where}: {_told(exc)}") from exc
+    module = imported(where)
     found = getattr(module, name, None)
     if not (isinstance(found, type) and issubclass(found, PooledApp)):
         listed = [
@@ -53,6 +45,19 @@ def loaded(which: str) -> type[PooledApp]:
             f"{where} has no app {name[:60]!r}", hint=f"it has: {', '.join(listed) or 'none'}"
         )
     return found
+
+
+def imported(where: str) -> ModuleType:
+    """The module that FILE or MODULE names. Raises `InvalidInput`."""
+    try:
+        with prints_apart():
+            return _of_file(Path(where)) if where.lower().endswith(".py") else _of_name(where)
+    except GrailError:
+        raise
+    except Exception as exc:
+        if isinstance(exc.__cause__, KeyboardInterrupt):
+            raise  # Python 3.11 turns Ctrl-C into a RuntimeError while it creates a class
+        raise InvalidInput(f"{where}: {_told(exc)}") from exc
 
 
 def _of_file(path: Path) -> ModuleType:

@@ -21,6 +21,7 @@ from grail.payments.joined import fit_hint
 
 if TYPE_CHECKING:
     from grail.client import typed
+    from grail.keeper.keeper import Keeper
     from grail.thefts.attempt import Loot, Theft
     from grail.thefts.double_spend import DoubleSpend
 
@@ -204,6 +205,20 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
             patience=patience,
         )
         return Together(inner, self.portal)
+
+    def keep(self) -> Keeper:
+        """Start a keeper, which calls your handlers after each block (docs/keepers.md).
+
+        Raises `InvalidInput` if another keeper is using this wallet. In a notebook, the new keeper
+        replaces the notebook's earlier one.
+
+        Example:
+            keeper = dora.keep()
+        """
+        from grail.keeper.keeper import Keeper
+        from grail.keeper.on_chain import OnChain
+
+        return Keeper(self, OnChain(self.inner, self.portal))
 
     @acknowledged_on_return
     def steal(self, loot: Loot, how: str = "") -> Theft:

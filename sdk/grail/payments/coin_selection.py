@@ -17,7 +17,7 @@ from grail.draft.draft import Purse
 from grail.errors import CoinsTaken
 from grail.payments import hints
 from grail.payments.operation import Coins, key_of
-from grail.payments.outbox import Outbox
+from grail.payments.outbox import KEEPER, Outbox
 from grail.payments.records import Outgoing
 from grail.payments.send_context import SendContext
 from grail.payments.status import CONFIRMED, REPLACED, WAITING, ConflictSet, TxStatus
@@ -190,6 +190,13 @@ def to_cancel(session: WalletState, script: bytes) -> list[Coin]:
     return _cover(groups)
 
 
+def to_cancel_only(session: WalletState, script: bytes, job: Outgoing) -> list[Coin]:
+    """Return a coin whose spending cancels `job`, and no other call's transaction, if any."""
+    outbox, ledger = session.outbox, session.ledger
+    needed = outbox.reserved_coins(job.intent, ledger) if job.intent else set()
+    return _cover([_own_coins(job.coins - needed - outbox.held_for_resend(ledger), script, ledger)])
+
+
 def cancel_rate(session: WalletState) -> int:
     """Return the sat/vB that a transaction needs, so that no pending one can replace it."""
     pending = session.outbox.unsettled(session.ledger)
@@ -197,7 +204,12 @@ def cancel_rate(session: WalletState) -> int:
 
 
 def can_cancel(session: WalletState, script: bytes) -> bool:
-    """Whether cancelling pending transactions would free coins of this script."""
+    """Whether cancelling pending transactions would free coins of this script.
+
+    A keeper's call cancels none, because the user may have sent them by hand.
+    """
+    if KEEPER.get() is not None:
+        return False
     outbox = session.outbox
     reserved = outbox.reserved_coins(b"", session.ledger) - outbox.locks.locked()
     return bool(_own_coins(reserved, script, session.ledger))

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
-from grail.draft.draft import Draft
+from grail.draft.draft import Draft, Purse
 from grail.errors import CoinsTaken, NodeError, QuorumNotReached, Refused, Superseded
 from grail.payments import ancestor_fees, coin_selection, hints, signing, steps
 from grail.payments.operation import Coins, key_of, under_key
@@ -17,6 +17,7 @@ from grail.payments.send_context import SendContext, Step, no_progress
 from grail.payments.status import DROPPED, REPLACED, TxStatus
 from grail.types import OutPoint, Txid
 from grail.wallet.account import Account
+from grail.wallet.coins import Coin
 
 Allowed = Callable[[Outgoing], bool]
 """Whether a pending transaction is within the limits of this call, such as the maximum fee."""
@@ -219,13 +220,24 @@ async def cancel_all(
             receipts.append(replace(await retry(session, job.txid), earlier=True))
     if coins := coin_selection.to_cancel(session, script):
         purse = coin_selection.purse(session, script, Coins.UNCONFIRMED, cancel=True)
-        purse = session.at_rate(purse, fee_rate, cancel=True)
-        draft = Draft(session.context())
-        draft.spend(*coins)
-        draft.keep_apart(script)
-        draft.fund(replace(purse, coins=[*coins, *(c for c in purse.coins if c not in coins)]))
-        built = draft.assemble()
-        receipts.append(
-            await steps.complete(session, hints.GIVEN_UP, built, [account], cancel=True)
-        )
+        receipts.append(await _pay_back(session, account, coins, purse, fee_rate))
     return receipts
+
+
+async def cancel(session: SendContext, account: Account, job: Outgoing) -> None:
+    """Cancel one pending transaction, if it spends a coin of the account, and leave the others."""
+    if coins := coin_selection.to_cancel_only(session, account.script, job):
+        purse = coin_selection.purse(session, account.script, Coins.UNCONFIRMED)
+        await _pay_back(session, account, coins, purse, None)
+
+
+async def _pay_back(
+    session: SendContext, account: Account, coins: list[Coin], purse: Purse, fee_rate: int | None
+) -> Receipt:
+    """Spend coins of pending transactions to their owner. `purse` adds what the fee needs."""
+    purse = session.at_rate(purse, fee_rate, cancel=True)
+    draft = Draft(session.context())
+    draft.spend(*coins)
+    draft.keep_apart(account.script)
+    draft.fund(replace(purse, coins=[*coins, *(c for c in purse.coins if c not in coins)]))
+    return await steps.complete(session, hints.GIVEN_UP, draft.assemble(), [account], cancel=True)

@@ -8,22 +8,23 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Protocol
 
+from grail.calls.block_hooks import BlockHooks
 from grail.client import action_help
 from grail.client.app_coins import CoinView, Positions
-from grail.client.app_history import History
+from grail.client.app_history import History, history
 from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Renderable
-from grail.display.user_input import as_given, whole
+from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 from grail.simulation import old_handles
 from grail.simulation.arguments import Owned, Parameters
 from grail.simulation.call_warnings import may_leak, warn_of_leaks
-from grail.simulation.history import LoggedRows
+from grail.simulation.history import history_of
 from grail.simulation.lacking import lacks
 from grail.simulation.options import split
 from grail.simulation.payees import check_collected
@@ -37,6 +38,7 @@ class Running(Protocol):
     """A simulation, as its wallets and apps see it. An undo replaces its world."""
 
     world: World
+    hooks: BlockHooks
 
 
 class SimulatedAction:
@@ -258,15 +260,13 @@ class SimulatedApp(Renderable):
         for name in (*self._deployed.outline.methods, "_is_checked"):
             vars(self).pop(name, None)
 
-    def _history(self, most: int | None = None) -> History:
-        """The actions since the deploy, each with the app's state; or only the `most` newest."""
+    def _history(
+        self, most: int | None = None, *, since: History | int | None = None, confirmations: int = 0
+    ) -> History:
         world = self._simulation.world
-        history = History(LoggedRows(world, world.state_of(self._deployed)))
-        if most is not None:
-            if (most := whole(most, "actions")) < 0:
-                raise InvalidInput(f"history: got {most:,} actions, expected 0 or more")
-            history = history[max(len(history) - most, 0) :]
-        return history
+        return history_of(world, world.state_of(self._deployed), most, since, confirmations)
+
+    _history.__doc__ = history.__doc__
 
     def _waiting(self) -> Mapping[str, int]:
         """The payments to the app that it has not collected, in units by token."""

@@ -14,7 +14,14 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from grail.client.app_coins import beside
-from grail.client.app_history import AppEvent, event_cells
+from grail.client.app_history import (
+    AppEvent,
+    History,
+    event_cells,
+    read_counts,
+    read_since,
+    reorganised,
+)
 from grail.client.maps.views import Published, plain
 from grail.contract.abi.scalars import OWNER, U64, U128
 from grail.contract.abi.types import Scalar
@@ -26,6 +33,8 @@ from grail.contract.plain.coins import Coin
 from grail.display.frames import Columns, columns_of
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.receipt import Receipts
+from grail.protocol.charms.app import Contract
+from grail.simulation.log import Log
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import Simulated, SimulatedPayment
 from grail.simulation.views import Views, Writes
@@ -118,6 +127,11 @@ class LoggedRows:
         )
         self._views = Views(world, self._state)
 
+    @property
+    def log(self) -> Log:
+        """The rows in plain numbers."""
+        return self._state.log
+
     def __len__(self) -> int:
         return len(self._state.log)
 
@@ -194,6 +208,43 @@ class LoggedRows:
             counts.append(Counter(f"emits {event.name}" for event in events) if events else {})
             cells.append(event_cells(events) if events else {})
         return columns_of(published), columns_of(counts, 0) | columns_of(cells)
+
+
+class LogBookmark(NamedTuple):
+    """Where a simulated history ends: after `end` rows of `log`, and not below a height."""
+
+    contract: Contract
+    above: int
+    log: Log
+    end: int
+
+
+def count_up_to(log: Log, height: int, least: int = 0) -> int:
+    """Return the number of actions in the blocks up to a height. It reads only the later rows."""
+    count = len(log) if height >= 0 else least
+    while count > least and log[count - 1][0] >= height:
+        count -= 1
+    return count
+
+
+def history_of(
+    world: World, state: AppState, most: int | None, since: object, confirmations: int
+) -> History:
+    """See `grail.client.app_history.history`."""
+    most, confirmations = read_counts(most, confirmations)
+    log, contract = state.log, state.app.contract
+    start = read_since(since, contract)
+    old = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
+    if not log.starts_with(old.log, old.end):
+        raise reorganised(world.app_name(state.app))
+    first = count_up_to(log, old.above, old.end)
+    end = count_up_to(log, world.height + 1 - confirmations, first) if confirmations else len(log)
+    first = first if most is None else max(first, end - most)
+    history = History(rows := LoggedRows(world, state))
+    if end - first < len(log):
+        history = history[first:end]
+    history._bookmark = old._replace(log=rows.log, end=end)  # noqa: SLF001 -- as on a chain
+    return history
 
 
 def trace_of(world: World, which: Any) -> Trace:

@@ -55,6 +55,18 @@ class Log:
             found += _unpacked(chunk[at])
         return found + [row[at] for row in self._recent]
 
+    def starts_with(self, other: Log, count: int) -> bool:
+        """Whether both logs have the same first `count` rows. Shared chunks are not unpacked."""
+        chunks, rest = divmod(count, CHUNK)
+        if count > len(self):
+            return False
+        pairs = enumerate(zip(self._chunks[:chunks], other._chunks, strict=False))
+        first = next((at for at, (ours, theirs) in pairs if ours != theirs), chunks)
+        if first == len(self._chunks) == len(other._chunks):
+            return self._recent[:rest] == other._recent[:rest]
+        rows = range(first * CHUNK, count)
+        return all(a == b for at in rows for a, b in zip_longest(self[at], other[at]))
+
     def copy(self) -> Log:
         """Return a log with the same rows. Both share their packed chunks."""
         made = Log()

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Self
 
+from grail.calls.block_hooks import BlockHooks
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
 from grail.display import Cell, Listed, Renderable, amount
@@ -68,6 +69,15 @@ class Simulation(MarketViews, Renderable):
     def __init__(self, world: World, funds: int) -> None:
         self.world, self.funds = world, funds
         self._saved: dict[str, SimulatedState] = {}
+        self.hooks = BlockHooks()
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the keepers, whose handlers use the wallets of this very object."""
+        return {name: value for name, value in vars(self).items() if name != "hooks"}
+
+    def __setstate__(self, state: Any) -> None:
+        super().__setstate__(state)
+        self.hooks = BlockHooks()
 
     def __getattr__(self, name: str) -> Any:
         missing(self, name, Connection, "net")
@@ -115,6 +125,8 @@ class Simulation(MarketViews, Renderable):
             world.directory.owners[wallet.number] = name
             effect = world.wallets.__setitem__, (name, wallet.number)
             self._fund(("wallet", world.height, wallet.number), self.funds, [effect])
+            if self.funds:
+                self.hooks.after_block()
         return SimulatedWallet(self, name)
 
     def existing(self, name: str) -> SimulatedWallet:
@@ -150,7 +162,8 @@ class Simulation(MarketViews, Renderable):
             return SimulatedPayment("payment", f"the faucet pays {amount(sats)} to {receiver}")
 
         receipt = paid_once(SimulatedWallet(self, "the faucet"), once, (owner, sats), pay)
-        world.height += receipt.earlier  # a real faucet mines its block after a repeat too
+        if receipt.earlier:  # a real faucet mines its block after a repeat too
+            self.mine()
         return receipt
 
     def _fund(self, step: tuple[Any, ...], sats: int, effects: Sequence[Any] = ()) -> None:
@@ -187,7 +200,14 @@ class Simulation(MarketViews, Renderable):
         return self.world.height
 
     def mine(self, blocks: int = 1) -> int:
-        """Let blocks pass; returns the new height."""
+        """Let blocks pass; returns the new height. Keepers get a round after each."""
+        self.hooks.mine(self._checked(blocks), self._advance)
+        return self.world.height
+
+    def _advance(self, blocks: int) -> None:
+        self.world.height += blocks
+
+    def _checked(self, blocks: int) -> int:
         world = self.world
         blocks = blocks if type(blocks) is int else whole(blocks, "blocks")
         if not 0 < blocks <= LAST_HEIGHT - world.height:
@@ -195,12 +215,14 @@ class Simulation(MarketViews, Renderable):
                 f"blocks: got {blocks:,}, expected 1 to {LAST_HEIGHT - world.height:,}",
                 hint="to go back in time: net.revert(snapshot), or `with net.undo():`",
             )
-        world.height += blocks
-        return world.height
+        return blocks
 
     def travel(self, blocks: int) -> int:
         """Let this many blocks pass, such as 1,008 for a week. Returns the new height."""
-        return self.mine(blocks) if whole(blocks, "blocks") else self.height
+        if whole(blocks, "blocks"):
+            self._advance(self._checked(blocks))
+            self.hooks.after_block()
+        return self.height
 
     def wait(self, receipt: Any, confirmations: int = 1, seconds: float | None = None) -> int:  # noqa: ARG002
         """The confirmations of a receipt. Raises `Unavailable` at once if there are fewer."""
@@ -238,6 +260,7 @@ class Simulation(MarketViews, Renderable):
                 hint="take one first: before = net.snapshot()",
             )
         self.world = to.world.copy()
+        self.hooks.after_revert(self)
 
     @contextlib.contextmanager
     def undo(self) -> Iterator[None]:
@@ -249,6 +272,7 @@ class Simulation(MarketViews, Renderable):
             yield
         finally:
             self.world = before
+            self.hooks.after_revert(self)
 
     # ---- what only a simulation has
 
@@ -284,7 +308,8 @@ class Simulation(MarketViews, Renderable):
         return replay(self.world, net, None if first is None else whole(first, "calls"), simulate)
 
     def close(self) -> None:
-        """Do nothing: a simulation has nothing to close."""
+        """Stop the keepers. A simulation has nothing else to close."""
+        self.hooks.stop(self)
 
     def __enter__(self) -> Self:
         return self

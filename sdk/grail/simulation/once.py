@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextvars import copy_context
 from typing import Any, TypeVar
 
+from grail.calls import block_hooks
 from grail.contract.abi.message_shape import SIGNATURE
 from grail.contract.call import DEPLOY
 from grail.contract.plain.app import PlainApp
@@ -28,10 +29,23 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
     """Call `pay`, unless the wallet has paid under this key. Then return that result again.
 
     `pay` makes one commit. Under a key, that commit waits until the result exists, and then stores
-    the result too. So an interrupt cannot part a payment from its key.
+    the result too. So an interrupt cannot part a payment from its key. If the payment makes a
+    block, keepers then get their round.
 
     Raises `InvalidInput` if the key was used for a call with another `identity`.
     """
+    world, hooks = wallet.simulation.world, wallet.simulation.hooks
+    if not hooks:
+        return _paid_once(wallet, key, identity, pay)
+    height = world.height
+    with block_hooks.paused():  # `pay` may call this function too
+        result = _paid_once(wallet, key, identity, pay)
+    if world.height != height:
+        hooks.after_block()
+    return result
+
+
+def _paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:
     world = wallet.simulation.world
     if key is None:
         return _paid(world, pay)

@@ -32,6 +32,7 @@ from grail.display import Cell, amount
 from grail.display.user_input import as_given, payment, whole
 from grail.draft.escrow import DELAY, check_delay
 from grail.errors import InvalidInput
+from grail.keeper.keeper import Keeper
 from grail.payments.operation import read_key
 from grail.payments.receipt import Receipt, Receipts
 from grail.protocol.charms.app import App, script_fe
@@ -48,6 +49,7 @@ from grail.simulation.arguments import Parameters, SimulatedReader
 from grail.simulation.call_warnings import warn_of_leaks, warn_of_order, warn_of_size
 from grail.simulation.changes import Effect, Flow, balances_after, commit
 from grail.simulation.compiling import warn_if_undeployable
+from grail.simulation.keeping.backend import InSimulation
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
 from grail.simulation.once import call_identity, earlier_deploy, paid_once
@@ -394,7 +396,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:  # type: ignore[override]
         """Carry out an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""
         is_plain = type(action) is SimulatedCall and action.action.simulation is self.simulation
-        if not is_plain or given or named:
+        if not is_plain or given or named or self.simulation.hooks:
             return self._use_with_options(action, given, named)
         action.unused_at, wanted, world = None, action.action, self.simulation.world
         arguments = wanted.parameters.read(world, action.given, action.named)
@@ -430,6 +432,14 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             return _carry_out(plan)
 
         return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
+
+    def keep(self) -> Keeper:
+        """Start a keeper, as `Wallet.keep` does. A copy or a pickle of the simulation has none.
+
+        Example:
+            keeper = dora.keep()
+        """
+        return Keeper(self, InSimulation(self))
 
     # ---- escrows
 

@@ -192,11 +192,13 @@ class World:
     - `steps`: what users have done, in order, for a replay. An app's own log has its calls.
     - `done`: the calls with a `once=` key, and their results.
     - `vault`: the coins whose sats back zkBTC.
+    - `keepers`: the progress of each wallet's keeper. A change replaces the whole mapping.
     - `last`: the plans of the last transaction, for `net.trace()`. Copies and pickles lack them.
     """
 
     last: Sequence[Any] = ()
     vault: tuple[coins.Coin, ...] = ()
+    keepers: Mapping[int, bytes] = {}
 
     def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
         self.directory, self.height, self.automine = directory, height, automine
@@ -232,7 +234,7 @@ class World:
         made.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
         made.labels.read()
         made.wallets, made.tokens, made.done = {**self.wallets}, {*self.tokens}, {**self.done}
-        made.deposits, made.vault = {**self.deposits}, self.vault
+        made.deposits, made.vault, made.keepers = {**self.deposits}, self.vault, self.keepers
         made.balances = {owner: {**held} for owner, held in self.balances.items()}
         made.apps = {key: state.copy() for key, state in self.apps.items()}
         made.steps, made.count, made.secrets = self.steps.copy(), self.count, Secrets(self.secrets)

@@ -121,7 +121,7 @@ class PoolCalls(Owned):
             )
 
         if once is None:
-            return pay()
+            return paid_once(self, None, None, pay) if self.simulation.hooks else pay()
         identity = "swap", [state.app.key for state in states], order.give, order.size, order.buying
         path = hops_of([market_of(world, state) for state in states], order.give, order.gets)
         takes = [hop.take for hop in path if hop.market.siblings]

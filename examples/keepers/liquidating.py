@@ -1,0 +1,24 @@
+"""Liquidates the loans of a bank. Its wallet needs the bank's asset, to repay them.
+
+    grail keep liquidating.py bank=BANK prices=price.json --wallet zoe
+
+The oracles' feed writes the file after each block: `json.dumps(dict(oracles.sign(bank, value)))`.
+"""
+
+import json
+from pathlib import Path
+
+import grail
+
+
+def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -> None:
+    """Watch the bank with the name or id `bank`, at the signed price in the file `prices`."""
+    app = net.app(bank)
+
+    @keeper.on_block
+    def liquidate() -> None:
+        price = json.loads(Path(prices).read_text())
+        for loan in app.positions:
+            if price["value"] <= loan.liquidated_at:
+                with keeper.reporting():  # a rival may be faster, or this loan too large for us
+                    keeper.wallet.use(app.liquidate(loan, price))

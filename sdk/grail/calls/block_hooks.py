@@ -1,0 +1,63 @@
+"""Runs keepers after the blocks that this program mines, in the thread that mines them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import NamedTuple
+
+_PAUSED = ContextVar("whether blocks start no hooks", default=False)
+
+
+class Hook(NamedTuple):
+    """The callbacks of one keeper. `owner` is the session or the simulation of its wallet."""
+
+    owner: object
+    after_block: Callable[[], None]
+    after_revert: Callable[[], None]
+    stop: Callable[[], None]
+
+
+@contextmanager
+def paused() -> Iterator[None]:
+    """Run no hooks for the blocks of the `with` block, such as those of a keeper's own calls."""
+    before = _PAUSED.set(True)
+    try:
+        yield
+    finally:
+        _PAUSED.reset(before)
+
+
+class BlockHooks(dict[bytes, Hook]):
+    """The keepers of one network in this process, by their wallets' scripts, the oldest first."""
+
+    automine = False
+    """Whether the node mines a block for each transaction. `Portal.call` then runs the hooks."""
+
+    def after_block(self) -> None:
+        """Give each keeper a round."""
+        if self and not _PAUSED.get():
+            for hook in [*self.values()]:
+                hook.after_block()
+
+    def mine(self, blocks: int, mine: Callable[[int], object]) -> None:
+        """Let `mine` make this many blocks: one by one while there are keepers."""
+        while blocks > 1 and self and not _PAUSED.get():
+            mine(1)
+            self.after_block()
+            blocks -= 1
+        mine(blocks)
+        self.after_block()
+
+    def after_revert(self, owner: object) -> None:
+        """Tell the keepers of a connection that it has returned to a saved state."""
+        for hook in [*self.values()]:
+            if hook.owner is owner:
+                hook.after_revert()
+
+    def stop(self, owner: object) -> None:
+        """Stop the keepers of a connection that closes."""
+        for hook in [*self.values()]:
+            if hook.owner is owner:
+                hook.stop()

@@ -1,0 +1,1 @@
+"""Runs a wallet's handlers after each block: `wallet.keep()` and `grail keep`."""

@@ -1,0 +1,79 @@
+"""The errors of a keeper's handlers, and the outages that are none."""
+
+from __future__ import annotations
+
+import sysconfig
+import traceback
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from grail.calls.tracebacks import LIBRARIES, app_steps
+from grail.display import Cell, Renderable, notebook
+from grail.errors import NodeError, QuorumNotReached, Unavailable
+
+WARMING_UP = -28
+"""The error code of a Bitcoin node that is still starting."""
+
+FIRST_PAUSE, LONGEST_PAUSE = 1.0, 60.0
+"""Seconds between two tries during an outage. The pause doubles after each try."""
+
+
+def is_outage(error: BaseException) -> bool:
+    """Whether an error only says that the node or too many operators are away."""
+    if isinstance(error, QuorumNotReached):
+        return error.rule in ("QuorumNotReached", "ViewStale")
+    if isinstance(error, NodeError):
+        return error.code == WARMING_UP
+    return type(error) is Unavailable and error.is_node
+
+
+def longer(pause: float) -> float:
+    """Return the pause that follows this one in an outage. Before the first, it is 0."""
+    return min(max(2 * pause, FIRST_PAUSE), LONGEST_PAUSE)
+
+
+@dataclass(repr=False)
+class Failure(Renderable):
+    """An error of a handler. It was raised `times` times at `place`, last after block `height`."""
+
+    handler: str
+    height: int
+    place: str
+    error: Exception
+    times: int = 1
+
+    @property
+    def message(self) -> str:
+        """The error's place, type and text."""
+        return ": ".join(filter(None, (self.place, type(self.error).__name__, str(self.error))))
+
+    def _title(self) -> str:
+        return f"error of {self.handler}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        rows = [
+            ("block", f"{self.height:,}"),
+            ("times", f"{self.times:,}"),
+            ("error", self.message),
+        ]
+        hint = getattr(self.error, "hint", "")
+        return [*rows, ("hint", hint)] if hint else rows
+
+
+def place_of(error: Exception) -> str:
+    """The last line of the user's own code in an error's traceback, or an empty text."""
+    if notebook.shell() is not None and (cell := notebook.place_of(error)):
+        return cell
+    of_app = {step.tb_frame for step in app_steps(error)}
+    lines = [
+        (frame.f_code.co_filename, line)
+        for frame, line in traceback.walk_tb(error.__traceback__)
+        if frame not in of_app
+        and frame.f_globals.get("__name__", "grail").partition(".")[0] not in LIBRARIES
+    ]
+    if not lines:
+        return ""
+    installed = sysconfig.get_path("stdlib"), sysconfig.get_path("purelib")
+    file, line = next((each for each in lines[::-1] if not each[0].startswith(installed)), lines[0])
+    return f"{Path(file).name}, line {line}"

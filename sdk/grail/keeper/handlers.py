@@ -1,0 +1,204 @@
+"""A keeper's handlers, and the delivery of an app's events to them."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from hashlib import sha256
+from typing import Any
+
+from grail.client.app_history import AppEvent
+from grail.client.maps.views import Event
+from grail.display.user_input import as_given
+from grail.errors import Reorganised, WrongArguments
+from grail.keeper.backend import Backend, Feed
+from grail.keeper.progress import Cursor
+
+DAY = 144
+"""Blocks that a handler reads again after a deep reorganisation, and its longest back-off."""
+
+QUICK_TRIES = 6
+"""A failed event is tried again after each block this often. Then the pauses double."""
+
+
+@dataclass(frozen=True, repr=False)
+class KeeperEvent(Event):
+    """An event for a handler. It also has the `sender`, `height`, `action` and `txid` of its call.
+
+    A value of the event with one of these names comes first.
+    """
+
+    _action: AppEvent
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_") or name == "values":
+            raise AttributeError(name)
+        if name in self.values:
+            return self.values[name]
+        if name in ("sender", "height", "action", "txid"):
+            return getattr(self._action, name)
+        raise AttributeError(f"{self.name} has no {name!r}: it has {', '.join(self.values)}")
+
+
+@dataclass(eq=False)
+class Handler:
+    """A function that a keeper calls, with the counts of its calls, transactions and errors."""
+
+    name: str
+    function: Callable[..., object]
+    events: Subscription | None = None
+    calls: int = 0
+    sent: int = 0
+    errors: int = 0
+
+    @property
+    def trigger(self) -> str:
+        """When the handler runs, in words."""
+        if (events := self.events) is None:
+            return "each block"
+        return f"{events.event} of {events.feed.name}, {events.confirmations} deep"
+
+    def redefines(self, old: Handler) -> bool:
+        """Whether this is the same handler again, or a new `def` of it, as in a notebook.
+
+        Functions that one loop or one factory makes share their code, and are separate handlers.
+        """
+        if (self.events and self.events.id) != (old.events and old.events.id):
+            return False
+        now, before = inspect.unwrap(self.function), inspect.unwrap(old.function)
+        if not (inspect.isfunction(now) and inspect.isfunction(before)) or now is before:
+            return bool(now == before)
+        is_namesake = (now.__module__, now.__qualname__) == (before.__module__, before.__qualname__)
+        return is_namesake and now.__code__ is not before.__code__ and self.name != "<lambda>"
+
+
+def name_of(function: object) -> str:
+    """Return the name of a function, also of a `partial` one."""
+    return getattr(getattr(function, "func", function), "__name__", type(function).__name__)
+
+
+def check_function(function: Any, *arguments: str) -> None:
+    """Raise `WrongArguments` unless a call with these arguments runs the function's body."""
+    lazy = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+    hint = f"write it as `def handler({', '.join(arguments)}):`, without async or yield"
+    if not callable(function) or any(test(function) for test in lazy):
+        raise WrongArguments(f"got {as_given(function, 60)}, expected a plain function", hint=hint)
+    try:
+        inspect.signature(function).bind(*arguments[:1], **dict.fromkeys(arguments[1:]))
+    except TypeError as exc:
+        raise WrongArguments(f"{name_of(function)}: {exc}", hint=hint) from None
+
+
+@dataclass(eq=False)
+class Subscription:
+    """Decides which events a handler gets. An event's id is `CALL/INDEX`.
+
+    A handler with the parameter `once` is `keyed`: it gets an event until it has returned, and its
+    payments are final. Any other handler gets each event at most once.
+    """
+
+    backend: Backend
+    name: str
+    feed: Feed
+    event: str
+    confirmations: int
+    since: int | None
+    keyed: bool
+    _failed: dict[str, tuple[int, int]] = field(default_factory=dict)  # tries, and the next height
+
+    @property
+    def id(self) -> str:
+        """What the handler's cursor is stored under."""
+        return f"{self.name} {self.feed.id} {self.event}"
+
+    @property
+    def cursor(self) -> Cursor:
+        """The handler's stored place."""
+        return self.backend.progress.state.cursors[self.id]
+
+    def begin(self) -> None:
+        """Give a new handler its cursor, or move an old one back to an earlier `since`."""
+        cursors, height = self.backend.progress.state.cursors, self.backend.height
+        self._failed.clear()
+        if self.since is not None:
+            cursor = cursors.setdefault(self.id, Cursor(self.since, self.since))
+            if self.since < cursor.start:
+                cursor.start, cursor.height, cursor.call = self.since, self.since, ""
+        elif self.id not in cursors:
+            cursors[self.id] = Cursor(height, height, self.feed.newest())
+
+    def key(self, event: str) -> str:
+        """Return the idempotency key of an event."""
+        return f"{self.name[:40]}-{sha256(f'{self.id} {event}'.encode()).hexdigest()[:32]}"
+
+    def check_chain(self) -> None:
+        """Move the cursor back if its call is gone. Raises `Reorganised` if it had been handled."""
+        cursor = self.cursor
+        if not cursor.call or self.feed.depth(cursor.call) is not None:
+            return
+        call, height = cursor.call, cursor.height
+        cursor.call, cursor.height = "", max(cursor.start, height - DAY)
+        if height > cursor.start:
+            raise Reorganised(
+                f"the call {call} of {self.feed.name} had {self.confirmations} confirmations, and "
+                f"is undone. The handler reads again from block {cursor.height + 1:,}",
+                hint="check what it has paid for undone events, and raise confirmations=",
+            )
+
+    def due(self) -> Iterator[tuple[str, KeeperEvent]]:
+        """Yield the events to handle now, with their ids: first the repeats, then the new ones."""
+        cursor, feed = self.cursor, self.feed
+        self._check_payments()
+        yield from self._ready([*cursor.due])
+        for call, height in feed.after(cursor.call, cursor.height, self.confirmations):
+            action = feed.action(call)
+            if not feed.depth(call):  # a reorganisation during this round
+                return
+            events = enumerate(action.events if action else ())
+            ids = [f"{call}/{at}" for at, event in events if event.name == self.event]
+            new = [each for each in ids if each not in cursor.due]
+            cursor.due += new
+            cursor.call, cursor.height = call, height
+            yield from self._ready(new, action)
+
+    def _ready(
+        self, ids: list[str], known: AppEvent | None = None
+    ) -> Iterator[tuple[str, KeeperEvent]]:
+        for event in ids:
+            if self._failed.get(event, (0, 0))[1] > self.backend.height:
+                continue
+            call, _, at = event.rpartition("/")
+            if (depth := self.feed.depth(call)) is None:
+                self.done(event)
+            elif depth >= self.confirmations and (action := known or self.feed.action(call)):
+                emitted = action.events[int(at)]
+                yield event, KeeperEvent(emitted.name, emitted.values, action)
+
+    def _check_payments(self) -> None:
+        """Forget the final payments. An event whose payment was displaced is due again."""
+        cursor = self.cursor
+        for event in [each for each in cursor.payments if each not in cursor.due]:
+            keys = cursor.payments[event]
+            states = {key: self.backend.payment(key, self.confirmations) for key in keys}
+            if {"displaced", "dead"} & {*states.values()}:
+                cursor.due.append(event)
+            keys[:] = [key for key in keys if states[key] in ("waiting", "displaced")]
+            if not keys:
+                del cursor.payments[event]
+
+    def paying(self, event: str, key: str) -> None:
+        """Record that the handler pays for an event under this key."""
+        if key not in (keys := self.cursor.payments.setdefault(event, [])):
+            keys.append(key)
+
+    def done(self, event: str) -> None:
+        """Record that an event is no longer due."""
+        self.cursor.due.remove(event)
+        self._failed.pop(event, None)
+
+    def failed(self, event: str) -> None:
+        """Put an event off, because its handler has raised an error."""
+        tries = self._failed.get(event, (0, 0))[0] + 1
+        blocks = 0 if tries <= QUICK_TRIES else min(2 ** (tries - QUICK_TRIES), DAY)
+        self._failed[event] = tries, self.backend.height + blocks

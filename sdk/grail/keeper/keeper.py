@@ -1,0 +1,390 @@
+"""`Keeper`: calls a wallet's handlers in rounds, on any kind of network."""
+
+from __future__ import annotations
+
+import inspect
+import secrets
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from typing import Any, Literal, Self, TypeVar
+
+from grail.calls import block_hooks
+from grail.calls.sync_calls import StaysHere
+from grail.display import Cell, Html, Listed, Renderable, inside, notebook
+from grail.display.user_input import as_given, limit, whole
+from grail.errors import ChainFull, GrailError, InvalidInput, escaped
+from grail.keeper.backend import Backend, Log, wallet_in_use
+from grail.keeper.failures import Failure, is_outage, longer, place_of
+from grail.keeper.handlers import Handler, Subscription, check_function, name_of
+
+F = TypeVar("F", bound=Callable[..., object])
+
+POLL_SECONDS = 0.25
+"""Seconds between two looks at the node's newest block."""
+
+MAX_ERRORS, SHOWN_ERRORS = 100, 5
+"""How many different errors a keeper keeps, and how many of them its own table shows."""
+
+
+class Keeper(StaysHere, Renderable):
+    """Calls handlers after each block. `wallet.keep()` starts one; docs/keepers.md has the rules.
+
+    A *round* finishes the keeper's interrupted transactions, and then calls the handlers in the
+    order in which they were added. `wallet` is the keeper's wallet.
+    """
+
+    def __init__(self, wallet: Any, backend: Backend) -> None:
+        self.wallet, self._backend = wallet, backend
+        self._handlers: list[Handler] = []
+        self._current = self._itself = Handler("the keeper", self.step)
+        self._failures: dict[tuple[str, str], Failure] = {}
+        self._rounds, self._outage, self._is_stopped = 0, "", False
+        self._log: Log | None = None  # set while `run` makes the rounds
+        self._in_round = threading.Lock()
+        self._id = secrets.token_hex(8)
+        if (earlier := backend.hooks.get(wallet.script)) is not None:
+            if notebook.shell() is None:
+                raise wallet_in_use(wallet.name)
+            earlier.stop()
+            notebook.note(f"the earlier keeper of {wallet.name} has stopped")
+        with ExitStack() as stack:
+            stack.enter_context(backend.lock())
+            backend.progress.load()
+            backend.progress.state.keeper = self._id
+            backend.progress.save()
+            hook = block_hooks.Hook(backend.owner, self._after_block, self._after_revert, self.stop)
+            backend.hooks[wallet.script] = hook
+            stack.callback(backend.hooks.pop, wallet.script, None)
+            self._resources = stack.pop_all()
+
+    # ---- handlers
+
+    def on_block(self, function: F) -> F:
+        """Call `function()` in each round. It should look at the state, and do what is due.
+
+        Example:
+            @keeper.on_block
+            def clear():
+                while orders := book(market).fitting:
+                    dora.use(market.clear(orders))
+        """
+        check_function(function)
+        self._add(Handler(name_of(function), function))
+        return function
+
+    def on_event(
+        self,
+        app: object,
+        event: str,
+        *,
+        confirmations: int = 6,
+        since: int | None = None,
+        name: str | None = None,
+    ) -> Callable[[F], F]:
+        """Call a function for each `event` of `app`, when the event has `confirmations`.
+
+        `function(event, once)` is called until it returns, also after a restart. Give the key
+        `once` to its payment, so that it pays only once. `function(event)` is not called again.
+
+        A new handler begins with the next block, or with the blocks above the height `since`. Its
+        `name`, by default the function's, is part of each key, and finds its place after a restart.
+
+        Example:
+            @keeper.on_event(bell, "Rang")
+            def reward(event, once):
+                erin.pay(1_000, event.sender, once=once)
+        """
+        confirmations, since = whole(confirmations, "blocks"), limit(since, "blocks")
+        if confirmations < 1:
+            raise InvalidInput(
+                f"confirmations: got {confirmations}, expected at least 1",
+                hint="for unconfirmed calls, read app.history(since=..) in a block handler",
+            )
+        for text in (event, event if name is None else name):
+            if not isinstance(text, str) or not text:
+                hint = 'write it as keeper.on_event(bell, "Rang", name="reward")'
+                raise InvalidInput(f"got {as_given(text, 60)}, expected a name", hint=hint)
+        feed = self._backend.feed(app, event)
+
+        def add(function: F) -> F:
+            keyed = callable(function) and "once" in inspect.signature(function).parameters
+            check_function(function, "event", *["once"] * keyed)
+            label = name or name_of(function)
+            events = Subscription(self._backend, label, feed, event, confirmations, since, keyed)
+            self._add(Handler(label, function, events))
+            return function
+
+        return add
+
+    @contextmanager
+    def reporting(self) -> Iterator[None]:
+        """Inside a handler: report an error of the `with` block, and go on after the block.
+
+        An outage or `ChainFull` still ends the handler, because the next call would meet it too.
+
+        Example:
+            for deposit in erin.deposits():
+                with keeper.reporting():
+                    erin.peg_in(deposit)
+        """
+        try:
+            yield
+        except Exception as exc:
+            if not self._in_round.locked() or is_outage(exc) or isinstance(exc, ChainFull):
+                raise
+            self._report(self._current, exc)
+
+    def _add(self, new: Handler) -> None:
+        self._check_running()
+        others = [old for old in self._handlers if not new.redefines(old)]
+        if new.events is not None:
+            if any(old.events and old.events.id == new.events.id for old in others):
+                raise InvalidInput(
+                    f"two handlers of {new.events.event} are called {new.name}",
+                    hint="they would get the same keys: give one another name=",
+                )
+            self._backend.refresh()
+            new.events.begin()
+            self._backend.progress.save()
+        at = next((at for at, old in enumerate(self._handlers) if old not in others), len(others))
+        self._handlers = [*others[:at], new, *others[at:]]
+
+    # ---- starting and stopping
+
+    def step(self) -> None:
+        """Make one round now, without a new block.
+
+        Example:
+            keeper.step()
+        """
+        self._check_running()
+        self._round()
+
+    def run(self, log: Callable[[str], None] | None = None) -> None:
+        """Make a round now, and after each block that others mine, until `stop` or Ctrl-C.
+
+        `log` gets a line for each event, transaction and error; by default, it is printed. While
+        the node or the operators are away, the pauses between rounds grow from 1 to 60 seconds.
+
+        Example:
+            keeper.run(log=logging.getLogger("keeper").info)
+        """
+        self._check_running()
+        self._log, last, pause = log or partial(print, flush=True), None, 0.0
+        try:
+            while not self._is_stopped:
+                tip = self._backend.poll()
+                if tip is None or tip != last or pause:
+                    last = tip
+                    pause = 0.0 if self._round() else longer(pause)
+                if pause:
+                    self._note(f"next try in {pause:.0f} s")
+                for _ in range(max(1, round(pause / POLL_SECONDS))):
+                    if not self._is_stopped:
+                        time.sleep(POLL_SECONDS)
+        finally:
+            self._log = None
+
+    def stop(self) -> None:
+        """Stop after the running handler, and free the wallet for another keeper.
+
+        Example:
+            keeper.stop()
+        """
+        self._is_stopped = True
+        if not self._in_round.locked():
+            self._resources.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def _check_running(self) -> None:
+        if self._is_stopped:
+            hint = "start a new one: keeper = wallet.keep()"
+            raise InvalidInput(f"the keeper of {self.wallet.name} has stopped", hint=hint)
+
+    def _after_block(self) -> None:
+        if self._log is None:
+            self._round()
+
+    def _after_revert(self) -> None:
+        if self._in_round.locked():  # a handler has tried something in `net.undo()`
+            return
+        self._load()
+        for handler in self._handlers:
+            if handler.events is not None and not self._is_stopped:
+                with suppress(GrailError):  # its app is undone too, and `_deliver` reports that
+                    handler.events.begin()
+                    self._backend.progress.save()
+
+    def _load(self) -> None:
+        self._backend.progress.load()
+        if self._backend.progress.state.keeper != self._id:
+            self._note("stopping: the network has returned to a state without this keeper")
+            self.stop()
+
+    # ---- a round
+
+    def _round(self) -> bool:
+        """Make a round. Returns False if it should be repeated without a new block."""
+        if self._is_stopped or not self._in_round.acquire(blocking=False):
+            return True
+        try:
+            before, self._outage = self._outage, ""
+            with block_hooks.paused():
+                outcome = self._attempt(self._itself, self._work)
+            if self._outage and (self._log or not before):
+                self._note(f"waiting: {self._outage}", urgent=True)
+            elif before and not self._outage:
+                self._note("the network answers again")
+            return outcome == "done" and not self._outage
+        finally:
+            self._in_round.release()
+            if self._is_stopped:
+                self._resources.close()
+
+    def _work(self) -> None:
+        backend = self._backend
+        backend.refresh()
+        self._load()
+        if self._is_stopped:
+            return
+        self._rounds += 1
+        for txid in backend.unfinished():
+            if not self._outage:
+                self._call(self._itself, partial(backend.finish, txid))
+        for handler in self._handlers:
+            if self._is_stopped:
+                break
+            if handler.events is None:
+                self._call(handler, handler.function)
+            else:
+                self._attempt(handler, partial(self._deliver, handler, handler.events))
+        backend.progress.save()
+
+    def _deliver(self, handler: Handler, events: Subscription) -> None:
+        if events.id not in self._backend.progress.state.cursors:
+            events.begin()
+        self._attempt(handler, events.check_chain)
+        for id_, event in events.due():
+            if self._is_stopped:
+                return
+            self._note(f"{handler.name}: got {event!r}")
+            call = partial(handler.function, event)
+            if not events.keyed:
+                events.done(id_)
+                self._backend.progress.save()
+                self._call(handler, call, is_last_try=True)
+                continue
+            call = partial(call, once=events.key(id_))
+            match self._call(handler, call, partial(events.paying, id_)):
+                case "done":
+                    events.done(id_)
+                case "failed":
+                    events.failed(id_)
+                case "later":
+                    return
+
+    def _call(
+        self,
+        handler: Handler,
+        function: Callable[[], object],
+        keyed: Log | None = None,
+        *,
+        is_last_try: bool = False,
+    ) -> str:
+        def sent(what: str) -> None:
+            handler.sent += 1
+            self._note(f"{handler.name}: sent {what}")
+
+        self._current = handler
+        handler.calls += 1
+        with self._backend.sending(sent, keyed):
+            return self._attempt(handler, function, is_last_try=is_last_try)
+
+    def _attempt(
+        self, handler: Handler, function: Callable[[], object], *, is_last_try: bool = False
+    ) -> Literal["done", "later", "failed"]:
+        try:
+            function()
+        except Exception as exc:  # noqa: BLE001 -- an error of one handler stops no other
+            if is_last_try or not (is_outage(exc) or isinstance(exc, ChainFull)):
+                self._report(handler, exc)
+                return "failed"
+            if isinstance(exc, ChainFull):
+                self._note(f"{handler.name}: waiting for a block: {exc}")
+            else:
+                self._outage = str(exc)
+            return "later"
+        return "done"
+
+    def _report(self, handler: Handler, error: Exception) -> None:
+        handler.errors += 1
+        failure = Failure(handler.name, self._backend.height, place_of(error), error)
+        key = handler.name, failure.message
+        if (earlier := self._failures.pop(key, None)) is not None:
+            failure.times += earlier.times
+        self._failures[key] = failure
+        if len(self._failures) > MAX_ERRORS:
+            del self._failures[next(iter(self._failures))]
+        hint = f"; hint: {error.hint}" if isinstance(error, GrailError) and error.hint else ""
+        is_new = earlier is None or handler.errors == 1
+        self._note(f"{handler.name} failed: {failure.message}{hint}", urgent=is_new)
+
+    def _note(self, text: str, *, urgent: bool = False) -> None:
+        """Log a line. Outside of `run`, only an urgent one is shown."""
+        if self._log is not None or urgent:
+            line = f"block {self._backend.height:,}: {escaped(' '.join(text.split()))}"
+            with suppress(OSError):  # a full disk or a closed pipe must not interrupt a payment
+                (self._log or partial(print, file=sys.stderr, flush=True))(line)
+
+    # ---- what it shows
+
+    @property
+    def handlers(self) -> Listed[Handler]:
+        """The handlers in their order, each with its `name`, `calls`, `sent` and `errors`."""
+        return Listed("handlers", self._head(), _handler_row, self._handlers)
+
+    @property
+    def errors(self) -> Listed[Failure]:
+        """The last 100 different errors, the newest last. Each has the exception as `error`."""
+        return _errors("errors", [*self._failures.values()])
+
+    def _title(self) -> str:
+        state = "stopped" if self._is_stopped else "waiting" if self._outage else "running"
+        rounds = f"{self._rounds:,} round{'s' * (self._rounds != 1)}"
+        note = self._outage if self._handlers else "add a handler: @keeper.on_block"
+        return f"keeper of {self.wallet.name}: {state}, {rounds}\n{note}".rstrip()
+
+    def _head(self) -> Sequence[str]:
+        return ("handler", "runs on", "calls", "transactions", "errors")
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [*map(_handler_row, self._handlers)]
+
+    def _newest_errors(self) -> list[Listed[Failure]]:
+        errors = self.errors
+        title = "errors" if len(errors) <= SHOWN_ERRORS else "the newest of keeper.errors"
+        return [_errors(title, errors[-SHOWN_ERRORS:])] if errors else []
+
+    def __str__(self) -> str:
+        return "\n\n".join([super().__str__(), *map(str, self._newest_errors())])
+
+    def _parts(self) -> list[Html]:
+        return [*super()._parts(), *map(inside, self._newest_errors())]
+
+
+def _handler_row(handler: Handler) -> Sequence[Cell]:
+    return handler.name, handler.trigger, handler.calls, handler.sent, handler.errors
+
+
+def _errors(title: str, failures: Sequence[Failure]) -> Listed[Failure]:
+    head = "handler", "block", "times", "error"
+    return Listed(title, head, lambda f: (f.handler, f.height, f.times, f.message), failures)

@@ -1,0 +1,225 @@
+"""A keeper's `Backend` on a chain: the ledger is its queue, and the wallet's outbox its log."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial, wraps
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, ParamSpec, TypeVar, cast
+
+from grail.bitcoin.tx import Tx
+from grail.calls import open_payments
+from grail.calls.sync_calls import Portal
+from grail.client.app_history import AppEvent, actions_at, pool_outputs
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.deployed_app import DeployedApp
+from grail.client.wallet import AsyncWallet
+from grail.display.user_input import as_given
+from grail.errors import CoinsTaken, InvalidInput, NodeError, Refused, Unavailable
+from grail.keeper.backend import Log, PaymentState, wallet_in_use
+from grail.keeper.failures import is_outage
+from grail.keeper.progress import ProgressFile
+from grail.payments import recovery
+from grail.payments.operation import key_of, under_key
+from grail.payments.outbox import KEEPER, Observer
+from grail.payments.records import Outgoing
+from grail.payments.signing import OUTDATED
+from grail.storage import file_locks
+from grail.storage.private_files import unwritable
+from grail.storage.store import WALLETS, DiskStore
+from grail.types import OutPoint, Txid
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def _in_loop(method: Callable[P, T]) -> Callable[P, T]:
+    """Run a method in the event loop of its object's `portal`, where no refresh can interleave."""
+
+    @wraps(method)
+    def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        async def run() -> T:
+            return method(*args, **kwargs)
+
+        portal: Portal = cast(Any, args[0]).portal
+        return portal.call(run)
+
+    return call
+
+
+class ChainFeed:
+    """See `Feed`. The outpoint of the pool after a call stands for that call."""
+
+    def __init__(self, app: AsyncDeployedApp, portal: Portal) -> None:
+        self._app, self._ledger, self.portal = app, app.session.ledger, portal
+        self.id, self.name = app.contract.identity.hex(), app.name
+
+    @_in_loop
+    def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
+        """See `Feed.after`."""
+        calls = []
+        for at in pool_outputs(self._app):
+            block = self._ledger.confirmed_at(at.txid)
+            if str(at) == call or (not call and block is not None and block <= height):
+                break
+            if block is not None and self._ledger.confirmations(at.txid) >= confirmations:
+                calls.append((str(at), block))
+        return calls[::-1]
+
+    @_in_loop
+    def newest(self) -> str:
+        """See `Feed.newest`."""
+        confirmed = (at for at in pool_outputs(self._app) if self._ledger.confirmations(at.txid))
+        return str(next(confirmed, ""))
+
+    def depth(self, call: str) -> int | None:
+        """See `Feed.depth`."""
+        txid = OutPoint.from_text(call).txid
+        return self._ledger.confirmations(txid) if self._ledger.is_live(txid) else None
+
+    @_in_loop
+    def action(self, call: str) -> AppEvent | None:
+        """See `Feed.action`."""
+        return next(actions_at(self._app, [OutPoint.from_text(call)]), None)
+
+
+class OnChain:
+    """See `Backend`."""
+
+    def __init__(self, wallet: AsyncWallet, portal: Portal) -> None:
+        self._wallet, self._session, self.portal = wallet, wallet.session, portal
+        self.owner: object = wallet.session
+        self.hooks = portal.hooks
+        # A wallet may have several names, so its script names the file.
+        name = f"{WALLETS}/{sha256(wallet.script).hexdigest()[:32]}.keeper"
+        store = wallet.session.store
+        self._path = store.shown(name)
+        write = partial(store.write, name, lasting=True)
+        self.progress = ProgressFile(self._path, partial(store.read, name), write)
+
+    @property
+    def height(self) -> int:
+        """See `Backend.height`."""
+        return self._session.ledger.height
+
+    def refresh(self) -> None:
+        """See `Backend.refresh`."""
+        self.portal.call(self._session.refresh)
+
+    def poll(self) -> object:
+        """See `Backend.poll`."""
+        try:
+            return self.portal.call(self._session.node.getbestblockhash)
+        except Unavailable:
+            return None  # the round reports the cause
+
+    @contextmanager
+    def lock(self) -> Iterator[None]:
+        """See `Backend.lock`. The system releases the lock of a process that is killed."""
+        if not isinstance(self._session.store, DiskStore):
+            yield
+            return
+        path = Path(f"{self._path}-lock")
+        try:
+            handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+        except OSError as exc:
+            raise unwritable(path, exc) from exc
+        with os.fdopen(handle, "rb"):
+            try:
+                file_locks.lock(handle, wait=False)
+            except BlockingIOError:
+                raise wallet_in_use(self._wallet.account.name) from None
+            yield
+
+    def feed(self, app: object, event: str) -> ChainFeed:
+        """See `Backend.feed`."""
+        if not isinstance(app, DeployedApp):
+            raise InvalidInput(
+                f"got {as_given(app, 60)}, expected an app of this network",
+                hint="give the result of deploy() or net.app()",
+            )
+        journal = app.inner.description.journal
+        names = [] if journal is None else [each.name for each in journal.events]
+        if event not in names:
+            hint = f"it emits: {', '.join(names) or 'nothing'}"
+            raise InvalidInput(f"{app.name} has no event {event!r:.60}", hint=hint)
+        return ChainFeed(app.inner.for_wallet(self._wallet), self.portal)
+
+    @contextmanager
+    def sending(self, sent: Log, keyed: Log | None = None) -> Iterator[None]:
+        """See `Backend.sending`."""
+
+        def storing(job: Outgoing) -> None:
+            if self._wallet.script in job.accounts:
+                self.progress.state.pending.setdefault(str(job.txid), self.height)
+            if keyed is not None and (key := key_of(job.intent)) is not None:
+                keyed(f"{job.accounts[0].hex()} {key}")
+            self.progress.save()
+
+        def broadcast(job: Outgoing, tx: Tx) -> None:
+            sent(f"{job.what} {tx.txid}")
+
+        before = KEEPER.set(Observer(storing, broadcast))
+        try:
+            with open_payments.detached():
+                yield
+        finally:
+            KEEPER.reset(before)
+
+    def unfinished(self) -> list[str]:
+        """See `Backend.unfinished`."""
+        state = self.progress.state
+        if state.pending:
+            stored = self._pending()
+            state.pending = {txid: at for txid, at in state.pending.items() if txid in stored}
+        return [*state.pending]
+
+    @_in_loop
+    def _pending(self) -> set[str]:
+        return {*map(str, self._session.outbox.pending)}
+
+    def finish(self, txid: str) -> None:
+        """See `Backend.finish`."""
+        self.portal.call(self._finish, Txid.from_hex(txid), self.progress.state.pending[txid])
+
+    async def _finish(self, txid: Txid, begun_at: int) -> None:
+        session, outbox = self._session, self._session.outbox
+        await session.refresh()
+        if (job := outbox.pending.get(txid)) is None:
+            return
+        status = outbox.status(job, session.ledger)
+        if status.dead:
+            outbox.acknowledge(txid)
+        if status.displaced:  # it reserves no coin, so the loser of a race pays no fee
+            return
+        try:
+            await recovery.retry(session, txid)
+        except CoinsTaken:
+            return  # another call is finishing it
+        except (Refused, NodeError) as exc:
+            if is_outage(exc):
+                raise
+            await session.refresh()
+            status = outbox.status(job, session.ledger)
+            if status.displaced or status.sent:
+                return
+            is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
+            if not is_outdated and self.height < begun_at + session.network.k:
+                raise
+            await recovery.cancel(session, self._wallet.account, job)
+
+    @_in_loop
+    def payment(self, key: str, confirmations: int) -> PaymentState:
+        """See `Backend.payment`."""
+        script, _, once = key.partition(" ")
+        outbox = self._session.outbox
+        job = outbox.under_key(bytes.fromhex(script), under_key(once, b""))
+        if job is None:
+            return "dead"
+        status = outbox.status(job, self._session.ledger)
+        if status.sent:
+            return "final" if status.final and status.depth >= confirmations else "waiting"
+        return "dead" if status.dead else "displaced"

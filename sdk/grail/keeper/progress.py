@@ -1,0 +1,107 @@
+"""What a keeper stores beside its wallet's key: how far it has read, and what is not final yet."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
+
+from grail.errors import DecodeError, TooNew
+
+FORMAT = 1
+
+T = TypeVar("T")
+
+
+@dataclass
+class Cursor:
+    """The place of an event handler in its app's history.
+
+    - `start`: the handler gets the events of the blocks above this height.
+    - `call`, `height`: the last call that it has read, and its block. Without a call, the handler
+      reads on above `height`.
+    - `due`: the events for which the handler has not returned yet, as `CALL/INDEX`.
+    - `payments`: for each event, the idempotency keys of its transactions that are not final.
+    """
+
+    start: int
+    height: int
+    call: str = ""
+    due: list[str] = field(default_factory=list)
+    payments: dict[str, list[str]] = field(default_factory=dict)
+
+
+@dataclass
+class Progress:
+    """The stored state of a wallet's keeper.
+
+    - `keeper`: a random id of the keeper that was started last.
+    - `pending`: the txids of the unfinished transactions that handlers have begun, with the height.
+    - `cursors`: by the handler's name, its app and its event.
+    """
+
+    keeper: str = ""
+    pending: dict[str, int] = field(default_factory=dict)
+    cursors: dict[str, Cursor] = field(default_factory=dict)
+
+    def serialize(self) -> bytes:
+        """Encode the state as JSON."""
+        return json.dumps({"format": FORMAT, **vars(self)}, default=vars).encode()
+
+    @classmethod
+    def parse(cls, raw: bytes, path: str) -> Progress:
+        """Decode the file at `path`. Raises `DecodeError` or `TooNew`."""
+        try:
+            body = json.loads(raw)
+            TooNew.check(path, body["format"], FORMAT)
+            pending = {txid: _typed(n, int) for txid, n in body["pending"].items()}
+            cursors = {name: _cursor(each) for name, each in body["cursors"].items()}
+            return cls(_typed(body["keeper"], str), pending, cursors)
+        except TooNew:
+            raise
+        except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as exc:
+            raise DecodeError(
+                f"{path}: the file is not a keeper's progress",
+                hint="delete it, and give the event handlers since=HEIGHT. Under the same names, "
+                "they pay for no event twice",
+            ) from exc
+
+
+def _cursor(body: dict[str, Any]) -> Cursor:
+    start, height = _typed(body["start"], int), _typed(body["height"], int)
+    payments = {event: _texts(keys) for event, keys in body["payments"].items()}
+    return Cursor(start, height, _typed(body["call"], str), _texts(body["due"]), payments)
+
+
+def _texts(values: object) -> list[str]:
+    return [_typed(each, str) for each in _typed(values, list)]
+
+
+def _typed(value: object, kind: type[T]) -> T:
+    if not isinstance(value, kind):
+        raise TypeError(kind.__name__)
+    return value
+
+
+class ProgressFile:
+    """Reads and writes a `Progress`, and skips the work if nothing has changed."""
+
+    def __init__(
+        self, path: str, read: Callable[[], bytes | None], write: Callable[[bytes], None]
+    ) -> None:
+        self._path, self._read, self._write = path, read, write
+        self._raw: bytes | None = None
+        self.state = Progress()
+
+    def load(self) -> None:
+        """Read the file again, because a revert may have replaced it."""
+        if (raw := self._read()) != self._raw:
+            self.state = Progress() if raw is None else Progress.parse(raw, self._path)
+            self._raw = raw
+
+    def save(self) -> None:
+        """Write the state, synced to disk. Raises `Unavailable`."""
+        if (raw := self.state.serialize()) != self._raw:
+            self._write(raw)
+            self._raw = raw

@@ -1,0 +1,1 @@
+"""A keeper in a simulation."""

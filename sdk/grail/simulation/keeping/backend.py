@@ -1,0 +1,104 @@
+"""A keeper's `Backend` in a simulation. Its progress is part of the world, so an undo resets it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+
+from grail.client.app_history import AppEvent
+from grail.keeper.backend import Log, PaymentState
+from grail.keeper.progress import ProgressFile
+from grail.simulation.apps import Running, deployed_of
+from grail.simulation.arguments import Owned
+from grail.simulation.history import LoggedRows, count_up_to
+from grail.simulation.lacking import lacks
+from grail.simulation.world import AppState, Deployed
+
+
+class SimulatedFeed:
+    """See `Feed`. The number of a row in the app's log stands for a call."""
+
+    def __init__(self, simulation: Running, app: Deployed) -> None:
+        self._simulation, self._app = simulation, app
+        self.id, self.name = app.key.hex(), simulation.world.app_name(app)
+
+    @property
+    def _state(self) -> AppState:
+        return self._simulation.world.state_of(self._app)
+
+    def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
+        """See `Feed.after`."""
+        log = self._state.log
+        first = int(call) + 1 if call else count_up_to(log, height)
+        end = count_up_to(log, self._simulation.world.height + 1 - confirmations)
+        return [(str(at), log[at][0] + 1) for at in range(first, end)]
+
+    def newest(self) -> str:
+        """See `Feed.newest`."""
+        count = count_up_to(self._state.log, self._simulation.world.height)
+        return str(count - 1) if count else ""
+
+    def depth(self, call: str) -> int | None:
+        """See `Feed.depth`."""
+        return self._simulation.world.height - int(self._state.log[int(call)][0])
+
+    def action(self, call: str) -> AppEvent:
+        """See `Feed.action`."""
+        return LoggedRows(self._simulation.world, self._state)[int(call)]
+
+
+class InSimulation:
+    """See `Backend`. A simulated call is never unfinished or displaced."""
+
+    def __init__(self, wallet: Owned) -> None:
+        self._wallet, self._simulation = wallet, wallet.simulation
+        self.owner: object = wallet.simulation
+        self.hooks = wallet.simulation.hooks
+        self.progress = ProgressFile("the simulation", self._read, self._write)
+
+    def _read(self) -> bytes | None:
+        raw: bytes | None = self._simulation.world.keepers.get(self._wallet.number)
+        return raw
+
+    def _write(self, raw: bytes) -> None:
+        world = self._simulation.world
+        world.keepers = {**world.keepers, self._wallet.number: raw}
+
+    @property
+    def height(self) -> int:
+        """See `Backend.height`."""
+        return int(self._simulation.world.height)
+
+    def refresh(self) -> None:
+        """Do nothing: the world is always up to date."""
+
+    def poll(self) -> object:
+        """Raise `NotOnThisNetwork`, because nobody else makes blocks."""
+        lacks("keeper.run", hint="the handlers run after each block of net.mine()")
+
+    def lock(self) -> AbstractContextManager[object]:
+        """Lock nothing: no other program has the wallet."""
+        return nullcontext()
+
+    def feed(self, app: object, event: str) -> SimulatedFeed:  # noqa: ARG002
+        """See `Backend.feed`. Only the compiler knows the names of an app's events."""
+        return SimulatedFeed(self._simulation, deployed_of(self._wallet, app))
+
+    @contextmanager
+    def sending(self, sent: Log, keyed: Log | None = None) -> Iterator[None]:  # noqa: ARG002
+        """See `Backend.sending`."""
+        before = self._simulation.world.count
+        yield
+        for _ in range(before, self._simulation.world.count):
+            sent("a simulated transaction")
+
+    def unfinished(self) -> list[str]:
+        """See `Backend.unfinished`."""
+        return []
+
+    def finish(self, txid: str) -> None:
+        """See `Backend.finish`."""
+
+    def payment(self, key: str, confirmations: int) -> PaymentState:  # noqa: ARG002
+        """See `Backend.payment`."""
+        return "final"
