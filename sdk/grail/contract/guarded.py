@@ -16,11 +16,9 @@ that holds a token, a key or a seal (the hash of a secret). They can assign an o
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
-from grail.contract import source
-from grail.contract.held import CARRIER, SATS, Guarded, Pooled, action, invariant
+from grail.contract.held import CARRIER, SATS, Guarded, Pooled, action, code_of, invariant
 from grail.contract.reflection import source_text
 
 if TYPE_CHECKING:
@@ -42,7 +40,7 @@ class PooledApp(Pooled):
     def __init_subclass__(cls, *, any_token: bool = False) -> None:
         """With `any_token`, guarded coins may hold tokens beside those that the pool names."""
         super().__init_subclass__(any_token=any_token)
-        carried = source_text.Carried.of(cls, partial(source.all_functions, cls))
+        carried = source_text.Carried.of(cls, lambda: code_of(cls).reachable)
         type.__setattr__(cls, source_text.ATTRIBUTE, carried)
 
     if not TYPE_CHECKING:  # every app's fields and `start` have other parameters

@@ -1,21 +1,22 @@
-"""Finds the functions of an app and their syntax trees, with the line numbers of their files."""
+"""Reads one function: whose it is, which values it uses, and its syntax tree."""
 
 from __future__ import annotations
 
 import ast
-import dis
+import importlib.util
 import inspect
 import sys
 import sysconfig
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from functools import lru_cache
 from tokenize import TokenError
-from types import CellType, FunctionType, MethodType, ModuleType
-from typing import Any
+from types import CellType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 
-from grail.contract.held import INHERITED, Pooled, coins_in, is_invariant, maps_of
+from grail.contract.language.edition import Correction
+from grail.contract.reflection.instructions import summary
 from grail.contract.reflection.source_text import codes as codes  # noqa: PLC0414 -- exports it
-from grail.contract.reflection.source_text import restore, text_of
+from grail.contract.reflection.source_text import text_of
 
 Function = ast.FunctionDef | ast.Lambda
 
@@ -23,78 +24,29 @@ OWN = ("start", "before")
 """Methods of the SDK that an app may override."""
 
 _LIBRARY = sysconfig.get_path("stdlib")
-_IMPORT = dis.opmap["IMPORT_NAME"]
 
 
-def functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
-    """Yield the methods of an app and of its coins, then all functions that they use by name.
+def is_authors(module: str | None, own: Collection[str | None] = ()) -> bool:
+    """Return whether a module is the author's, and not Python's, the SDK's or a library's.
 
-    Each function comes with its class, or with None if it is not in a class. Invariants, functions
-    of Python's standard library and functions of the SDK are left out.
+    The modules of an app's classes, which are `own`, are the author's even if they are installed.
     """
-    kept = INHERITED - set(OWN)
-    waiting: list[tuple[type | None, object]] = []
-    for owner in (app, *coins_in(app)):
-        waiting += [(owner, vars_of(owner, name)) for name in dir(owner) if name not in kept]
-    seen: set[FunctionType] = set()
-    while waiting:
-        of, found = waiting.pop()
-        function = _function(found)
-        if function is None or function in seen or is_invariant(function) or not _is_own(function):
-            continue
-        if function.__name__ == "__annotate__":  # Python 3.14 keeps a class's annotations so
-            continue
-        if of is None and is_installed(function.__code__.co_filename):
-            continue  # a test runner may add its own functions to the app's module
-        seen.add(function)
-        restore(function, app)
-        yield of, function
-        if wrapped := getattr(function, "__wrapped__", None):
-            waiting.append((of, wrapped))
-        waiting += [(None, called) for called in used_by(function)]
-
-
-def reached(app: type[Pooled]) -> Iterator[object]:
-    """Yield the author's functions and the sets that an app can reach, also through objects."""
-    named = {function for _, function in functions(app)}
-    classes = app, *coins_in(app)
-    waiting: list[Any] = [*named, *classes, *(each.record for each in maps_of(app).values())]
-    seen: dict[int, object] = {}
-    while waiting:
-        each = waiting.pop()
-        if id(each) in seen or type(each) in {int, str}:
-            continue
-        seen[id(each)] = each
-        if isinstance(each, FunctionType):
-            is_helper = _is_authors(each.__module__) and not is_invariant(each)
-            if each in named or (is_helper and not is_generated(each)):
-                restore(each, app)
-                yield each
-                waiting += [*used_by(each), each.__defaults__, each.__kwdefaults__]
-        elif isinstance(each, staticmethod | classmethod | MethodType):
-            waiting += [each.__func__, getattr(each, "__self__", None)]
-        elif isinstance(each, property):
-            waiting.append(each.fget)
-        elif isinstance(each, set | frozenset):
-            yield each
-        elif isinstance(each, list | tuple | dict):
-            waiting += [type(each), *(each.values() if isinstance(each, dict) else each)]
-        elif isinstance(each, type):
-            if each in classes or _is_authors(each.__module__):
-                waiting += [*each.__bases__, *vars(each).values()]
-        elif _is_authors(type(each).__module__) or type(each).__name__ == "SimpleNamespace":
-            waiting += [type(each), *getattr(each, "__dict__", {}).values()]
-
-
-def all_functions(app: type[Pooled]) -> list[FunctionType]:
-    """Return the functions among what an app has `reached`."""
-    return [each for each in reached(app) if isinstance(each, FunctionType)]
-
-
-def _is_authors(module: str | None) -> bool:
+    if module in own:
+        return True
     name = module or ""
-    file = getattr(sys.modules.get(name), "__file__", None) or ""
-    return not (is_installed(file) or name in sys.builtin_module_names or is_foreign(name, file))
+    return _is_authors_file(name, getattr(sys.modules.get(name), "__file__", None) or "")
+
+
+def _is_authors_file(module: str, file: str) -> bool:
+    is_built_in = module in sys.builtin_module_names
+    return not (is_built_in or is_installed(file) or is_foreign(module, file))
+
+
+def modules_of(classes: Iterable[type]) -> set[str | None]:
+    """Return the modules of these classes and their bases, apart from Python's and the SDK's."""
+    names = {base.__module__ for each in classes for base in each.__mro__[:-1]}
+    files = {name: getattr(sys.modules.get(name), "__file__", None) or "" for name in names}
+    return {name for name, file in files.items() if not is_foreign(name, file)}
 
 
 def is_installed(file: str) -> bool:
@@ -111,13 +63,41 @@ def is_generated(function: FunctionType) -> bool:
 
 def used_by(function: FunctionType) -> Iterator[object]:
     """Yield the globals, the closure values and the attributes of modules that a function uses."""
-    names = [name for code in codes(function.__code__) for name in code.co_names]
+    code = summary(function.__code__)
+    read = code.globals if Correction.WHOLE_CLASS.applies else code.names
     cells = (cell.cell_contents for cell in function.__closure__ or () if _is_filled(cell))
-    for found in (*cells, *(function.__globals__.get(name) for name in names)):
-        if isinstance(found, ModuleType):
-            yield from (vars(found).get(name) for name in names)
+    for value in (*cells, *(function.__globals__.get(n) for n in code.names if n in read)):
+        if isinstance(value, ModuleType):
+            paths = (path for path in code.paths if value_of(function, path[0]) is value)
+            named = {path[1] if path[1:] else None for path in paths}
+            is_exact = None not in named and Correction.WHOLE_CLASS.applies  # it gets no alias
+            yield from (vars(value).get(n) for n in code.names if n in named or not is_exact)
         else:
-            yield found
+            yield value
+
+
+def imported_by(function: FunctionType, own: Collection[str | None]) -> Iterator[object]:
+    """Yield what a function imports from the author's modules. Those get imported now."""
+    for module, names in summary(function.__code__).imports:
+        with suppress(Exception):  # the statement reports its error when it runs
+            name = importlib.util.resolve_name(module, function.__globals__.get("__package__"))
+            top = name.partition(".")[0]
+            spec = None if top in sys.modules else importlib.util.find_spec(top)
+            if _is_authors_file(top, spec.origin or "") if spec else is_authors(top, own):
+                loaded = __import__(name, fromlist=names)
+                yield from [getattr(loaded, each) for each in names] or [sys.modules[name]]
+
+
+def attributes(value: object) -> dict[str, object]:
+    """Return the attributes of an object, also those in its slots."""
+    slots = (
+        name
+        for base in type(value).__mro__
+        if "__slots__" in vars(base)
+        for name, each in vars(base).items()
+        if isinstance(each, MemberDescriptorType) and hasattr(value, name)
+    )
+    return {**getattr(value, "__dict__", {}), **{name: getattr(value, name) for name in slots}}
 
 
 def value_of(function: FunctionType, name: str) -> object:
@@ -140,20 +120,24 @@ def vars_of(owner: type, name: str) -> object:
     return inspect.getattr_static(owner, name, None)
 
 
-def _function(found: object) -> FunctionType | None:
-    if isinstance(found, property):
-        found = found.fget
-    if isinstance(found, staticmethod | classmethod | MethodType):
-        found = found.__func__
-    return found if isinstance(found, FunctionType) else None
+def function_in(member: object) -> FunctionType | None:
+    """Return the function of a method of any kind or of a property, or None."""
+    if isinstance(member, property):
+        member = member.fget
+    if isinstance(member, staticmethod | classmethod | MethodType):
+        member = member.__func__
+    return member if isinstance(member, FunctionType) else None
 
 
-def _is_own(function: FunctionType) -> bool:
-    """Return whether a function belongs to the app, not to the SDK or the standard library."""
+def is_outside_sdk(function: FunctionType) -> bool:
+    """Return whether a function is the author's or a library's, and not the SDK's or Python's."""
     root = function.__module__ or ""
     if root.startswith("grail."):
         return root.startswith("grail.apps.")
     return not library_of(function)
+
+
+_is_own = is_outside_sdk
 
 
 def is_foreign(module: str, file: str) -> bool:
@@ -161,11 +145,6 @@ def is_foreign(module: str, file: str) -> bool:
     if module == "grail" or module.startswith("grail."):
         return not module.startswith("grail.apps.")
     return file.startswith(("<frozen", _LIBRARY)) and not is_installed(file)
-
-
-def imports(function: FunctionType) -> bool:
-    """Return whether a function has an `import` statement."""
-    return any(_IMPORT in code.co_code[::2] for code in codes(function.__code__))
 
 
 def library_of(called: object) -> str:

@@ -12,16 +12,16 @@ from __future__ import annotations
 
 import ast
 import builtins
-import dis
 from collections.abc import Iterator, Mapping
 from types import FunctionType
 from typing import NoReturn
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.held import Pooled, Sats, is_action
+from grail.contract.held import Pooled, Sats, code_of, is_action
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
+from grail.contract.reflection.instructions import summary
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -125,7 +125,7 @@ _CHANGES = frozenset(
 _NETWORK = ("grail.connection.", "grail.client.", "grail_devnet.")
 """The packages of deployed apps, wallets and networks."""
 
-_OPCODES = {"IS_OP": "`is`", "MATCH_CLASS": "`case` with a class", "SETUP_WITH": "`with`"}
+_OPCODES = {"IS_OP": "`is`", "MATCH_CLASS": "`case` with a class"}
 """Opcodes of forbidden forms, for functions without available source."""
 
 
@@ -136,10 +136,10 @@ def check(app: type[Pooled]) -> list[Doubt]:
     each function that has no source, and for which that matters, and for misleading forms.
     """
     doubts: list[Doubt] = []
-    functions = [*source.functions(app)]
+    functions = code_of(app).named
     printing.guard(functions)
     printed = printing.only_printed(functions) if Correction.GUARDED_PRINTS.applies else set()
-    for function in (each for _, each in functions if each not in printed):
+    for function in (each for each in functions if each not in printed):
         _check_breakpoints(function)
         tree = source.tree_of(function)
         if tree is None:
@@ -185,7 +185,7 @@ def _refuse(function: FunctionType, line: int, what: str, instead: str) -> NoRet
 def _check_breakpoints(function: FunctionType) -> None:
     """Refuse a breakpoint without a guard, which would stop the compiler instead of a call."""
     code = function.__code__
-    has_one = any("breakpoint" in each.co_names for each in source.codes(code))
+    has_one = "breakpoint" in summary(code).globals
     if has_one and printing.guard_of(code) is None and "breakpoint" not in function.__globals__:
         what = f"{code.co_name} has a breakpoint(), but its source is missing or has been edited"
         _refuse(function, code.co_firstlineno, what, "define it in a file or a cell, and load it")
@@ -193,12 +193,10 @@ def _check_breakpoints(function: FunctionType) -> None:
 
 def _check_code(function: FunctionType) -> None:
     """Check a function whose source is missing. Its bytecode shows only some forbidden forms."""
-    for code in source.codes(function.__code__):
-        for step in dis.get_instructions(code):
-            called = step.argval if step.opname in {"LOAD_GLOBAL", "LOAD_NAME"} else None
-            if step.opname in _OPCODES or called in _CALLS:
-                what = _OPCODES.get(step.opname, f"{called}()")
-                _refuse(function, code.co_firstlineno, f"{code.co_name} uses {what}", "use `==`")
+    code, used = function.__code__, summary(function.__code__)
+    forms = [_OPCODES[each] for each in used.opnames if each in _OPCODES]
+    for what in (*forms, *(f"{each}()" for each in used.globals if each in _CALLS)):
+        _refuse(function, code.co_firstlineno, f"{code.co_name} uses {what}", "use `==`")
 
 
 class _Checked:
@@ -245,7 +243,7 @@ class _Checked:
         sides = [node.left, *node.comparators]
         for i, op in enumerate(node.ops):
             if isinstance(op, ast.Is | ast.IsNot) and not any(
-                map(self._is_there, sides[i : i + 2])
+                map(self._is_singleton, sides[i : i + 2])
             ):
                 sign = "==" if isinstance(op, ast.Is) else "!="
                 right = ast.unparse(sides[i + 1])
@@ -257,7 +255,7 @@ class _Checked:
                     node, "`is` compares the identity of objects, not their values", instead
                 )
 
-    def _is_there(self, side: ast.expr) -> bool:
+    def _is_singleton(self, side: ast.expr) -> bool:
         """Return whether a side of `is` is None or `grail.SATS`. Only these work with `is`."""
         return ast.unparse(side) == "None" or isinstance(self._named(side), Sats)
 
@@ -400,6 +398,8 @@ class _Checked:
     def _named(self, node: ast.expr) -> object:
         """Return the object outside the function to which a name or attribute refers, or None."""
         if isinstance(node, ast.Name) and node.id not in self._local:
+            if node.id in self._function.__code__.co_freevars:  # it hides a global of its name
+                return None
             around = self._function.__globals__
             return around.get(node.id, getattr(builtins, node.id, None))
         if isinstance(node, ast.Attribute):

@@ -69,8 +69,7 @@ class SimulatedReader(Reader):
         if state is None:
             said = "got an app of another network, or one whose deployment was undone"
             raise InvalidInput(said, hint="give an app of this simulation")
-        names = {n for each in state.app.plain.code.functions for n in each.__code__.co_names}
-        if names.isdisjoint({"call", "collect", "deploy"}):
+        if not state.app.plain.layout.code.uses("call", "collect", "deploy"):
             raise InvalidInput(
                 f"{self._world.app_name(state.app)} could never use what it owns",
                 hint="give a wallet, or an app that has a tx.call or a tx.collect",

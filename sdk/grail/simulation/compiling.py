@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dis
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
@@ -11,11 +10,12 @@ from types import FrameType
 from typing import Any
 
 from grail.calls import user_warnings
-from grail.contract import source
+from grail.contract.held import code_of
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
 from grail.contract.pooled_compiler import check_without_keys, describe
 from grail.contract.reflection import debuggers
+from grail.contract.reflection.instructions import summary
 from grail.contract.watching.stand_ins import chance_kept
 from grail.display import Listed
 from grail.display.progress import showing
@@ -103,12 +103,8 @@ def _within_budget(app: Any) -> Iterator[None]:
         frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
         return count_step
 
-    codes = (code for each in source.all_functions(app) for code in source.codes(each.__code__))
-    with_loops = {
-        code.co_filename
-        for code in codes
-        if any("BACKWARD" in step.opname for step in dis.get_instructions(code))
-    }
+    codes = (each.__code__ for each in code_of(app).reachable)
+    with_loops = {code.co_filename for code in codes if summary(code).has_loop}
     token = size_check.set(count_statements)
     try:
         with debuggers.tracing(enter) if with_loops else nullcontext():

@@ -61,7 +61,7 @@ def _collects(state: AppState, token: int) -> bool:
 @lru_cache(maxsize=64)
 def _collected(app: Deployed) -> frozenset[str | None] | None:
     """Return the app's `collected_fields`, or None if its class cannot tell them any more."""
-    if not any("collect" in each.__code__.co_names for each in app.plain.code.functions):
+    if not app.plain.layout.code.uses("collect"):
         return frozenset()
     try:
         if is_edited(app):

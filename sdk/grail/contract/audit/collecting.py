@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from grail.contract.audit.other_apps import ChainOfApps, leaving_out, uses
+from grail.contract.audit.other_apps import ChainOfApps, leaving_out
 from grail.contract.audit.simulation import Chain, Deed, Moment, State, escrows
 from grail.contract.audit.thief import LEAST, MOST, STATES, Move, Thief
 
@@ -30,7 +30,7 @@ class Skimming(NamedTuple):
 
 def skimming(chain: Chain, seed: int, moments: Iterable[Moment]) -> Skimming | None:
     """Return a theft of a waiting payment after one of these moments, or None."""
-    if isinstance(chain, ChainOfApps) and uses(chain.app, "collect"):
+    if isinstance(chain, ChainOfApps) and chain.layout.code.uses("collect"):
         return None if hasattr(chain.app, PROMISE) else _Skimmer(chain, seed).first(moments)
     return None
 

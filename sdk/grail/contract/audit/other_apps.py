@@ -12,7 +12,6 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, cast
 
-from grail.contract import source
 from grail.contract.audit.simulation import APP as APP  # noqa: PLC0414 -- exports it
 from grail.contract.audit.simulation import (
     OTHER_TOKENS,
@@ -26,11 +25,12 @@ from grail.contract.audit.simulation import (
     State,
 )
 from grail.contract.audit.strangers import Strangers
-from grail.contract.held import Layout, Pooled, apps_of, fields_of
+from grail.contract.held import Layout, Pooled, apps_of, code_of, fields_of
 from grail.contract.interfaces.signatures import is_open
 from grail.contract.plain.around import Around, Found, with_payment, without_collected
 from grail.contract.plain.call import PlainCall
 from grail.contract.pooled_compiler import with_other_apps
+from grail.contract.reflection import traced_code
 from grail.contract.values import Token
 
 
@@ -47,13 +47,19 @@ def leaving_out(deed: Deed) -> Deed:
 
 def chain_of(app: type[Pooled], whole: Chain | None = None) -> Chain:
     """Return the chain for an app. See `Chain` for `whole`."""
-    has_others = apps_of(app) or uses(app, "collect") or is_open(app)
+    has_others = apps_of(app) or code_of(app).uses("collect") or is_open(app)
     return ChainOfApps(app, whole) if has_others else Chain(app, whole)
 
 
-def uses(app: type[Pooled], name: str) -> bool:
-    """Return whether an app's code has this name, such as that of a method of `tx`."""
-    return any(name in function.__code__.co_names for _, function in source.functions(app))
+def changed_chain(whole: Chain, codes: traced_code.Codes) -> Chain:
+    """Return another chain of an app, on which some of its functions have this code."""
+    chain = chain_of(whole.app, whole)
+    plain, copies = chain.plain, chain.plain.code.copies
+    for function in codes.keys() & copies.keys():
+        copies[function].__code__ = codes[function]
+    if shared := {function: codes[function] for function in codes.keys() - copies.keys()}:
+        vars(plain)["run"] = traced_code.swapped(shared)(plain.run)
+    return chain
 
 
 class ChainOfApps(Chain):

@@ -13,11 +13,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 from random import Random
+from types import FunctionType
 from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit.messages import Message
-from grail.contract.audit.other_apps import APP, uses
+from grail.contract.audit.other_apps import APP
 from grail.contract.audit.simulation import (
     HASH_CHAINS,
     KEYS,
@@ -49,6 +50,7 @@ from grail.contract.escrow import escrows_of
 from grail.contract.held import (
     Pooled,
     actions_of,
+    code_of,
     coin_field,
     coins_of,
     defaults_of,
@@ -62,6 +64,7 @@ from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Hash, Note
 from grail.contract.maps.journal import Numbers
 from grail.contract.price import Price
+from grail.contract.reflection.instructions import summary
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
@@ -120,8 +123,8 @@ class Players:
             if not any(_is_price(type_) or escrows_of(type_) for type_ in given.values())
         ]
         """The actions that users call if this is the app in another app's field."""
-        self._collects = uses(chain.app, "collect")
-        self._may_own = self._collects or uses(chain.app, "call")
+        self._collects = chain.layout.code.uses("collect")
+        self._may_own = self._collects or chain.layout.code.uses("call")
         number = chain.layout.number
 
         def own_coins(type_: object) -> Sequence[Any]:
@@ -518,16 +521,22 @@ def _is_price(type_: object) -> bool:
     return isinstance(type_, type) and issubclass(type_, Price)
 
 
+def _value_of(function: FunctionType, name: str) -> object:
+    """Return the value of a variable outside a function. A local variable has none."""
+    is_outside = name in (*summary(function.__code__).globals, *function.__code__.co_freevars)
+    return source.value_of(function, name) if is_outside else None
+
+
 def _constants(app: type[Pooled]) -> Iterator[int]:
     """Yield the integers in the app's code, and the values of the constants that it uses."""
-    for _, function in source.functions(app):
+    for function in code_of(app).functions:
         tree = source.tree_of(function)
         for node in () if tree is None else ast.walk(tree):
             match node:
                 case ast.Constant(value=value):
                     pass
                 case ast.Name(id=name):
-                    value = function.__globals__.get(name)
+                    value = _value_of(function, name)
                 case ast.Attribute(attr=name):
                     value = getattr(app, name, None)
                 case _:
@@ -538,14 +547,14 @@ def _constants(app: type[Pooled]) -> Iterator[int]:
 
 def _texts(app: type[Pooled]) -> Iterator[str]:
     """Yield the texts that the app compares with, and those in the constants that it uses."""
-    for _, function in source.functions(app):
+    for function in code_of(app).functions:
         tree, found = source.tree_of(function), list[object]()
         for node in () if tree is None else ast.walk(tree):
             match node:
                 case ast.Compare() | ast.MatchValue() | ast.Tuple() | ast.List():
                     found += [n.value for n in ast.walk(node) if isinstance(n, ast.Constant)]
                 case ast.Name(id=name):
-                    found.append(function.__globals__.get(name))
+                    found.append(_value_of(function, name))
                 case ast.Attribute(attr=name):
                     found.append(getattr(app, name, None))
         for value in found:
@@ -559,7 +568,7 @@ def _indexes(chain: Chain) -> dict[str, int]:
     classes = chain.layout.classes
     lengths = {name: len(of.names) for each in classes for name, of in several_of(each).items()}
     found: dict[str, int] = {}
-    for _, function in source.functions(chain.app):
+    for function in chain.layout.code.functions:
         tree = source.tree_of(function)
         for node in () if tree is None else ast.walk(tree):
             match node:
@@ -573,7 +582,7 @@ def _indexes(chain: Chain) -> dict[str, int]:
 def _times(app: type[Pooled]) -> tuple[set[str], set[str]]:
     """Return the names that the app compares with a height, and those that it adds to a height."""
     ends, lasts = set[str](), set[str]()
-    for _, function in source.functions(app):
+    for function in code_of(app).functions:
         tree = source.tree_of(function)
         for node in () if tree is None else ast.walk(tree):
             if isinstance(node, ast.Compare | ast.BinOp) and "height" in (names := _names(node)):

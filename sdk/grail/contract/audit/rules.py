@@ -1,4 +1,4 @@
-"""Finds the rules in an app's source, and copies the app with one rule removed, for the audit.
+"""Finds the rules in an app's source, and compiles its code without each of them, for the audit.
 
 A rule is an `assert`, a call such as `tx.require(..)`, or an assignment to a field or a map. Each
 side of an `and`, the condition of an `if`, and the limit in a `min` or `max` are rules too. An
@@ -8,17 +8,18 @@ assignment to a local variable is not a rule.
 from __future__ import annotations
 
 import ast
-import inspect
 from collections.abc import Collection, Iterator, Sequence
-from copy import deepcopy
+from copy import copy, deepcopy
 from dataclasses import dataclass
 from pathlib import PurePath
 from types import CodeType, FunctionType
 from typing import Any, TypeVar
 
 from grail.contract import source
-from grail.contract.held import Pooled, maps_of
-from grail.contract.list_fields import annotations_of
+from grail.contract.debug import printing
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import Pooled, actions_of, code_of, maps_of
+from grail.contract.reflection.traced_code import Codes
 from grail.errors import InvalidInput
 
 T = TypeVar("T")
@@ -29,19 +30,18 @@ LONGEST = 70
 
 @dataclass(frozen=True, eq=False)
 class Rule:
-    """One rule: its file and line, its source text, and copies of its function without the rule.
+    """One rule: its file and line, its source text, and the app's code without the rule.
 
-    A condition can be removed in two ways: by making it always true, or always false. `without`
-    then has one copy of the function for each way.
+    `name` is the only action or hook that runs the rule, or else the rule's function. A condition
+    can be removed in two ways: by making it always true, or always false. `without` has each way.
     """
 
-    owner: type | None
     name: str
     file: str
     line: int
     last_line: int
     text: str
-    without: tuple[FunctionType, ...]
+    without: tuple[Codes, ...]
 
     @property
     def place(self) -> str:
@@ -51,74 +51,58 @@ class Rule:
 
 def rules(app: type[Pooled]) -> list[Rule]:
     """Return all rules of an app and of the functions that it calls, sorted by file and line."""
-    found = [rule for each in _functions(app) for rule in _rules(*each, maps_of(app))]
+    code, maps = code_of(app), maps_of(app)
+    called = {name: code.called_by(name) for name in (*source.OWN, *actions_of(app))}
+    copies: dict[tuple[str, CodeType], list[FunctionType]] = {}  # a decorator makes several
+    for function in _functions(code):
+        own = printing.original_of(function.__code__)
+        copies.setdefault((own.co_filename, own), []).append(function)
+    found: list[Rule] = []
+    for (_, own), functions in copies.items():
+        callers = [name for name in called if any(each in called[name] for each in functions)]
+        found += _rules(callers[0] if len(callers) == 1 else own.co_name, functions, maps)
     return sorted(found, key=lambda rule: (rule.file, rule.line))
 
 
-def without(app: type[Pooled], rule: Rule, function: FunctionType) -> type[Pooled]:
-    """Copy the app, with this function in place of the function that contains the rule."""
-    if rule.owner is None:
-        return _with_helper(app, rule.name, function)
-    if issubclass(rule.owner, Pooled):
-        return type(app.__name__, (app,), {rule.name: function, "__module__": app.__module__})
-    coin = type(rule.owner.__name__, (rule.owner,), {rule.name: function})
-    return type(app.__name__, (app,), {coin.__name__: coin, "__module__": app.__module__})
-
-
-def _with_helper(app: type[Pooled], name: str, function: FunctionType) -> type[Pooled]:
-    """Copy the app, with this function in place of the module-level function `name`."""
-    beside = dict(function.__globals__)
-    for other, value in list(beside.items()):
-        if isinstance(value, FunctionType) and value.__globals__ is function.__globals__:
-            beside[other] = _copy(value, value.__code__, beside)
-    beside[name] = _copy(function, function.__code__, beside)
-    methods = {
-        method.__name__: _copy(method, method.__code__, beside)
-        for owner, method in _functions(app)
-        if owner is app and method.__globals__ is function.__globals__
-    }
-    return type(app.__name__, (app,), {**methods, "__module__": app.__module__})
-
-
-def _functions(app: type[Pooled]) -> Iterator[tuple[type | None, FunctionType]]:
-    """Yield the methods of the app and of its coins, and their helpers in the app's module."""
-    modules = {each.__module__ for each in app.__mro__}
-    for owner, function in source.functions(app):
-        name, there = function.__name__, None
-        if owner is not None:
-            there = source.vars_of(owner, name)
-        elif function.__module__ in modules:
-            there = function.__globals__.get(name)
-        if there is function:  # a copy can replace only a function that is found by its name
-            yield owner, function
-
-
-def _copy(function: FunctionType, code: CodeType, beside: dict[str, Any]) -> FunctionType:
-    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
-    closure = tuple(cells[name] for name in code.co_freevars)
-    made = FunctionType(code, beside, function.__name__, function.__defaults__, closure)
-    made.__kwdefaults__, made.__annotations__ = function.__kwdefaults__, annotations_of(function)
-    made.__dict__.update(function.__dict__)
-    made.__module__, made.__qualname__ = function.__module__, function.__qualname__
-    return made
+def _functions(code: AppCode) -> Iterator[FunctionType]:
+    """Yield the functions that may have rules. A constructor only sets its object up."""
+    printing.guard(code.named)
+    printed = printing.only_printed(code.named)
+    for function in code.functions:
+        own = function.__code__
+        is_python = source.is_foreign(function.__globals__.get("__name__", ""), own.co_filename)
+        is_setup = own.co_name in {"<lambda>", "__init__", "__post_init__", "__new__"}
+        is_needed = code.named.get(function) or source.tree_of(function)  # `_source` raises
+        if is_needed and not (is_python or is_setup or function in printed):
+            yield function
 
 
 # ---------------------------------------------------------------------- reading the source
 
 
-def _rules(owner: type | None, function: FunctionType, maps: Collection[str]) -> Iterator[Rule]:
+def _rules(name: str, functions: Sequence[FunctionType], maps: Collection[str]) -> Iterator[Rule]:
+    """Yield the rules of some functions that have the same code."""
+    function = functions[0]
     tree = _source(function)
+    _WithoutLooks(printing.skipped_in(function, tree)).visit(tree)
     for node in ast.walk(tree):
+        if _calls_wrapped(node, function):
+            continue
         for place, text, changes in _left_out(node, maps):
-            made = tuple(
-                _copy(function, _compiled(tree, node, change, function), function.__globals__)
-                for change in (_with_names(node, each) for each in changes)
-            )
+            codes = (_compiled(tree, node, _with_names(node, each), function) for each in changes)
+            without = tuple(dict.fromkeys(functions, code) for code in codes)
             words = " ".join(text.split())
             shown = words if len(words) <= LONGEST else f"{words[: LONGEST - 3]}..."
             last = place.end_lineno or place.lineno
-            file = function.__code__.co_filename
-            yield Rule(owner, function.__name__, file, place.lineno, last, shown, made)
+            yield Rule(name, function.__code__.co_filename, place.lineno, last, shown, without)
+
+
+def _calls_wrapped(node: ast.AST, function: FunctionType) -> bool:
+    """Return whether this is the statement with which a decorator runs its method."""
+    match node:
+        case ast.Expr(ast.Call(ast.Name(name))) if hasattr(function, "__wrapped__"):
+            return source.value_of(function, name) is vars(function)["__wrapped__"]
+    return False
 
 
 def _source(function: FunctionType) -> ast.FunctionDef:
@@ -126,7 +110,7 @@ def _source(function: FunctionType) -> ast.FunctionDef:
 
     Raises `InvalidInput` if the source is not available.
     """
-    found = deepcopy(source.tree_of(inspect.unwrap(function)))
+    found = deepcopy(source.tree_of(function))
     if not isinstance(found, ast.FunctionDef):
         raise InvalidInput(
             f"the source of {function.__qualname__} is not available", hint="save the app in a file"
@@ -135,7 +119,7 @@ def _source(function: FunctionType) -> ast.FunctionDef:
     for each in ast.walk(found.args):
         if isinstance(each, ast.arg):
             each.annotation = None
-    # placeholders: `_copy` takes the defaults from the function itself
+    # placeholders: the function keeps its own defaults
     found.args.defaults = [ast.Constant(None) for _ in found.args.defaults]
     found.args.kw_defaults = [each and ast.Constant(None) for each in found.args.kw_defaults]
     return found
@@ -265,16 +249,33 @@ class _Put(ast.NodeTransformer):
         return self.new if node is self.old else self.generic_visit(node)
 
 
+class _WithoutLooks(ast.NodeTransformer):
+    """Takes out prints and breakpoints, which are no rules."""
+
+    def __init__(self, looks: Collection[ast.AST]) -> None:
+        self._looks = looks
+
+    def visit(self, node: ast.AST) -> Any:
+        if node in self._looks and isinstance(node, ast.stmt | ast.expr):
+            return ast.Pass() if isinstance(node, ast.stmt) else ast.Constant(None)
+        if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "print":
+            node = ast.copy_location(ast.Tuple(node.args, ast.Load()), node)  # these have effects
+        return self.generic_visit(node)
+
+
 def _compiled(
     tree: ast.FunctionDef, old: ast.AST, new: ast.AST, function: FunctionType
 ) -> CodeType:
+    """Return a function's code with one node replaced. It needs the same closure."""
+    own = function.__code__
     _Put(old, new).visit(tree)
-    free = [ast.arg(name) for name in function.__code__.co_freevars if name != "__class__"]
-    around = ast.arguments([], free, None, [], [], None, [])
-    inside = ast.ClassDef("_", [], [], [tree], [])  # super() works only in a class
+    free = [ast.Expr(ast.Name(name, ast.Load())) for name in own.co_freevars]
+    changed = copy(tree)
+    changed.body = [*tree.body, ast.Return(), *free]
+    around = ast.arguments([], [*map(ast.arg, own.co_freevars)], None, [], [], None, [])
+    owner = own.co_qualname.split(".")[-2:-1]  # its name is part of each `self.__private`
+    inside = ast.ClassDef("".join(filter(str.isidentifier, owner)) or "_", [], [], [changed], [])
     module = ast.Module([ast.FunctionDef("_", around, [inside], [])], [])
-    code = compile(ast.fix_missing_locations(module), function.__code__.co_filename, "exec")
+    code = compile(ast.fix_missing_locations(module), own.co_filename, "exec")
     _Put(new, old).visit(tree)
-    while code.co_name != function.__name__:
-        code = next(each for each in code.co_consts if isinstance(each, CodeType))
-    return code
+    return [*source.codes(code)][3]  # after the module, the function and the class around it

@@ -35,8 +35,9 @@ from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports 
 from grail.contract.plain.maps import Content, reads_of, writes_of
 from grail.contract.plain.messages import was_used
 from grail.contract.plain.stored import written
-from grail.contract.pooled_compiler import note_removing
+from grail.contract.pooled_compiler import trace_if_needed
 from grail.contract.price import ANOTHER, UNIT, Price
+from grail.contract.reflection.instructions import summary
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
@@ -427,7 +428,7 @@ class Chain:
         own_token: Named = OWN_TOKEN,
     ) -> None:
         """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
-        note_removing(app)
+        trace_if_needed(app)
         self.app, self.plain = app, PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
         if whole is not None:  # it would be slow to trace each copy
             self.plain.divisions = whole.plain.divisions
@@ -474,12 +475,9 @@ class Chain:
     @cached_property
     def used_names(self) -> set[str]:
         """The names that the app's actions, questions and hooks use, at any depth."""
-        functions = [function for _, function in source.functions(self.app)]
-        found, count = {*self.plain.methods, "start", "before"}, 0
-        while count < (count := len(found)):
-            reached = [each.__code__ for each in functions if each.__name__ in found]
-            found |= {n for each in reached for code in source.codes(each) for n in code.co_names}
-        return found
+        methods = {*self.plain.methods, *source.OWN}
+        called = self.layout.code.called_by(*methods)
+        return methods.union(*(summary(each.__code__).names for each in called))
 
     def parameters(self, method: Callable[..., object]) -> Mapping[str, type]:
         """Return the parameters of an action or of `start`, with their types."""

@@ -7,8 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from grail.contract import source
 from grail.contract.checks import branch_advice
-from grail.contract.held import Pooled
+from grail.contract.held import Pooled, code_of
 from grail.contract.language.doubts import Doubt
+from grail.contract.reflection.instructions import summary
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.payments import cancelled
 from grail.zk import location
@@ -28,8 +29,8 @@ def warn(
 
 
 def _where(app: type[Pooled]) -> Iterator[Finding]:
-    for _, function in source.functions(app):
-        if "where" in {n for code in source.codes(function.__code__) for n in code.co_names}:
+    for function in code_of(app).functions:
+        if "where" in summary(function.__code__).names:
             tree = source.tree_of(function)
             for line, text in branch_advice.unguarded(tree) if tree else ():
                 yield (function.__code__.co_filename, line), text

@@ -15,9 +15,9 @@ from functools import cache, cached_property
 from itertools import pairwise
 
 from grail import codec
-from grail.contract import compression, source
+from grail.contract import compression
 from grail.contract.circuits import compact
-from grail.contract.held import Pooled
+from grail.contract.held import Pooled, code_of
 from grail.contract.watching import endless_loops
 from grail.errors import TooLarge
 from grail.zk import location
@@ -61,7 +61,7 @@ class Sizes:
 
     @cached_property
     def _loops(self) -> endless_loops.Loops:
-        return endless_loops.open_loops(source.all_functions(self._app))
+        return endless_loops.open_loops(code_of(self._app).reachable)
 
     @contextmanager
     def watching(self, method: str) -> Iterator[None]:
@@ -126,7 +126,7 @@ class Sizes:
 
     def refusal(self, excess: str) -> TooLarge:
         """Return the error that says what is too large, with the lines that take most bytes."""
-        files = {function.__code__.co_filename for _, function in source.functions(self._app)}
+        files = code_of(self._app).files
         counts, sizes = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
         place = cache(location.place)
         looping = {

@@ -10,9 +10,8 @@ from __future__ import annotations
 
 import ast
 import builtins
-import dis
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
@@ -22,6 +21,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.debug.recompile import hook, is_rewritten, placed, recompiled, text_of_file
 from grail.contract.language.edition import Correction
+from grail.contract.reflection.instructions import own_summary, summary
 from grail.contract.values import answering, in_python
 from grail.display import notebook
 from grail.zk import location
@@ -43,7 +43,7 @@ _OF_THE_FRAME = frozenset({"locals", "vars", "super"})
 _LOOK = "<print>"
 """The name of the code of a look."""
 
-Functions = Sequence[tuple[type | None, FunctionType]]
+Functions = Mapping[FunctionType, type | None]
 
 
 @dataclass(frozen=True)
@@ -140,14 +140,14 @@ def unguarded(name: str) -> Callable[..., None]:
 
 
 def guard(functions: Functions) -> None:
-    """Give each of an app's `source.functions` that names a look its guarded code.
+    """Give each of `AppCode.named` that names a look its guarded code.
 
     Outside an app's calls, such a function works as before. One without source stays as it is.
     """
-    looking = [each for _, each in functions if names_a_look(each.__code__)]
+    looking = [each for each in functions if names_a_look(each.__code__)]
     if not looking:
         return
-    effects = _effects([original_of(each.__code__) for _, each in functions])
+    effects = _effects([original_of(each.__code__) for each in functions])
     for function in looking:
         code, before = original_of(function.__code__), guard_of(function.__code__)
         if before is None or before.effects != effects:
@@ -173,7 +173,7 @@ def _plain(code: CodeType, _file: str, text: str) -> CodeType:
 
 def names_a_look(code: CodeType) -> bool:
     """Return whether a function names `print` or `breakpoint`."""
-    return any(not LOOKS.isdisjoint(each.co_names) for each in source.codes(code))
+    return not LOOKS.isdisjoint(summary(code).names)
 
 
 def guard_of(code: CodeType) -> Guard | None:
@@ -204,7 +204,7 @@ def _renamed(code: CodeType) -> CodeType:
 
 def _effects(functions: Sequence[CodeType]) -> Effects:
     codes = [inner for each in functions for inner in source.codes(each)]
-    steps = {code: {step.opname for step in dis.get_instructions(code)} for code in codes}
+    steps = {code: {*own_summary(code).opnames} for code in codes}
 
     def with_callers(names: Collection[str], opnames: Collection[str]) -> frozenset[str]:
         found = {*names}
@@ -213,7 +213,7 @@ def _effects(functions: Sequence[CodeType]) -> Effects:
             for code in codes
             for inner in (source.codes(code) if code.co_name not in found else ())
             if steps[inner].intersection(opnames)
-            or found.intersection(inner.co_names + inner.co_freevars + inner.co_varnames)
+            or found.intersection(own_summary(inner).names + inner.co_freevars + inner.co_varnames)
             or (code is inner and _assigns_outside(code))
         }:
             found |= more
@@ -223,8 +223,7 @@ def _effects(functions: Sequence[CodeType]) -> Effects:
 
 
 def _assigns_outside(code: CodeType) -> bool:
-    stored = (s.argval for s in dis.get_instructions(code) if s.opname == "STORE_DEREF")
-    return any(name in code.co_freevars for name in stored)
+    return any(name in code.co_freevars for name in own_summary(code).stored_cells)
 
 
 class Looks(ast.NodeTransformer):
@@ -361,13 +360,13 @@ def only_printed(functions: Functions) -> set[FunctionType]:
     """Return the functions that only looks use. They may use any Python, as looks may."""
     looks = [
         (function, code)
-        for _, function in functions
+        for function in functions
         for code in source.codes(function.__code__)
         if code.co_name == _LOOK
     ]
     printed = _reached(functions, looks, with_looks=True)
-    public = {f for owner, f in functions if owner and not _is_private(f.__name__)}
-    rest = [(f, f.__code__) for _, f in functions if printed and (f in public or f not in printed)]
+    public = {f for f, owner in functions.items() if owner and not _is_private(f.__name__)}
+    rest = [(f, f.__code__) for f in functions if printed and (f in public or f not in printed)]
     return printed - public - _reached(functions, rest, with_looks=False)
 
 
@@ -384,11 +383,10 @@ def _reached(
         function, code = waiting.pop()
         inner = (each for each in code.co_consts if isinstance(each, CodeType))
         waiting += [(function, each) for each in inner if with_looks or each.co_name != _LOOK]
-        cells = (s.argval for s in dis.get_instructions(code) if s.opname == "LOAD_DEREF")
-        names = {*code.co_names, *cells}
+        names = {*own_summary(code).names, *own_summary(code).cells}
         values = [source.value_of(function, name) for name in names]
         values += [vars(m).get(n) for m in values if isinstance(m, ModuleType) for n in names]
-        for _, other in functions:
+        for other in functions:
             if other not in found and (other.__name__ in names or any(v is other for v in values)):
                 found.add(other)
                 waiting.append((other, other.__code__))

@@ -14,6 +14,7 @@ from types import CodeType
 from typing import Any, TypeVar
 
 from grail.contract import source
+from grail.contract.reflection.instructions import summary
 from grail.contract.reflection.source_text import bytecode, compiled, module_of, text_of
 
 Node = TypeVar("Node", bound=ast.AST)
@@ -99,7 +100,7 @@ def _forms(
 
 def is_rewritten(code: CodeType) -> bool:
     """Return whether pytest has rewritten an `assert` of a function."""
-    return any("@pytest_ar" in each.co_names for each in source.codes(code))
+    return "@pytest_ar" in summary(code).names
 
 
 def _rewritten(module: ast.Module, code: CodeType, text: str) -> ast.Module:

@@ -10,18 +10,16 @@ import threading
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
-from types import FunctionType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from grail.contract import source
 from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.long_texts import LongText
-from grail.contract.held import Layout, actions_of, maps_of, parameters, questions_of
+from grail.contract.held import Layout
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainText
 from grail.contract.plain.numbers import Unsigned
-from grail.contract.signed.parameter import MessageType
+from grail.contract.reflection.instructions import summary
 from grail.contract.values import Number, Text
 from grail.zk.circuit import Field, existing_circuit
 from grail.zk.gadgets.bits import decompose, is_zero
@@ -73,28 +71,14 @@ _users = Counter[int]()
 _scopes: WeakKeyDictionary[Layout, list[dict[str, Any]]] = WeakKeyDictionary()
 
 
-def _functions(layout: Layout) -> Iterator[FunctionType]:
-    """Yield an app's functions, and the methods of its signed messages and of its maps' values."""
-    app = layout.app
-    yield from (function for _, function in source.functions(app))
-    records = [each.record for each in maps_of(app).values() if each.record]
-    for method in (actions_of(app) | questions_of(app)).values():
-        records += [t.record for _, t in parameters(method, app) if isinstance(t, MessageType)]
-    for record in records:
-        for each in vars(record).values():
-            function = each.fget if isinstance(each, property) else each
-            if isinstance(function, FunctionType):
-                yield function
-
-
 @contextmanager
 def as_len(layout: Layout) -> Iterator[None]:
     """Let `len` be `length` in the modules of an app's functions, unless they have their own."""
     if layout not in _scopes:
         _scopes[layout] = [
             function.__globals__
-            for function in _functions(layout)
-            if any("len" in code.co_names for code in source.codes(function.__code__))
+            for function in layout.code.reachable
+            if "len" in summary(function.__code__).globals
         ]
     with _lock:
         scopes = [each for each in _scopes[layout] if each.setdefault("len", length) is length]

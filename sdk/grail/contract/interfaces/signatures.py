@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.bytes32.traced import Split
+from grail.contract.declarations.app_code import TX
 from grail.contract.declarations.app_values import AppId, has_interface
 from grail.contract.declarations.type_hints import type_hints
 from grail.contract.held import (
@@ -20,6 +21,7 @@ from grail.contract.held import (
     actions_of,
     apps_of,
     attributes_of,
+    code_of,
     coins_in,
     fields_of,
     maps_of,
@@ -29,6 +31,7 @@ from grail.contract.held import (
     questions_of,
 )
 from grail.contract.list_fields import annotations_of
+from grail.contract.reflection.instructions import summary
 from grail.contract.values import misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import MAX_CHILDREN
@@ -160,11 +163,15 @@ def signature_of(declared: type, name: str) -> Signature:
 
 def children_of(app: type[Pooled]) -> list[type[Pooled]]:
     """Return the classes that an app may deploy: those of other apps that its code names."""
-    functions = [function for _, function in source.functions(app)]
-    codes = (code for each in functions for code in source.codes(each.__code__))
-    if not any("deploy" in code.co_names for code in codes):
+    code = code_of(app)
+    is_named = any("deploy" in summary(each.__code__).names for each in code.named)
+    if not is_named and not code.may_read(TX, "deploy"):
         return []
-    named = [*attributes_of(app).values(), *(v for each in functions for v in source.used_by(each))]
+    named = [
+        *attributes_of(app).values(),
+        *(v for each in code.named for v in source.used_by(each)),
+    ]
+    named += code.other_apps if code.may_read(TX, "deploy") else ()
     classes = (each for each in named if isinstance(each, type) and issubclass(each, Pooled))
     return [each for each in dict.fromkeys(classes) if each not in app.__mro__]
 

@@ -53,6 +53,7 @@ class Correction(Enum):
     MERGED_BRANCHES = Edition.FIFTH, "branches merge if a method has too many execution paths"
     PASSING_TOKENS = Edition.FIFTH, "`any_token=True` counts in a caller without such coins"
     FIXED_PAYMENTS = Edition.CURRENT, "an external action fixes each amount of its payments"
+    WHOLE_CLASS = Edition.CURRENT, "all code of a class counts, wherever it stands, and no other"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -7,16 +7,15 @@ Only a trace shows what an app does. The compiler notes its result here, for run
 
 from __future__ import annotations
 
-import dis
 from collections.abc import Callable, Collection, Sequence
 from contextvars import Context
 from types import CodeType
 from weakref import WeakKeyDictionary
 
-from grail.contract import source
-from grail.contract.held import Layout, Pooled, maps_of
+from grail.contract.held import Layout, Pooled, code_of, maps_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.recorder import Recorder
+from grail.contract.reflection.instructions import summary
 
 _noted: WeakKeyDictionary[type[Pooled], tuple[list[CodeType], Collection[str]]] = (
     WeakKeyDictionary()
@@ -65,9 +64,9 @@ def find_out(app: type[Pooled], trace: Callable[[type[Pooled]], object]) -> None
 
 
 def _codes(app: type[Pooled]) -> list[CodeType]:
-    return [code for each in source.all_functions(app) for code in source.codes(each.__code__)]
+    return [each.__code__ for each in code_of(app).reachable]
 
 
 def _may_delete(code: CodeType) -> bool:
-    is_named = not {"pop", "delitem", "__delitem__"}.isdisjoint(code.co_names)
-    return is_named or dis.opmap["DELETE_SUBSCR"] in code.co_code[::2]
+    is_named = not {"pop", "delitem", "__delitem__"}.isdisjoint(summary(code).names)
+    return is_named or "DELETE_SUBSCR" in summary(code).opnames

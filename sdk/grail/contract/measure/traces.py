@@ -110,7 +110,7 @@ class Tracer:
         with_other_apps(self._layout)
         self._codes: set[CodeType] = set()
         self._statements: dict[Place, Place] = {}
-        for _, function in source.functions(app):
+        for function in self._layout.code.functions:
             self._codes.update(source.codes(function.__code__))
             file = function.__code__.co_filename
             for node in ast.walk(source.tree_of(function) or ast.Module([], [])):

@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn, Self
 
-from grail.contract import source
-from grail.contract.held import Pooled, fields_of
+from grail.contract.held import Pooled, code_of, fields_of
 from grail.contract.language.edition import Correction
 from grail.contract.other_apps.rules import read_only
 from grail.contract.values import misused
@@ -148,14 +147,9 @@ def means_shares(field: str, app: type[Pooled], name: str, *, mints: bool = Fals
         return name == "token"
     if not has_member(app, name):
         return True
-    if name == "token" and (mints or _may_mint(app)):
+    if name == "token" and (mints or code_of(app).uses(*_MINTS)):
         misused(
             f"{field}.token is ambiguous: {app.__name__} has shares, and a `token` of its own",
             f"write self.{field}.own_token for the shares, or self.{field}.state.token",
         )
     return False
-
-
-def _may_mint(app: type[Pooled]) -> bool:
-    codes = (code for _, each in source.functions(app) for code in source.codes(each.__code__))
-    return any(not _MINTS.isdisjoint(code.co_names) for code in codes)

@@ -9,12 +9,14 @@ The amounts of the own token need no such trust. The operators count them for th
 
 from __future__ import annotations
 
-import dis
-import inspect
-from collections.abc import Iterable, Iterator
-from types import CodeType, FunctionType
+from collections.abc import Callable
+from types import CodeType
+from typing import TypeVar
+from weakref import WeakKeyDictionary
 
+from grail.contract.declarations.app_code import POOL, TX, AppCode
 from grail.contract.language.edition import Correction
+from grail.errors import InvalidInput
 
 ADDRESS, TOKEN = "__own_address", "__own_token"
 """The names of the hidden fields. Python renames such a field of a class, so none clashes."""
@@ -26,35 +28,65 @@ TOKEN_NAMES = frozenset({"token", "own_token"})
 
 IN_ESCROW = "an escrow cannot hold the app's own token"
 
-_VARIABLES = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST")
+_Result = TypeVar("_Result")
+
+_traced: WeakKeyDictionary[type, tuple[list[CodeType], frozenset[str]]] = WeakKeyDictionary()
+"""For each class, its code at its last trace, and the uncertain names that the trace needed."""
 
 
-def attributes_read(members: Iterable[object], at: int, names: frozenset[str]) -> frozenset[str]:
-    """Return which of these attributes any method reads of its parameter number `at`."""
-    found: set[str] = set()
-    for member in members:
-        function = getattr(member, "fget", member) if isinstance(member, property) else member
-        if isinstance(function, FunctionType) and not hasattr(function, "is_invariant"):
-            code = getattr(inspect.unwrap(function), "__code__", function.__code__)
-            for variable in code.co_varnames[: code.co_argcount][at : at + 1]:
-                found.update(_read(code, variable, names))
-    return frozenset(found)
+def token_names(code: AppCode, free: frozenset[str]) -> frozenset[str]:
+    """Return which of these attributes mean the app's own token."""
+    uncertain = _uncertain(code, free)
+    certain = frozenset(name for name in free - uncertain if code.reads(POOL, name))
+    if uncertain and (needed := _needed(code)) is not None:
+        return certain | (uncertain & needed)
+    return certain | {name for name in uncertain if not code.asks_for(name)}
 
 
-def passes_tokens(members: Iterable[object]) -> bool:
-    """Return whether any of these methods calls or deploys another app."""
-    calls = attributes_read(members, 1, frozenset({"call", "deploy"}))
-    return bool(calls) and Correction.PASSING_TOKENS.applies
+def needs_trace(code: AppCode, free: frozenset[str]) -> bool:
+    """Return whether `token_names` is only an estimate until `with_token_names` has run."""
+    return bool(_uncertain(code, free)) and _needed(code) is None
 
 
-def _read(code: CodeType, variable: str, names: frozenset[str]) -> Iterator[str]:
-    last = None
-    for each in () if names.isdisjoint(code.co_names) else dis.get_instructions(code):
-        if each.opname in {"LOAD_ATTR", "LOAD_METHOD"} and last == variable:
-            yield from names & {each.argval}
-        if each.opname != "EXTENDED_ARG":  # since Python 3.13, one step may load two variables
-            last = each.argval if each.opname.startswith(_VARIABLES) else None
-            last = last[-1] if isinstance(last, tuple) else last
-    for inner in code.co_consts:
-        if isinstance(inner, CodeType) and variable in inner.co_freevars:
-            yield from _read(inner, variable, names)
+def with_token_names(code: AppCode, free: frozenset[str], trace: Callable[[], _Result]) -> _Result:
+    """Trace a class with the fewest names for its own token with which it works.
+
+    So a helper can read `app.token`, and `hasattr(self, "token")` is false where that is handled.
+    """
+    uncertain, needed = _uncertain(code, free), frozenset[str]()
+    while uncertain:
+        _traced[code.app] = [], needed
+        try:
+            result = trace()
+        except InvalidInput as error:
+            cause = error.__cause__
+            is_missing = isinstance(cause, AttributeError) and type(cause.obj) is code.app
+            if not is_missing or (name := getattr(cause, "name", "")) not in uncertain - needed:
+                raise
+            needed |= {name}
+            continue
+        finally:
+            _traced.pop(code.app, None)
+        _traced[code.app] = [each.__code__ for each in code.functions], needed
+        return result
+    return trace()
+
+
+def _uncertain(code: AppCode, free: frozenset[str]) -> frozenset[str]:
+    """Return the names of which only a trace can tell whether the app needs them."""
+    possible = (n for n in free if Correction.WHOLE_CLASS.applies and code.may_read(POOL, n))
+    return frozenset(n for n in possible if code.asks_for(n) or not code.reads(POOL, n))
+
+
+def _needed(code: AppCode) -> frozenset[str] | None:
+    codes, needed = _traced.get(code.app, ([], None))  # a running trace has noted no code yet
+    return needed if not codes or codes == [each.__code__ for each in code.functions] else None
+
+
+def passes_tokens(code: AppCode, *, has_callees: bool) -> bool:
+    """Return whether an app calls or deploys another app."""
+    if has_callees and Correction.WHOLE_CLASS.applies and code.may_read(TX, "call"):
+        return True
+    return Correction.PASSING_TOKENS.applies and (
+        code.reads(TX, "call") or code.reads(TX, "deploy")
+    )

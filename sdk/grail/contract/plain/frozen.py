@@ -8,18 +8,13 @@ debuggers show his lines. Only its prints and breakpoints are guarded: see `debu
 from __future__ import annotations
 
 import copy
-import dis
-import sys
-import sysconfig
 from collections.abc import Mapping, MutableMapping, MutableSequence, Sequence
 from contextlib import suppress
 from enum import Enum, IntEnum
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, partial
 from types import (
     CellType,
-    CodeType,
     FunctionType,
-    MemberDescriptorType,
     MethodType,
     ModuleType,
     SimpleNamespace,
@@ -30,11 +25,10 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
 from grail.contract.functions.text_length import length
-from grail.contract.held import Pooled
+from grail.contract.held import Pooled, code_of
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
 from grail.contract.plain.numbers import Member
-
-_LIBRARY = sysconfig.get_path("stdlib")
+from grail.contract.reflection.instructions import summary
 
 _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
 
@@ -49,6 +43,8 @@ class Code(NamedTuple):
     texts: Mapping[str, str]
     has_looks: bool
     """Whether a function names `print` or `breakpoint`."""
+    copies: Mapping[FunctionType, FunctionType]
+    """The copy of each function that has one. A method of a `NamedTuple` has none."""
 
 
 class Frozen:
@@ -75,7 +71,8 @@ class Frozen:
         """Return the functions that have been copied."""
         files = {each.__code__.co_filename: each.__code__ for each in self.functions}
         texts = {file: text_of_file(code) for file, code in files.items()}
-        return Code(self.functions, texts, self._has_looks)
+        copies = {f: self._made[id(f)] for f in self._originals if isinstance(f, FunctionType)}
+        return Code(self.functions, texts, self._has_looks, copies)
 
     def of(self, value: Any) -> Any:
         """Return the copy of a value. What belongs to Python or to a library stays itself."""
@@ -117,7 +114,7 @@ class Frozen:
         return self._instance(value)
 
     def _is_own(self, module: str | None) -> bool:
-        return module in self._modules or _is_authors(module)
+        return source.is_authors(module, self._modules)
 
     def _enum(self, old: type[IntEnum]) -> Any:
         """Copy an `IntEnum`, so that `Fee.LOW * amount` is a number of the app, and no bare int."""
@@ -154,7 +151,7 @@ class Frozen:
         is_own = kind is SimpleNamespace or (is_written and self._is_own(kind.__module__))
         if not is_own:
             return self._keep(value, self._watched(copy.copy(value))) if is_table(value) else value
-        if isinstance(value, cached_property) or not (parts := _attributes(value)):
+        if isinstance(value, cached_property) or not (parts := source.attributes(value)):
             return value
         made = self._keep(value, copy.copy(value))
         if not any(isinstance(m, cached_property) for c in kind.__mro__ for m in vars(c).values()):
@@ -172,7 +169,7 @@ class Frozen:
         if not is_own and not issubclass(old, self._roots):
             return old
         if not self.functions and not self._originals and issubclass(old, Pooled):
-            printing.guard([*source.functions(old)])
+            printing.guard(code_of(old).named)
         self._modules.add(old.__module__)
         bases = tuple(map(self.of, old.__bases__))
         if id(old) not in self._made:  # a function of a base class may have named it
@@ -206,16 +203,17 @@ class Frozen:
         new.__defaults__, new.__kwdefaults__ = self._named(holder, "__defaults__", defaults)
         new.__qualname__, new.__doc__ = old.__qualname__, old.__doc__
         vars(new).update(vars(old))
-        names = [name for code in source.codes(old.__code__) for name in code.co_names]
+        used = summary(old.__code__)
+        names = used.names
         for name, cell in zip(old.__code__.co_freevars, cells, strict=True):
             if any(cell is each for each in empty):
                 with suppress(ValueError):  # the variable has no value yet
                     value = self._used(holder, name, cell.cell_contents, names)
                     self._made[id(cell)].cell_contents = value
-        for name in _globals_of(old.__code__):
+        for name in used.globals:
             if name in outer:
                 inner[name] = self._used(old.__module__, name, outer[name], names)
-        for name in _globals_of(old.__code__, ("STORE_GLOBAL",)):
+        for name in used.stored_globals:
             self._watched(inner, name)
         if "len" in names:
             inner.setdefault("len", length)
@@ -225,7 +223,7 @@ class Frozen:
                 inner |= {n: printing.unguarded(n) for n in printing.LOOKS if n not in outer}
         return new
 
-    def _used(self, holder: str, name: str, value: object, names: list[str]) -> Any:
+    def _used(self, holder: str, name: str, value: object, names: Sequence[str]) -> Any:
         """Copy a variable of a function, which may use these `names` as attributes of a module."""
         if not isinstance(value, ModuleType) or not self._is_own(value.__name__):
             return self._named(holder, name, value)
@@ -240,35 +238,3 @@ class Frozen:
 
 _OBJECT_SIZE = type("Empty", (), {}).__basicsize__
 _HEAP_TYPE = 1 << 9
-
-
-@lru_cache(maxsize=1024)
-def _globals_of(
-    code: CodeType, uses: tuple[str, ...] = ("LOAD_GLOBAL", "LOAD_NAME")
-) -> Sequence[str]:
-    """Return the globals that a function reads. `self.fee` does not read a global `fee`."""
-    steps = (step for each in source.codes(code) for step in dis.get_instructions(each))
-    return [step.argval for step in steps if step.opname in uses]
-
-
-def _attributes(value: object) -> dict[str, object]:
-    """Return the attributes of an object, also those in its slots."""
-    slots = (
-        name
-        for base in type(value).__mro__
-        if "__slots__" in vars(base)
-        for name, each in vars(base).items()
-        if isinstance(each, MemberDescriptorType) and hasattr(value, name)
-    )
-    return {**getattr(value, "__dict__", {}), **{name: getattr(value, name) for name in slots}}
-
-
-def _is_authors(module: str | None) -> bool:
-    """Whether a module may belong to an app, and not to Python, to the SDK or to a library."""
-    name = module or ""
-    if name.partition(".")[0] == "grail":
-        return name.startswith("grail.apps.")
-    file = getattr(sys.modules.get(name), "__file__", None)
-    if file is None:
-        return name not in sys.builtin_module_names
-    return not file.startswith(_LIBRARY) and not source.is_installed(file)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from types import CodeType, FunctionType
 from weakref import WeakKeyDictionary
 
@@ -19,10 +19,15 @@ of_layout: WeakKeyDictionary[object, Codes] = WeakKeyDictionary()
 _swapping = threading.RLock()
 
 
-@contextmanager
-def installed(layout: object) -> Iterator[None]:
+def installed(layout: object) -> AbstractContextManager[None]:
     """Run a block with the code that `of_layout` has for this app."""
-    if not (codes := of_layout.get(layout)):
+    return swapped(of_layout.get(layout, {}))
+
+
+@contextmanager
+def swapped(codes: Codes) -> Iterator[None]:
+    """Run a block in which these functions have this code."""
+    if not codes:
         yield
         return
     with _swapping:

@@ -46,7 +46,7 @@ class Outside:
     def __init__(self, layout: Layout) -> None:
         if layout not in _found:
             _found[layout] = _containers(layout)
-        self._app, self._containers = layout.app, _found[layout]
+        self._code, self._containers = layout.code, _found[layout]
         self._before = [(each, _items(each)) for each in self._containers.values()]
 
     def __contains__(self, value: object) -> bool:
@@ -95,7 +95,7 @@ class Outside:
                     last = at.f_code.co_filename, at.f_lineno
             return trace
 
-        files = {function.__code__.co_filename for _, function in source.functions(self._app)}
+        files = self._code.files
         with debuggers.tracing(trace), suppress(ChangedOutside):
             run()
         return location.place(*last)
@@ -113,7 +113,7 @@ def _containers(layout: Layout) -> dict[int, Container]:
     waiting: list[object] = []
     for held in layout.classes:
         waiting += [value for name, value in attributes_of(held).items() if name[:2] != "__"]
-    for _, function in source.functions(layout.app):
+    for function in layout.code.named:
         waiting += [*source.used_by(function), function.__defaults__, function.__kwdefaults__]
     found: dict[int, Container] = {}
     while waiting:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import ast
 import dataclasses
-import dis
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
@@ -26,6 +25,7 @@ from grail.contract.held import Layout
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.reflection import traced_code
+from grail.contract.reflection.instructions import summary
 from grail.contract.values import Id
 from grail.errors import GrailError, InvalidInput
 from grail.zk import location
@@ -35,7 +35,6 @@ Line = tuple[str, int]
 _is_downwards: ContextVar[Callable[[Line], bool]] = ContextVar("is_downwards")
 """During a check, says in which direction a line of the app goes through a set."""
 
-_BUILD_SET = dis.opmap["BUILD_SET"]
 _MAKE_SETS = frozenset({"set", "frozenset", "keys"})
 _MAY_BE_SETS = (ast.Name, ast.Attribute, ast.Subscript, ast.Call, ast.BinOp, ast.Set, ast.SetComp)
 
@@ -52,7 +51,7 @@ def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
     `outline` traces all methods. It is skipped if the app has no set. Returns a doubt for each
     function whose sets cannot be put in order.
     """
-    reached = [*source.reached(layout.app)]
+    reached = [*layout.code.reachable, *layout.code.sets]
     if not any(map(_has_set, reached)):
         return []
     codes = {each: each.__code__ for each in reached if isinstance(each, FunctionType)}
@@ -115,11 +114,11 @@ def _has_two_forms(outline: Callable[[], Outline]) -> bool:
 def _has_set(value: object) -> bool:
     if not isinstance(value, FunctionType):
         return _varies(value)
-    return any(
-        _BUILD_SET in code.co_code[::2]
-        or _MAKE_SETS.intersection(code.co_names)
-        or any(isinstance(each, frozenset) and _varies(each) for each in code.co_consts)
-        for code in source.codes(value.__code__)
+    code = summary(value.__code__)
+    return (
+        "BUILD_SET" in code.opnames
+        or not _MAKE_SETS.isdisjoint(code.names)
+        or any(isinstance(each, frozenset) and _varies(each) for each in code.constants)
     )
 
 

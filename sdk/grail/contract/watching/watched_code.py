@@ -12,7 +12,6 @@ with other answers. It is refused if that shows a wrong rule, and gets a warning
 from __future__ import annotations
 
 import ast
-import dis
 import operator
 import random
 from collections import deque
@@ -37,6 +36,7 @@ from grail.contract.held import (
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.running import answering
 from grail.contract.reflection import debuggers
+from grail.contract.reflection.instructions import summary
 from grail.contract.reflection.source_text import text_of
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Id, Number, Text
@@ -106,8 +106,7 @@ def check(layout: Layout, outline: Callable[[], object]) -> list[Doubt]:
     """
     if _is_all_read(layout):
         return []
-    named = {function for _, function in source.functions(layout.app)}
-    helpers = [each for each in source.all_functions(layout.app) if each not in named]
+    helpers = [each for each in layout.code.reachable if each not in layout.code.named]
 
     def traced() -> object:
         try:
@@ -129,16 +128,13 @@ def check(layout: Layout, outline: Callable[[], object]) -> list[Doubt]:
 def _unwatched(helper: FunctionType) -> Iterator[Doubt]:
     """Yield a doubt if a helper has no source, and its bytecode may ask something."""
     code = helper.__code__
-    if not text_of(code, helper.__globals__):
-        steps = [step for each in source.codes(code) for step in dis.get_instructions(each)]
-        names = {step.argval for step in steps if step.opcode in dis.hasname}
-        if (
-            names & {*_ASKING, "isinstance"}
-            or any(step.opname in {"IS_OP", "MATCH_CLASS"} for step in steps)
-            or any(map(changes, source.used_by(helper)))
-        ):
-            what = f"{code.co_name} has no source, and may ask for a type, the time or chance"
-            yield Doubt((code.co_filename, code.co_firstlineno), what, "define it in a file")
+    if not text_of(code, helper.__globals__) and (
+        {*_ASKING, "isinstance"}.intersection(summary(code).names)
+        or {"IS_OP", "MATCH_CLASS"}.intersection(summary(code).opnames)
+        or any(map(changes, source.used_by(helper)))
+    ):
+        what = f"{code.co_name} has no source, and may ask for a type, the time or chance"
+        yield Doubt((code.co_filename, code.co_firstlineno), what, "define it in a file")
 
 
 def _refuse_certain(found: Sequence[Finding]) -> None:
@@ -263,12 +259,14 @@ def _shows(called: object) -> bool:
 
 def _is_all_read(layout: Layout) -> bool:
     """Return whether the app can reach only data, the SDK, and functions that `syntax` has read."""
-    read = {function for _, function in source.functions(layout.app)}
+    read = layout.code.named
+    if len(layout.code.functions) > len(read):
+        return False
     waiting: list[object] = []
     for function in read:
-        if any(_ASKING.intersection(code.co_names) for code in source.codes(function.__code__)):
+        if _ASKING.intersection(summary(function.__code__).names):
             return False
-        if source.imports(function) or _gets_by_name(function):
+        if summary(function.__code__).imports or _gets_by_name(function):
             return False
         waiting += [*source.used_by(function), function.__defaults__, function.__kwdefaults__]
     waiting += [*layout.classes, *(each.record for each in maps_of(layout.app).values())]
@@ -303,7 +301,7 @@ def _is_all_read(layout: Layout) -> bool:
 
 def _gets_by_name(function: FunctionType) -> bool:
     """Return whether a function uses `getattr` other than as `getattr(self, name)`."""
-    if not any("getattr" in code.co_names for code in source.codes(function.__code__)):
+    if "getattr" not in summary(function.__code__).names:
         return False
     if (tree := source.tree_of(function)) is None:
         return True

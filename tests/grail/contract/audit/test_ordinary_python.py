@@ -9,7 +9,8 @@ import pytest
 import grail
 from grail import U64, action, where
 from grail.contract.audit.invariant import View
-from grail.contract.audit.rules import rules, without
+from grail.contract.audit.other_apps import changed_chain
+from grail.contract.audit.rules import rules
 from grail.contract.audit.simulation import OWNERS, Chain, Deed
 
 
@@ -31,23 +32,22 @@ class Counter(grail.PooledApp):
             self.count += where((most := more + 1) > 3, 1, 0) + most
 
 
-def deployed(app, divisor):
-    chain = Chain(app)
+def deployed(chain, divisor):
     return chain, chain.act(Deed(OWNERS[0], "deploy", {"divisor": divisor}), None).state
 
 
 @pytest.mark.parametrize("rule", rules(Counter), ids=lambda rule: rule.text)
 def test_a_removed_rule_still_assigns_its_names(rule):
-    for function in rule.without:
-        chain, state = deployed(without(Counter, rule, function), 1)
+    for codes in rule.without:
+        chain, state = deployed(changed_chain(Chain(Counter), codes), 1)
         assert chain.act(Deed(OWNERS[0], "add", {"n": 1}), state).state.pool != state.pool
 
 
 def test_a_division_by_zero_in_before_leaves_the_stored_state():
-    chain, state = deployed(Counter, 0)
+    chain, state = deployed(Chain(Counter), 0)
     assert chain.now(state) is state
 
 
 def test_an_invariant_gets_a_plain_number_from_a_static_question():
-    chain, state = deployed(Counter, 1)
+    chain, state = deployed(Chain(Counter), 1)
     assert math.isclose(View(chain, state.pool).half(8), 4)

@@ -14,7 +14,7 @@ from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_state
 import grail
 from grail import U64, Map, Owner, PooledApp, Set, action
 from grail.contract.plain.app import PlainApp
-from grail.contract.pooled_compiler import describe, note_removing
+from grail.contract.pooled_compiler import describe, trace_if_needed
 from grail.errors import InvalidInput, Unsatisfied
 
 MAPS = "    m: Map[U64, U64] = Map(capacity=7)\n    s: Set[U64] = Set(capacity=7)\n"
@@ -52,7 +52,7 @@ def test_random_methods_remove_keys_as_python_does():
 
 def shape_of(app):
     """The map's shape, on which the compiler and the simulation agree."""
-    note_removing(app)
+    trace_if_needed(app)
     shape = PlainApp(app).maps[0].shape
     assert describe(app).maps[0] == shape
     return shape

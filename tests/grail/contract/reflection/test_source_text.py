@@ -22,7 +22,7 @@ import cloudpickle
 import pytest
 
 import grail
-from grail.contract import source
+from grail.contract.held import code_of
 from grail.contract.language.edition import Edition, differing
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.contract.reflection.wrapped_values import wrapped
@@ -272,7 +272,7 @@ def test_a_library_is_no_part_of_the_app(folder, tmp_path, monkeypatch):
     (tmp_path / folder / f"{name}.py").write_text(library)
     monkeypatch.syspath_prepend(tmp_path / folder)
     app = from_file(tmp_path, f"import {name}" + with_line(f"self.n = {name}.double(amount)"))
-    assert "double" not in {function.__name__ for _, function in source.functions(app)}
+    assert "double" not in {function.__name__ for function in code_of(app).functions}
     assert "add" in describe(app).methods
 
 

@@ -1,0 +1,64 @@
+"""Reads a method's marks, parameters and place, through its decorators."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Mapping
+from types import CodeType
+
+from grail.contract.declarations.app_values import AppId
+from grail.contract.declarations.list_parameters import ListType
+from grail.contract.values import MAX_TEXT, NOBODY, Number, Owner, stored, text_number
+from grail.errors import InvalidInput
+from grail.zk import location
+
+
+def is_action(method: object) -> bool:
+    """Return whether a method is marked with `@action`."""
+    return getattr(method, "is_action", False) is True
+
+
+def is_invariant(method: object) -> bool:
+    """Return whether a method is marked with `@invariant`. Such methods are not compiled."""
+    return getattr(method, "is_invariant", False) is True
+
+
+def names_of(method: Callable[..., object]) -> tuple[str, ...]:
+    """Return the names of a method's parameters, without evaluating their types."""
+    code: CodeType = inspect.unwrap(method).__code__
+    return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+
+
+def given_defaults(
+    method: Callable[..., object], types: Mapping[str, type] | None = None
+) -> dict[str, int]:
+    """Return the default values of parameters. Raises `InvalidInput` for an unsupported default."""
+    function = inspect.unwrap(method)
+    names, last = names_of(method)[: function.__code__.co_argcount], function.__defaults__ or ()
+    given = dict(zip(names[len(names) - len(last) :], last, strict=True))
+    found: dict[str, int] = {}
+    for name, value in (given | (function.__kwdefaults__ or {})).items():
+        type_: object = (types or {}).get(name)
+        if isinstance(type_, ListType):
+            raise InvalidInput(
+                f"{place(method)}: {name} is a list with a default", hint="leave the default out"
+            )
+        number = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
+        if isinstance(value, str):
+            found[name] = text_number(value, getattr(type_, "SIZE", MAX_TEXT))
+        elif value is NOBODY and isinstance(type_, type) and issubclass(type_, Owner | AppId):
+            found[name] = 0
+        elif isinstance(value, int) and int(value) in number.RANGE:
+            found[name] = stored(number, int(value))
+        else:
+            raise InvalidInput(
+                f"{place(method)}: {name} has the default {value!r:.40}",
+                hint="use a number that fits the type, True, False, a string or NOBODY",
+            )
+    return found
+
+
+def place(method: Callable[..., object]) -> str:
+    """Return the file and line of a method, for errors."""
+    code = inspect.unwrap(method).__code__
+    return location.place(code.co_filename, code.co_firstlineno)
