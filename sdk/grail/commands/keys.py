@@ -41,17 +41,12 @@ Name = Annotated[
 
 def _compiled(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
     from grail.apps.shipped import network_apps
-    from grail.client.apps import children
-    from grail.contract.held import own_tokens_of
-    from grail.contract.pooled_compiler import describe
+    from grail.client.keys.verifying import ceremony_apps
 
     if not classes:
         return network_apps()
     with prints_apart():
-        apps = [loaded(which) for which in classes]
-        minters = {each.minter for app in apps for each in own_tokens_of(app).values()}
-        family = [each for app in apps for each in children.of(app, describe(app))]
-        return [each.compiled for each in (*map(describe, (*apps, *minters)), *family)]
+        return ceremony_apps([loaded(which) for which in classes])
 
 
 @contextmanager

@@ -27,6 +27,16 @@ def was_deployed(session: Session, app: Contract) -> bool:
     return session.store.read(_file(app.vk)) is not None
 
 
+def note_verified(session: Session, vk: bytes) -> None:
+    """Remember that a bundle has the rules of a class, and the keys of that class's ceremony."""
+    session.store.write(f"{APPS}/{vk.hex()}.verified", b"")
+
+
+def is_verified(session: Session, app: Contract) -> bool:
+    """Whether an app with the same rules and keys has passed `verify_app` on this machine."""
+    return session.store.read(f"{APPS}/{app.vk.hex()}.verified") is not None
+
+
 def is_declared(session: Session, app: Contract) -> bool:
     """Return False if this machine has seen that an exchange's class has no `Trades`."""
     return app.vk in session.apps.pools or session.store.read(_file(app.vk)) != _UNDECLARED

@@ -123,6 +123,7 @@ def has_unchecked_keys(session: Session, app: Description, contract: Contract) -
         is_seeded(app.compiled.bundle)
         or known_here.is_trusted(session, contract)
         or known_here.was_deployed(session, contract)
+        or known_here.is_verified(session, contract)
     )
 
 
@@ -130,6 +131,5 @@ def unchecked_keys(name: str, expected: str, risk: str) -> str:
     """Return the warning that such keys may be those of other rules."""
     return (
         f"{name} has keys from a ceremony, which only its folder can show to be those of "
-        f"{expected}; else {risk}. Check it with `grail keys verify`, and give the app a "
-        "name on this machine"
+        f"{expected}; else {risk}. Check it with net.verify_app(), or `grail app verify`"
     )

@@ -8,21 +8,25 @@ from os import PathLike
 
 import anyio
 
+from grail.client.apps import others
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.keys import folder, sending
+from grail.contract.compiler import CompiledApp
 from grail.contract.keys.key_file import is_seeded, zkey_hashes
 from grail.display import Cell, Id, Table
-from grail.errors import InvalidInput, Unavailable
+from grail.errors import Incorrect, InvalidInput, Unavailable
 from grail.payments.keys import files
 from grail.payments.keys.acceptance import hides_public_seed
+from grail.protocol.charms.app import Contract
+from grail.wallet import family
 
 _SEED = "They come from the public seed, so anybody can forge proofs."
 _HIDDEN = "The app claims a ceremony, but has the public seed's keys, so anybody can forge proofs."
 _ONE = "One party made them, and can forge proofs."
 _CLAIMS = (
     "The contributors are as the files list them. Together they can forge proofs, and so can an "
-    "author who made up the list.\nTo check it, get the author's class and folder, run "
-    "`grail keys verify --json`, and compare each sha256."
+    "author who made up the list.\nTo check it, get the author's class and folder, and "
+    "run net.verify_app(), or `grail app verify`."
 )
 
 
@@ -32,6 +36,7 @@ class ProvingKeys(Table):
 
     - `trust`: who can forge the app's proofs, in words.
     - `keys`: each action's name, the SHA-256 of its `.zkey`, and the contributors that this lists.
+      The actions of its children and minters follow, with names such as `Safe.empty`.
     """
 
     app: str
@@ -56,20 +61,48 @@ class ProvingKeys(Table):
 
 
 async def proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> ProvingKeys:
-    """Return where an app's keys come from. This fetches them. Raises `Unavailable`."""
-    compiled = app.description.compiled
-    alone = compiled.bundle.setup.single_party
-    if is_seeded(compiled.bundle) or hides_public_seed(compiled):
-        return ProvingKeys(
-            app.name, alone, public_seed=True, trust=_SEED if alone else _HIDDEN, keys=()
-        )
+    """Return where the keys of an app, its children and its minters come from. This fetches them.
+
+    Raises `Unavailable`, and `Incorrect` for a file that is not the key of its action.
+    """
+    own = app.description.compiled
+    apps = [("", own)] if is_seeded(own.bundle) else await _of_one_ceremony(app)
+    alone = any(each.bundle.setup.single_party for _, each in apps)
+    if any(is_seeded(each.bundle) or hides_public_seed(each) for _, each in apps):
+        trust = _SEED if is_seeded(own.bundle) else _HIDDEN
+        return ProvingKeys(app.name, alone, public_seed=True, trust=trust, keys=())
     keys = []
-    for action in compiled.circuits:
-        raw = await files.read(app.session, compiled, action, shown=shown)
-        names = await anyio.to_thread.run_sync(files.contributors, raw)
-        keys.append((action, zkey_hashes(compiled.bundle)[action], names))
+    for prefix, compiled in apps:
+        if hidden := {a.name for a in compiled.bundle.actions.values()} - compiled.circuits.keys():
+            raise Incorrect(f"{app.name}: the description hides the action {prefix}{min(hidden)}")
+        for action, circuit in compiled.circuits.items():
+            raw = await files.read(app.session, compiled, action, shown=shown)
+            assert circuit.key_file is not None  # `read` has used it
+            check = circuit.key_file.prover
+            await anyio.to_thread.run_sync(check, raw, circuit.r1cs, circuit.program)
+            names = await anyio.to_thread.run_sync(files.contributors, raw)
+            keys.append((prefix + action, zkey_hashes(compiled.bundle)[action], names))
     trust = _ONE if alone else _CLAIMS
     return ProvingKeys(app.name, alone, public_seed=False, trust=trust, keys=tuple(keys))
+
+
+async def _of_one_ceremony(app: AsyncDeployedApp) -> list[tuple[str, CompiledApp]]:
+    """Return an app, its children and its minters, each with a prefix for its actions."""
+    await app.session.refresh()
+    described = {app.contract.vk: app.description}
+    apps = {app.contract.vk: ("", app.description.compiled)}
+    for member in family.members(app.session.ledger, app.contract, described.get):
+        if member.role is family.Role.CALLEE or member.vk in apps:
+            continue
+        path, description = ".".join(member.path), None
+        if member.vk is not None:
+            contract = Contract(bytes(32), member.vk)
+            description = await others.fetch(app.session, contract, or_bundle=True)
+        if description is None:
+            raise Unavailable(f"no host has {app.name}.{path}", hint="try again later")
+        described[description.compiled.vk] = description
+        apps[description.compiled.vk] = f"{path}.", description.compiled
+    return [*apps.values()]
 
 
 async def send_keys(
