@@ -80,7 +80,10 @@ class Thief:
         method = app.inner.description.method(name)
         call = app.inner.prepared(method, app.inner.reader.read(method, given, {}))
         purse = Purse((), sender.inner.guarded_script if sender else self.script, self.session.rate)
-        built = draft_app_calls([call], purse, simulated=True, on_credit=True)[0].built
+        [planned] = draft_app_calls(
+            [call], purse, simulated=True, on_credit=True, first=call.app.pool
+        )
+        built = planned.built
         case, acts = _case(built), {act.contract: act for act in built.acts}
         outputs = [Payment(each.script, each.sats, each.charms) for each in case.outputs]
         owner = {p.index: c for c, each in case.classes.items() for p in each.inputs}

@@ -58,6 +58,10 @@ class Transit:
     is_invoked: bool = False
     tried: dict[object, Tried | None] = field(default_factory=dict, repr=False)
 
+    def salt_for(self, callee: Contract) -> int:
+        """Return the salt of one call. Its callee may publish it, so it must reveal no other."""
+        return fe(b"salt" + self.salt.to_bytes(32) + bytes(callee))
+
     def below(self, *callers: Contract, is_invoked: bool = False) -> Transit:
         """Return the place of an app that is reached through these further callers."""
         return replace(self, callers=(*self.callers, *callers), is_invoked=is_invoked)
@@ -100,9 +104,10 @@ def callee_of(app: Any, request: Invoke | Child, outcome: Outcome) -> Callee:
     if method is None or len(method.parameters) != len(given):
         name = app.shown(callee.contract.token)
         _refuse(outcome, request, rules.NO_ACTION.format(name, request.signature))
-    private = dict(zip(method.parameters, given.values(), strict=True)) | {SALT: transit.salt}
+    salt = transit.salt_for(callee.contract)
+    private = dict(zip(method.parameters, given.values(), strict=True)) | {SALT: salt}
     elements = (outcome.value(terms) for _, terms in request.arguments)
-    hashed = signature_number(request.signature), transit.salt, *elements
+    hashed = signature_number(request.signature), salt, *elements
     return Callee(callee.within(replace(below, is_invoked=True)), method, private, hashed)
 
 
@@ -199,6 +204,6 @@ class Others:
         if len(callee.hashed) + len(results) > 16:
             raise other_apps.contradiction(callee.app.description.name)
         self.met.apps[callee.app.contract.token.fe] = lambda _: Reply(results, gets)
-        found = {SALT: app.transit.salt, "sats": gets.get(None, 0)}
+        found = {SALT: callee.private[SALT], "sats": gets.get(None, 0)}
         found |= {f"units{at}": gets.get(token, 0) for at, token in enumerate(tokens)}
         return found | {f"result{at}": number for at, number in enumerate(results)}

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Mapping
 from dataclasses import replace
+from hashlib import sha256
 from typing import NamedTuple
+from weakref import WeakKeyDictionary
 
 from grail.contract.description import Description
 from grail.contract.interfaces.signatures import app_fields_of, check_offers
@@ -13,8 +16,19 @@ from grail.contract.plain.app import PlainApp
 from grail.contract.plain.around import Around, Found
 from grail.contract.plain.maps import Stored
 from grail.errors import InvalidInput
+from grail.protocol.charms.app import Contract
 from grail.simulation.compiling import is_edited
-from grail.simulation.world import SATS_NUMBER, AppState, Deployed, World, new_contract
+from grail.simulation.world import NO_RULES, SATS_NUMBER, AppState, Deployed, Directory, World
+
+_origins: WeakKeyDictionary[Directory, dict[int, bytes]] = WeakKeyDictionary()
+
+
+def origins_in(world: World) -> dict[int, bytes]:
+    """Return what gives each sender's next children their ids, as his coin does on a chain.
+
+    So a preview and its call agree. The call removes the entry, and no undo brings it back.
+    """
+    return _origins.setdefault(world.directory, {})
 
 
 def state_in(world: World, state: AppState, field: str) -> AppState:
@@ -23,16 +37,17 @@ def state_in(world: World, state: AppState, field: str) -> AppState:
     return world.apps[world.directory.tokens[state.pool.fields[at]].identity]
 
 
-def around_of(world: World, state: AppState) -> Around:
+def around_of(world: World, state: AppState, sender: int = 0) -> Around:
     """Return what a call of an app finds beside the app's own coins."""
     plain = state.app.plain
-    apps = {field: _found(world, state_in(world, state, field)) for field in plain.apps}
-    beyond = _Beyond(world) if plain.layout.is_open else None
+    apps = {field: _found(world, state_in(world, state, field), sender) for field in plain.apps}
+    beyond = _Beyond(world, sender) if plain.layout.is_open else None
     return Around(state.tokens[0], state.app.owner, state.waiting, apps, beyond)
 
 
-def _found(world: World, state: AppState) -> Found:
-    return Found(state.app.plain, state.pool, state.maps, state.app.scope, around_of(world, state))
+def _found(world: World, state: AppState, sender: int) -> Found:
+    around = around_of(world, state, sender)
+    return Found(state.app.plain, state.pool, state.maps, state.app.scope, around)
 
 
 def state_with(world: World, token: int) -> AppState | None:
@@ -45,14 +60,17 @@ class _Beyond(NamedTuple):
     """The apps of a simulation. A child joins it only when its transaction is carried out."""
 
     world: World
+    sender: int
 
     def find(self, token: int, /) -> Found | None:
         state = state_with(self.world, token)
-        return None if state is None else _found(self.world, state)
+        return None if state is None else _found(self.world, state, self.sender)
 
     def child(self, app: PlainApp, /) -> Found:
         directory = self.world.directory
-        new = Deployed(app.rules, new_contract(), directory)
+        origin = origins_in(self.world).setdefault(self.sender, secrets.token_bytes(32))
+        identity = sha256(origin + id(app.layout.app).to_bytes(8)).digest()
+        new = Deployed(app.rules, Contract(identity, NO_RULES), directory)
         token = directory.add_token(replace(new.contract.token, name=new.outline.name))
         directory.apps[new.owner], directory.owners[new.owner] = new.key, new.outline.name
         maps = [Stored(()) for _ in new.plain.maps]

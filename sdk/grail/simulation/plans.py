@@ -23,7 +23,7 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.arguments import Coins, position
 from grail.simulation.changes import Balances, Effect, Flow, balances_after
 from grail.simulation.log import Row
-from grail.simulation.other_apps import around_of, state_in, state_of
+from grail.simulation.other_apps import around_of, origins_in, state_in, state_of
 from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
 
@@ -84,7 +84,9 @@ class Plan:
                 sender=sender,
                 scope=app.scope,
                 shows=shows,
-                around=around_of(world, state) if state.waiting or app.plain.uses_others else None,
+                around=around_of(world, state, sender)
+                if state.waiting or app.plain.uses_others
+                else None,
             )
         except Refusal as refusal:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
@@ -324,6 +326,7 @@ def effects_of(plans: Sequence[Plan]) -> list[Effect]:
         stored += (
             (world.apps.__setitem__, (child.app.key, child)),
             (world.tokens.add, child.tokens[:1]),
+            (origins_in(world).pop, (plans[0].sender, None)),
         )
     return [*(each.effect() for each in acting), *stored]
 

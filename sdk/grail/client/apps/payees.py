@@ -24,6 +24,27 @@ from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef, Name
 from grail.protocol.charms.state import kind_of
 from grail.wallet.app_addresses import receiving_apps
 from grail.wallet.ledger import Ledger
+from grail.wallet.payee import owner_here
+
+
+def script_of(session: Session, app: str, owner: int) -> bytes:
+    """Return the script of an owner whom an app pays. Raises `InvalidInput` if there is none."""
+    if not owner:
+        raise InvalidInput(
+            f"{app} would pay NOBODY, who has no address",
+            hint="the app's method must test the owner first: if self.leader != grail.NOBODY",
+        )
+    if script := session.ledger.owner_script(owner):
+        return script
+    if script := owner_here(owner, session.store, session.network.chain):
+        return script
+    why = "this wallet has not seen it" if session.ledger.is_partial else "it was never used"
+    raise InvalidInput(
+        f"{app} would pay an owner whose address is unknown: {why}, and the app has only "
+        f"its hash, {owner:064x}",
+        hint="ask the owner for the address, and pay something to it: "
+        "alice.pay(1_000, address). The address is then on the chain, and the action works",
+    )
 
 
 def check_payees(built: Assembled) -> None:

@@ -10,6 +10,8 @@ import grail
 from grail import U64, Interface, PooledApp, Token, action
 from grail.contract.circuits import work
 from grail.draft import interfaces
+from grail.draft.app_call import draft_app_calls
+from grail.draft.draft import Purse
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.r1cs import MODULUS
 
@@ -96,3 +98,11 @@ def test_a_wallet_runs_no_more_callees_than_a_transaction_can_have(net, relays, 
     assert carol.use(relays[3].on_swap(5)).returned == 30
     with pytest.raises(InvalidInput):
         carol.use(relays[4].on_swap(5))
+
+
+def test_each_callee_gets_a_salt_of_its_own(net, relays):
+    app = relays[2].inner
+    method = app.description.method("on_swap")
+    call = app.prepared(method, app.reader.read(method, (5,), {}))
+    [planned] = draft_app_calls([call], Purse((), net.wallet("carol").script, 1), on_credit=True)
+    assert len({each.asked.private[interfaces.SALT] for each in planned.called}) == 2

@@ -1,0 +1,42 @@
+"""Warns in the two cases in which a child's id can go to another app (threat G25).
+
+The id comes from the child's class and the transaction's first input. That is a coin of the sender,
+so only the sender's own transactions can take it.
+"""
+
+from __future__ import annotations
+
+from weakref import WeakKeyDictionary
+
+from grail.calls.user_warnings import warn
+from grail.client.name_clashes import AppWarning
+from grail.draft.app_call import Planned
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+from grail.runtime.lru import Bounded
+
+_planned_by: WeakKeyDictionary[Session, Bounded[Contract, Contract]] = WeakKeyDictionary()
+"""For each child's id that a preview or a call has had, the app that the user called."""
+
+
+class ChildIdWarning(AppWarning):
+    """The id of a new child may name another app than the one that the user was shown."""
+
+
+def warn_of_child_ids(session: Session, planned: Planned, what: str) -> None:
+    """Warn if a rival can take the id of a call's child, or if the call takes a preview's id."""
+    for child in planned.children:
+        earlier, name = _planned_by.setdefault(session, Bounded(1_024)), child.description.name
+        if planned.built.spends[0].guarded is not None:
+            text = (
+                f"{what} spends no coin of yours, so the id of its new {name} can still go to a "
+                "rival's app. Pay into it only when the call is final, and check its fields first"
+            )
+            warn(ChildIdWarning(text))
+        elif (other := earlier.get(child.contract)) not in {None, planned.app.contract}:
+            text = (
+                f"{what} gives its new {name} the id that an unsent call of the app {other} had. "
+                "Do not pay into an id from that call's preview"
+            )
+            warn(ChildIdWarning(text))
+        earlier.put(child.contract, planned.app.contract)
