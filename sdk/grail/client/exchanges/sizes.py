@@ -13,6 +13,12 @@ from grail.errors import GrailError, InvalidInput, Unsatisfied
 MUCH = 50_000
 """Sats in an order above which the user is warned, since whoever fills the order keeps them."""
 
+LOPSIDED = 4
+"""The factor between a deposit's price and the app's above which the user is warned.
+
+At this factor, a provider to a constant product loses a fifth of what he pays in.
+"""
+
 Gets = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
 
@@ -24,8 +30,11 @@ def large_trade(given: Mapping[str, int], own: Mapping[str, int], *plans: Gets) 
 
     The trade's size is the argument that equals what the sender pays or gets, or else the one whose
     name has "amount". A quick plan may come first: if it shows a fair price, no other is made.
+    A deposit of two tokens gets the warning of `_lopsided_deposit`.
     """
     trade = sorted((units, token) for token, units in own.items())
+    if [units > 0 for units, _ in trade] == [False, False, True]:
+        return _lopsided_deposit(given, [(-units, token) for units, token in trade[:2]])
     if [units > 0 for units, _ in trade] != [False, True]:
         return ""
     (paid, gives), (got, wanted) = trade
@@ -41,7 +50,26 @@ def large_trade(given: Mapping[str, int], own: Mapping[str, int], *plans: Gets) 
             small = -gets.get(gives, 0), gets.get(wanted, 0)
             if not (said := size_warning(-paid, got, small, (gives, wanted))):
                 break
+            if small[1] == got == plan({**given, sizes[0]: 1}).get(wanted):
+                return ""  # a fixed reward has no price
     return said
+
+
+def _lopsided_deposit(given: Mapping[str, int], paid: list[tuple[int, str]]) -> str:
+    """Return a warning if a deposit takes a far smaller part of one offer than of the other."""
+    offers = sorted(units for name, units in given.items() if "amount" in name)
+    if len(offers) != 2:
+        return ""
+    # The names do not say which token an offer is for. This pairing is the least lopsided one.
+    pairs = zip(sorted(paid), offers, strict=True)
+    least, most = sorted(units / max(offer, 1) for (units, _), offer in pairs)
+    if not 0 < least * LOPSIDED < most <= 1:
+        return ""
+    return (
+        f"of the amounts {offers[0]:,} and {offers[1]:,}, this takes "
+        f"{' and '.join(amount(*each) for each in sorted(paid))}: the app's price is far from "
+        "yours. Anybody can set the price of an almost empty pool, so trade it to yours first"
+    )
 
 
 def check_order(what: str, least: int, holds: dict[str, int], sats: int, gets: Gets) -> None:
