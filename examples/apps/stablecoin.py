@@ -1,7 +1,7 @@
 """A stablecoin on zkBTC, like the first Dai: each unit is somebody's debt, and bitcoin covers it.
 
 The app's shares are the coin, and a price says how many of them one bitcoin is worth. Two of three
-oracles must sign it. If they fall silent, borrowers can still repay and leave.
+oracles must sign it. If they fall silent, borrowers can still add collateral, or repay and leave.
 
 There is no interest and no redemption, so only borrowers and liquidators hold the peg. If bitcoin
 falls by over a quarter before anybody liquidates, a debt can outlast its collateral. Nobody repays
@@ -17,6 +17,9 @@ OPEN, SAFE = 170, 150
 BONUS = 110
 """A liquidator gets collateral for so many percent of what he repays."""
 
+FAR, HOUR = 4, 6
+"""A price is within a factor `FAR` of the last one. Each `HOUR` of blocks adds 1 to that factor."""
+
 
 class Stable(grail.PooledApp):
     """Lock zkBTC, and mint coins against it."""
@@ -25,6 +28,8 @@ class Stable(grail.PooledApp):
     oracle: OracleKey
     least: U64  # the smallest debt: its bonus should pay for a liquidation's fee
     priced: U64 = 0  # the height of the newest price that was used
+    last_price: U64 = 0
+    ceiling: U64 = 0  # the most debt of all loans together
 
     class Loan(grail.Guarded):
         """Holds one borrower's collateral."""
@@ -32,11 +37,18 @@ class Stable(grail.PooledApp):
         owner: Owner
         debt: U64
 
+    def start(self, tx: Call, price: U64 = 0, ceiling: U64 = 2**64 - 1) -> None:
+        """Without today's `price`, nothing checks the oracles' first one."""
+        self.priced, self.last_price, self.ceiling = tx.height, price, ceiling
+
     def _accept(self, tx: Call, price: MedianPrice) -> None:
-        """Refuse an old price, so that no loan is sold at one from before its last change."""
+        """Refuse an old price, and one so far from the last that it may be in another unit."""
         price.require_signed(self.oracle, within=1)
         tx.require(price.at >= self.priced, "a newer price was used")
-        self.priced = price.at
+        last, factor = self.last_price, (FAR * HOUR + price.at - self.priced) // HOUR
+        is_near = (price.value <= last * factor) & (last <= price.value * factor)
+        tx.require(is_near | (last == 0), "the price is too far from the last one")
+        self.priced, self.last_price = price.at, price.value
 
     @action
     def open(self, tx: Call) -> U64:
@@ -55,6 +67,7 @@ class Stable(grail.PooledApp):
         loan.debt += debt
         if debt > 0:
             tx.require(loan.debt >= self.least, "nobody would liquidate so small a debt")
+            tx.require(self.shares + debt <= self.ceiling, "all debts would pass the ceiling")
             tx.mint(debt)
         elif debt < 0:
             tx.require(not 0 < loan.debt < self.least, "nobody would liquidate so small a debt")
@@ -62,6 +75,12 @@ class Stable(grail.PooledApp):
         if debt > 0 or collateral < 0:  # a step that only lowers the risk is always allowed
             worth = price.of(loan.holds(self.btc))
             tx.require(worth * 100 >= loan.debt * OPEN, "too little collateral")
+
+    @action
+    def top_up(self, tx: Call, loan: Loan, sats: U64) -> None:
+        """Add collateral to your loan. This needs no price."""
+        tx.require(tx.sender == loan.owner, "this is somebody else's loan")
+        tx.pay_in(self.btc, sats, to=loan)
 
     @action
     def close(self, tx: Call, loan: Loan) -> None:
@@ -76,7 +95,10 @@ class Stable(grail.PooledApp):
         self._accept(tx, price)
         worth = price.of(loan.holds(self.btc))
         tx.require(worth * 100 < loan.debt * SAFE, "this loan is safe")
-        repaid = min(most, loan.debt, worth * 100 // BONUS)
+        for_sale = min(loan.debt, worth * 100 // BONUS)
+        repaid = min(most, for_sale)
+        rest = for_sale - repaid
+        tx.require(not 0 < rest < self.least, "nobody would liquidate so small a rest")
         sats = price.buys(repaid * BONUS) // 100
         loan.debt -= repaid
         tx.burn(repaid)
@@ -85,13 +107,15 @@ class Stable(grail.PooledApp):
 
     @invariant
     def shares_keep_their_worth(self, step: Step) -> bool:
-        """Each coin is a debt, and all collateral lies in loans."""
+        """Each coin is a debt within the ceiling, and all collateral lies in loans."""
         debts = sum(loan.debt for loan in step.coins(self.Loan))
-        return bool(self.shares == debts and self.holds(self.btc) == 0)
+        return bool(self.shares == debts <= self.ceiling and self.holds(self.btc) == 0)
 
     @invariant
     def loans_are_covered(self, step: Step) -> bool:
-        """`adjust` moves what was asked. More risk needs cover, and a new debt is not tiny."""
+        """A call moves what was asked. More risk needs cover, and a new debt is not tiny."""
+        if step.action == "top_up":
+            return bool(step.gets(step.sender, self.btc) == -step.given.sats)
         if step.action != "adjust":
             return True
         given = step.given
@@ -106,13 +130,14 @@ class Stable(grail.PooledApp):
 
     @invariant
     def owners_keep_their_coins(self, step: Step) -> bool:
-        """Others only liquidate an unsafe loan, and get the bonus, rounded down."""
+        """Others only liquidate an unsafe loan, for the bonus, and leave no tiny rest."""
         if step.action != "liquidate":
-            return step.action not in {"adjust", "close"} or step.sender == step.given.loan.owner
+            return step.action in {"", "open"} or step.sender == step.given.loan.owner
         loan, price = step.given.loan, step.given.price.value
-        repaid = step.before.shares - self.shares
+        repaid, worth = step.before.shares - self.shares, loan.holds(self.btc) * price // 10**8
         return bool(
-            loan.holds(self.btc) * price // 10**8 * 100 < loan.debt * SAFE
+            worth * 100 < loan.debt * SAFE
+            and not 0 < min(loan.debt, worth * 100 // BONUS) - repaid < self.least
             and repaid <= step.given.most
             and step.gets(step.sender, self.btc) == repaid * BONUS * 10**6 // price
         )
@@ -125,6 +150,16 @@ class Stable(grail.PooledApp):
         signed_at = max(0, self.height - step.given.price.age)
         return bool(self.priced == signed_at >= step.before.priced)
 
+    @invariant
+    def prices_move_in_steps(self, step: Step) -> bool:
+        """Each price is near the one before it."""
+        if step.action not in {"adjust", "liquidate"}:
+            return True
+        was, price = step.before, step.given.price.value
+        low, high = sorted((was.last_price or price, price))
+        factor = FAR + (self.priced - was.priced) // HOUR
+        return bool(self.last_price == price and high <= low * factor)
+
 
 def main(net: grail.Connection) -> Stable:
     """Alice and bob mint dollars, counted in cents. Bitcoin falls, and alice liquidates bob."""
@@ -133,7 +168,8 @@ def main(net: grail.Connection) -> Stable:
     net.mine(6)
     for wallet, deposit in zip((alice, bob), deposits, strict=True):
         wallet.peg_in(deposit)
-    stable = alice.deploy(Stable(btc=net.zkbtc, oracle=oracles, least=10_000), name="USD")
+    terms = Stable(btc=net.zkbtc, oracle=oracles, least=10_000)
+    stable = alice.deploy(terms, price=10_000_000, ceiling=10**9, name="USD")
     net.mine()
     for wallet, sats in ((alice, 9 * 10**6), (bob, 10**6)):
         loan = wallet.use(stable.open()).returned

@@ -16,7 +16,7 @@ def world():
     alice, bob = sim.wallet("alice"), sim.wallet("bob")
     btc = alice.issue(10**9, "WBTC").token
     alice.transfer(btc, 10**8, bob)
-    app = alice.deploy(Stable(btc=btc, oracle=oracles, least=10_000), name="USD")
+    app = alice.deploy(Stable(btc=btc, oracle=oracles, least=10_000), ceiling=200_000, name="USD")
 
     def at(dollars):
         return oracles.sign(app, dollars * 100)
@@ -67,3 +67,29 @@ def test_no_price_is_older_than_one_that_was_used(world):
     world.bob.use(world.app.adjust(2, 1, 0, world.at(100_000)))
     with pytest.raises(Unsatisfied, match="price"):
         world.alice.use(world.app.liquidate(2, 1_000, crash))
+
+
+def test_a_price_in_another_unit_is_refused_but_a_real_crash_counts_after_hours(world):
+    app, alice = world.app, world.alice
+    for call in (app.liquidate(2, 10**9, world.at(20_000)), app.adjust(1, 0, 1, world.at(10**7))):
+        with pytest.raises(Unsatisfied):
+            alice.use(call)
+    world.sim.mine(6)
+    assert alice.use(app.liquidate(2, 10**9, world.at(20_000))).returned[0] == 18_181
+
+
+def test_a_liquidation_leaves_no_rest_that_is_too_small_for_the_next(world):
+    with pytest.raises(Unsatisfied):
+        world.alice.use(world.app.liquidate(2, 45_001, world.at(80_000)))
+    assert world.alice.use(world.app.liquidate(2, 45_000, world.at(80_000))).returned[0] == 45_000
+
+
+def test_all_debts_stay_within_the_ceiling(world):
+    world.alice.use(world.app.adjust(1, 0, 90_000, world.at(100_000)))
+    with pytest.raises(Unsatisfied):
+        world.alice.use(world.app.adjust(1, 0, 1, world.at(100_000)))
+
+
+def test_collateral_is_added_without_a_price(world):
+    world.bob.use(world.app.top_up(2, 5))
+    assert world.bob.use(world.app.close(2)).gets["WBTC"] == 10**6 + 5
