@@ -86,10 +86,11 @@ def test_G25_a_call_of_another_app_warns_if_it_takes_the_id_of_a_preview(net):
         assert bob.use(other.sponsor(mallory)).returned == preview.returned
 
 
-def test_G25_a_sender_without_coins_is_warned_of_the_id(net):
+def test_G25_a_sender_without_coins_is_warned_of_the_id(net, monkeypatch):
     bob, _, factory, _ = started(net)
+    monkeypatch.setattr(net, "funds", 0)
     with pytest.warns(ChildIdWarning):
-        net.wallet("poor", sats=0).use(factory.sponsor(bob))
+        net.wallet("poor").use(factory.sponsor(bob))
 
 
 def test_a_step_cannot_store_the_id_that_an_earlier_step_has_lost(net):
