@@ -27,7 +27,7 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals
 
-HEAD = """import grail
+HEAD = """import enum, functools, grail
 from grail import I64, U64, Guarded, Map, Owner, PooledApp, Token, action
 from grail import ceil_div, isqrt, mul_div, where
 class App(PooledApp):
@@ -44,6 +44,7 @@ class App(PooledApp):
     @action
     def run(self, tx, a: U64, b: U64, c: I64{parameters}):
         x, y, z, k, xs, q, ok = a, 0, c, 1, [a, b], {quotient}, False
+        {start}
 """
 
 
@@ -55,6 +56,7 @@ class Forms(NamedTuple):
     numbers: str = ""
     tests: str = ""
     statements: str = ""
+    start: str = ""
 
 
 LEAVES = "a;b;x;y;q;k;self.f;xs[0];self.v[1];(b + 1);2"
@@ -63,6 +65,7 @@ COMMON = Forms(
     "max(N, 2, N);(N if C else N);(0 if C else N);(1 if C else 2);(N or N);isqrt(N);self._help(N);"
     "(N >> 1);(N << k);self.v[N % 2];U64(z);max(z, 0);(z if C else N);abs(z);(-N);mul_div(N, N, N);"
     "ceil_div(N, N);where(a > b, N, N);(4, 5, 6)[k % 3];sum(1 for i in xs if i > N);(N & N);"
+    "(N & ~7);(a & ~k);(z & N);"
     "(N | 5);(z ^ N);(~N);(N ** 2);sorted([N, N])[1];[N, N].count(N);[0, 1, N].index(N)",
     tests="a < N;N >= 3;b == N;N & 1;z < 0;k == 1;ok",
     statements="x = N;y += N;x, y = y, x;k += 1;k = 0;q = N // 7;self.f = N;z = z - N;ok = C;"
@@ -101,7 +104,31 @@ ANY_TOKEN = Forms(
     statements="tx.pay_in(p.token, N, to=p);tx.pay_in(w, N, to=r);w = r.token;w = self.t;"
     "tx.pay_out(r.token, N, out_of=r);tx.leave(w, N, p)",
 )
-KINDS = *[Forms()] * 5, RARE, MAP, REMOVING, COINS, ANY_TOKEN
+HIDDEN = Forms(
+    fields="""    Right = enum.IntFlag("Right", "READ WRITE PAY")
+    w: list[U64] = [0] * 2
+    def before(self, tx):
+        if self.f < 3:
+            self.w = self.v
+    @functools.cached_property
+    def third(self):
+        return self.f // 3
+    @functools.cached_property
+    def more(self):
+        return self.f + 1
+    @functools.cache
+    def _is_small(self):
+        return self.f < 5""",
+    numbers="self.third;self.more;self.w[1];(b & ~(self.Right.READ if C else self.Right.PAY));"
+    "min((self._help(n) for n in (a, b)), key=lambda n: n + self.f)",
+    tests="self._is_small();self.third > 1;~(a < N and b > 2);~(a in (1, 2));~(k == 1)",
+    statements="y += self.third;self.f = self.more;ok = self._is_small();self.v = xs;"
+    "self.v[k % 2] = 3;note.n = N;y += note.n;y += note()",
+    start="note = lambda *, n=[0]: n.insert(0, n[0] + 1) or n.pop(); note.n = 1",
+)
+"""State and kinds that hide from a merge: caches, a function's own state, flags and bools."""
+
+KINDS = *[Forms()] * 4, HIDDEN, RARE, MAP, REMOVING, COINS, ANY_TOKEN
 
 DRAWN, CALLS, MOST_FORKED = 16, 6, 16
 """Python runs `DRAWN` calls, and the circuits `CALLS` of them: first those that end in new ways."""
@@ -224,8 +251,11 @@ class Traced:
         ]
 
 
-def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
-    """Assert that a class's action means the same in all three ways. Returns its merged form."""
+def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0, given=()):
+    """Assert that a class's action means the same in all three ways. Returns its merged form.
+
+    `given` has the arguments of the calls, in place of random ones.
+    """
     try:
         forked = Traced(app, merged=False)
     except InvalidInput:
@@ -240,7 +270,7 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
     plain = PlainApp(app)
     samples = Samples(plain, any_token=merged.whole.any_token)
     samples._random.seed(seed)
-    for sample, place, python in _calls(plain, merged.run, samples, calls):
+    for sample, place, python in _calls(plain, merged.run, samples, calls, given):
         is_refused = same_meaning.REFUSED in python
         counts["calls refused" if is_refused else "calls accepted"] += 1
         for traced in filter(None, (forked, merged)):
@@ -259,18 +289,19 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0):
     return merged
 
 
-def _calls(plain, run, samples, count):
+def _calls(plain, run, samples, count, given):
     """Return samples, each with the place that refuses it and with what Python says of it."""
     ranked, seen = [], Counter()
-    for _ in range(max(count, DRAWN)):
+    for arguments in given or [{}] * max(count, DRAWN):
         sample = samples.call("run")
+        sample = sample._replace(arguments=sample.arguments | arguments)
         try:
             shape, python = same_meaning._by_python(plain, run, sample)
         except (InvalidInput, ArithmeticError, LookupError, NameError, ValueError):
             shape, python = None, {same_meaning.REFUSED: True}  # a mistake must not pass either
         ranked.append((seen[shape], (sample, shape, python)))
         seen[shape] += 3 if same_meaning.REFUSED in python else 1
-    return [call for _, call in sorted(ranked, key=lambda each: each[0])[:count]]
+    return [call for _, call in sorted(ranked, key=lambda each: each[0])[: len(given) or count]]
 
 
 def campaign(seeds, size=2, counts=None):

@@ -41,7 +41,7 @@ from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
 from grail.contract.merging import plan
 from grail.contract.merging.plan import CannotMerge, Plan
-from grail.contract.merging.running import NEEDS_CONSTANT, too_many
+from grail.contract.merging.running import NEEDS_CONSTANT, too_many, without_leaks
 from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: PLC0414
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
@@ -155,9 +155,10 @@ def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
 
 def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
     how, mistake = merge(layout, name), None
+    trace = partial(without_leaks, how, partial(_for_all_lengths, layout, name, trial=trial))
     while True:
         try:
-            return _for_all_lengths(layout, name, trial=trial)
+            return trace()
         except CannotMerge as exc:
             mistake = mistake or exc.error
             if not how.amend(exc.sites, exc.why):
@@ -172,7 +173,7 @@ def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
             if how.forks or not how.amend(how.constants, NEEDS_CONSTANT):
                 raise
             with suppress(TooManyWays, CannotMerge):
-                return _for_all_lengths(layout, name, trial=trial)
+                return trace()
             raise exc from None
 
 

@@ -220,10 +220,14 @@ class Cells(MutableSequence[Any]):
         elif not isinstance(at, Number):
             self.items[at] = self._written(value)
         else:
+            given = [*self.items, value]
             for i, yes in enumerate(self._places(at)):
                 mark_used(yes.element)  # even if this item is the value itself
                 item = self.items[i] = self._of.assigned(_either(yes, value, self[i]))
                 self._converted[id(item)] = item, item
+            merged = getattr(at, "_used_as_index", None)
+            if merged and any(type(each) is not type(self.items[0]) for each in given):
+                merged(self.items)
 
     def __delitem__(self, at: Any) -> None:
         self._of.check_changeable()

@@ -111,9 +111,9 @@ class Condition:
             return cls(Bool.checked(field))
 
     @staticmethod
-    def assigned(value: object) -> Condition:
+    def assigned(value: Any) -> Condition:
         """Convert a value that a method assigns to a field."""
-        return as_condition(value)
+        return as_condition(value.as_stored() if hasattr(type(value), "as_stored") else value)
 
     @property
     def element(self) -> Field:

@@ -14,7 +14,7 @@ from grail.contract.bytes32.traced import Bytes32
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.held import FIELD_CLASSES, coins_of
-from grail.contract.maps.declared import Root, Size
+from grail.contract.maps.declared import Declared, Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain.app import PlainApp
@@ -25,6 +25,7 @@ from grail.crypto.babyjub import SigningKey
 from grail.errors import InvalidInput
 
 _NUMBERS = (0, 0, 1, 1, 2, 3, 7, 100, 1_000, 12_345, 10**6, 10**9)
+_SMALL_MAP = 7
 _IDS = (values.Owner, values.OracleKey, values.Seal, Hash)
 _FIRST_ID, _FIRST_TOKEN = 1 << 220, 1 << 230
 
@@ -74,10 +75,7 @@ class Samples:
         app, height = self._app, self._random.choice((2, 1_000, 2 * 10**6))
         arguments = {n: self._argument(hint) for n, hint in app.methods[name].types.items()}
         pool, kind = self._coin(app.kinds[0], height), app.kinds[0]
-        maps = [
-            {self._row(each.of.keys): self._row(each.of.values) for _ in range(3)}
-            for each in app.maps
-        ]
+        maps = [self._entries(each.of) for each in app.maps]
         if name == DEPLOY:
             if any(each.of.is_given for each in app.maps):
                 raise NoSample
@@ -88,6 +86,15 @@ class Samples:
             }
             pool, maps = app.first_pool(arguments, height), [{} for _ in maps]
         return Sample(pool, arguments, maps, height, self._value(values.Owner))
+
+    def _entries(self, of: Declared) -> dict[Numbers, Numbers]:
+        """Return three entries. The smallest maps are sometimes full."""
+        entries: dict[Numbers, Numbers] = {}
+        room = of.shape.capacity
+        for _ in range(self._random.choice((3, 3, 4 * room)) if room <= _SMALL_MAP else 3):
+            if len(entries) < room:
+                entries[self._row(of.keys)] = self._row(of.values)
+        return entries
 
     def _argument(self, hint: Any) -> Any:
         if isinstance(hint, ListType):

@@ -54,6 +54,7 @@ class Correction(Enum):
     PASSING_TOKENS = Edition.FIFTH, "`any_token=True` counts in a caller without such coins"
     FIXED_PAYMENTS = Edition.CURRENT, "an external action fixes each amount of its payments"
     WHOLE_CLASS = Edition.CURRENT, "all code of a class counts, wherever it stands, and no other"
+    EXACT_MERGING = Edition.CURRENT, "a branch merges only where that keeps Python's meaning"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -17,6 +17,7 @@ from typing import Any, NoReturn, cast
 
 from grail.contract.bytes32.halves import width
 from grail.contract.bytes32.traced import Split
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import guard, merging
 from grail.contract.maps.declared import Declared, Size
 from grail.contract.maps.hashes import checked_elements
@@ -54,6 +55,8 @@ class Open:
     is_written: bool = False
     when: Field | None = None
     """1 if the call reaches a line that writes the entry. None if all calls do."""
+    has_slot: tuple[Any, ...] = ()
+    """The guards under which a rule has shown that the map has the key, or room for it."""
 
 
 class Entries:
@@ -164,9 +167,12 @@ class Entries:
             self._check_not_given(self._of)
         new = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
         entry, most = self._at(key), self._shape.capacity
-        if stays and not (entry.is_written and entry.when is None and entry.stays.field.terms):
+        if stays and not _is_known_to_fit(entry):
             is_full = ~entry.found & equal(self._size, most)
             enforce_zero(is_full.field, f"{self._name} is full: it has room for {most:,} keys")
+            _note_slot(entry)
+        if (flow := merging.get()) is not None:
+            flow.log.writes += 1
         self._recorder.reserve(self._shape, entry.at)
         if (when := guard()) is None:
             entry.values, entry.stays, entry.when = new, Bool.constant(stays), None
@@ -186,6 +192,10 @@ class Entries:
             self._recorder.deletes.setdefault(self._name, location.app_line())
         zeros = self._values(lambda column: Field.constant(column.zero))
         self._set(key, zeros, stays=not self._shape.removes)
+
+    def _require(self, key: object) -> None:
+        state_that(self.has(key), f"the key is not in {self._name}")
+        _note_slot(cast(Open, self._open))
 
     def _finds_keys(self) -> None:
         self._recorder.finds.setdefault(self._name, location.app_line())
@@ -234,7 +244,7 @@ class Entries:
         """Remove a key, and return its value. Without a `default`, a missing key is refused."""
         self._expect("pop()", is_set=False)
         if not default:
-            state_that(self.has(key), f"the key is not in {self._name}")
+            self._require(key)
         self._finds_keys()
         value = self.get(key, *default) if default else self[key]
         self._empty(key)
@@ -279,7 +289,7 @@ class Entries:
     def remove(self, key: object) -> None:
         """Take a key out of a set. Refuses the call if the key is not there."""
         self._expect("remove()", is_set=True)
-        state_that(self.has(key), f"the key is not in {self._name}")
+        self._require(key)
         self._empty(key)
 
     def _expect(self, what: str, *, is_set: bool) -> None:
@@ -317,6 +327,19 @@ class Entries:
 
 def _unguarded() -> AbstractContextManager[None]:
     return nullcontext() if (flow := merging.get()) is None else flow.circuit.guarded(None)
+
+
+def _note_slot(entry: Open) -> None:
+    entry.has_slot += (None if (flow := merging.get()) is None else flow.guard,)
+
+
+def _is_known_to_fit(entry: Open) -> bool:
+    """Return whether an earlier write spares the rule that the map is not full."""
+    if not (entry.is_written and entry.when is None and entry.stays.field.terms):
+        return False
+    if entry.stays.field.is_constant or not Correction.EXACT_MERGING.applies:
+        return True
+    return any(map(merging.get().holds, entry.has_slot))
 
 
 def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:

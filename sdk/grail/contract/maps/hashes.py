@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, cast
 from weakref import WeakKeyDictionary
 
 from grail.contract.abi.composites import NOTE_PART as NOTE_PART  # noqa: PLC0414 -- exports it
@@ -184,6 +184,8 @@ def _element(part: Any) -> Field | int:
         return secret
     if isinstance(part, bool | Condition):
         return as_condition(part).element
+    if merged := getattr(type(part), "_hashed", None):
+        return cast(Field, merged(part))
     if isinstance(part, Number | Id):  # the value counts, not the form in which an `I64` is stored
         return part.sint.field if isinstance(part, Signed) else checked_element(part)
     if isinstance(part, str):

@@ -3,6 +3,7 @@
 - `rewrite` turns a function's control flow into calls of `hooks`.
 - `flow` runs each side under a guard from `guards`, and joins the sides again.
 - `states` saves and restores what a side can change, and `selection` merges two such states.
-- `numbers` and `copies` keep Python's meaning for merged numbers, quotients and lists.
+- `leaks` finds the changes that `states` cannot restore.
+- `numbers`, `bools` and `copies` keep Python's meaning for merged values, quotients and lists.
 - `plan` has the branches that fork after all.
 """

@@ -8,9 +8,10 @@ misses a later change of the original, and the reverse. The merge then has to fo
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable
-from functools import partial
-from typing import Any
+from collections.abc import Callable, Container, Iterable
+from functools import cache, partial
+from itertools import combinations
+from typing import Any, NamedTuple
 
 from grail.contract.merging.plan import CannotMerge, Site
 
@@ -36,15 +37,50 @@ def link(original: Any, copy: Any, site: Site) -> None:
     original._on_use += (partial(pair.note, "original"),)
 
 
+class Choice(NamedTuple):
+    """The copy that stands for the first of two lists where `yes` is 1, and else for the second."""
+
+    yes: object
+    sides: tuple[list[Any], list[Any]]
+    copy: list[Any]
+
+
+Snapshot = tuple[list[object], tuple[object, ...], Site]
+
+
 class Frozen:
     """The lists that a run has merged, and their copies. None of them may change."""
 
-    def __init__(self) -> None:
-        self._lists: list[tuple[list[object], tuple[object, ...], Site]] = []
+    def __init__(self, shared: list[Snapshot]) -> None:
+        """`shared` has the lists that stay frozen from one function of the call to the next."""
+        self._shared, self._lists = shared, [*shared]
+        self._choices: dict[int, tuple[int, Choice]] = {}
 
-    def add(self, lists: Iterable[list[object]], site: Site) -> None:
+    def add(self, choices: Iterable[Choice], site: Site) -> None:
         """Note the present items of these lists."""
-        self._lists += [(each, tuple(each), site) for each in lists]
+        for each in choices:
+            self._lists += [(items, tuple(items), site) for items in (*each.sides, each.copy)]
+            self._choices[id(each.copy)] = len(self._choices), each
+
+    def keep_shared(self, left: Callable[[], Container[int]]) -> None:
+        """Of the lists that are `left`, keep those frozen that are one list on some side."""
+
+        @cache
+        def may_be_one(*pair: int) -> bool:
+            if pair[0] == pair[1]:
+                return True
+            (_, older), (_, newer) = sorted((self._choices.get(n, (-1,))[0], n) for n in pair)
+            if newer not in self._choices:
+                return False
+            choice, others = self._choices[newer][1], [older, older]
+            if older in self._choices and (twin := self._choices[older][1]).yes is choice.yes:
+                others = [*map(id, twin.sides)]
+            return any(map(may_be_one, map(id, choice.sides), others))
+
+        ids = left() if self._choices else ()
+        alive = {id(each[0]): each for each in self._lists if id(each[0]) in ids}
+        for a, b in combinations(alive, 2):
+            self._shared += [alive[a], alive[b]] if may_be_one(a, b) else []
 
     def check(self) -> None:
         """Raise `CannotMerge` if one of the lists has changed."""

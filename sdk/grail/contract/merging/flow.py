@@ -13,16 +13,20 @@ from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from types import CellType, FrameType, FunctionType, ModuleType
 from typing import Any
 
 from grail.contract.description import OPPOSITE
+from grail.contract.held import Held, several_of
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import answering
 from grail.contract.merging import guards, states
-from grail.contract.merging.copies import Frozen
+from grail.contract.merging.copies import Choice, Frozen, Snapshot
 from grail.contract.merging.guards import Guard
+from grail.contract.merging.leaks import Cached, Watch
 from grail.contract.merging.numbers import message_of
-from grail.contract.merging.plan import ITERATORS, Plan, Site
+from grail.contract.merging.plan import ITERATORS, Origins, Plan, Site
 from grail.contract.merging.selection import Differs, Merger
 from grail.contract.merging.states import Heap, Saved
 from grail.contract.traced.refusals import RefusedHere, refusal_of
@@ -61,16 +65,23 @@ class State:
 
 @dataclass
 class Log:
-    """What the flows of one run have met, for the coverage of tests.
+    """What the flows of one run have met: those of `before`, of the action, and of its callees.
 
     - `branches`: the site and the line of each merged branch, in the order of their claims.
     - `rules`: the line, the message and the guard of each `assert`, and of each side that refuses.
     - `refusing`: the numbers of those sides.
+    - `taken`: the guards that are 1 on this execution path.
+    - `shared`: the merged lists of fields that are one list on some side.
+    - `writes`: the number of writes to maps.
     """
 
     branches: list[tuple[Site, tuple[str, int]]] = field(default_factory=list)
     rules: list[tuple[tuple[str, int], str, Guard | None]] = field(default_factory=list)
     refusing: set[int] = field(default_factory=set)
+    taken: list[Guard] = field(default_factory=list)
+    shared: list[Snapshot] = field(default_factory=list)
+    writes: int = 0
+    watch: Watch = field(default_factory=Watch)
 
 
 class Flow:
@@ -90,13 +101,15 @@ class Flow:
     ) -> None:
         self.circuit, self.plan, self.log = circuit, plan, log
         self.guard: Guard | None = None
-        self.frozen = Frozen()
+        self.frozen = Frozen(log.shared)
         self.why = ""
         """While the flow forks, the reason."""
         self.without_source: list[str] = []
         """The running functions that have no source."""
         self.opaque: dict[int, object] = {}
         """The opaque objects that variables have given to the method."""
+        self.converted: dict[int, tuple[list[object], Origins]] = {}
+        """The lists whose items are right only through a field, since a merged index wrote one."""
         self.entry: FrameType | None = None
         """The frame that calls the app's function."""
         self._roots, self._merges_tokens = roots, merges_tokens
@@ -106,11 +119,15 @@ class Flow:
         self._saved: dict[int, object] = {}
         """All objects of the waiting states. An unfinished expression may still refer to one."""
         self._certain: dict[int, Number] = {}
+        self._attributes: dict[int, tuple[Held, set[str]]] = {}
+        """The coins of the waiting states, with the names of their attributes."""
+        self._finds_leaks = Correction.EXACT_MERGING.applies
 
     # ---- states
 
     def _save(self, value: object = None) -> Saved:
         self.frozen.check()
+        self._find_leaks()
         saved = Saved([value, *self._blocks, *self._roots()])
         for key, thing in self._saved.items():
             if key not in saved.heap:
@@ -123,9 +140,12 @@ class Flow:
         return state
 
     def _resume(self, state: State) -> Any:
+        self._find_leaks()
         self._waiting.remove(state)
         states.restore(state.heap)
         self._enter(state.guard if self._waiting else None)
+        if state.guard is not None and not self._waiting:
+            self.log.taken.append(state.guard)
         return state.value
 
     def _enter(self, guard: Guard | None) -> None:
@@ -133,6 +153,63 @@ class Flow:
         if guard is None:
             self._waiting.clear()
             self._saved.clear()
+        else:
+            self.log.watch.changed()
+            coins = (each for each in self._saved.values() if isinstance(each, Held))
+            self._attributes = {id(coin): (coin, {*vars(coin)}) for coin in coins}
+
+    def finish(self) -> None:
+        """Check the end of the function. Raises `CannotMerge`."""
+        self.frozen.check()
+        self._find_leaks()
+        if self._finds_leaks:
+            self.frozen.keep_shared(lambda: Saved(self._roots()).heap)
+
+    def holds(self, guard: Guard | None) -> bool:
+        """Return whether a guard is known to be 1 wherever the call reaches the running line."""
+        known = filter(None, (self.guard, *self.log.taken))
+        return guard is None or any(each.implies(guard) for each in known)
+
+    def has_effect(self, block: Block, *used: object) -> tuple[bool, Any]:
+        """Run a block. Returns whether it may have changed anything, and its result."""
+        saved, writes = self._save(used), self.log.writes
+        result = block()
+        has_iterator = saved.elsewhere or (saved.in_variables and ITERATORS in self.plan.forks)
+        return has_iterator or self.log.writes != writes or states.has_changed(saved.heap), result
+
+    # ---- what no state saves
+
+    def leak(self) -> None:
+        """Note that the running side changes something for the other sides too."""
+        if self.guard is not None and self._finds_leaks:
+            self.plan.leaks |= self.guard.sites
+
+    def _watch(self, saved: Saved) -> None:
+        pairs = (each if isinstance(each, tuple) else (each,) for each in self._blocks)
+        blocks = {id(block) for pair in pairs for block in pair}
+        unsaved = (each for each in saved.unsaved if id(each) not in blocks)
+        self.log.watch.add([*unsaved, *map(type, self._roots())], saved.heap)
+
+    def _find_leaks(self) -> None:
+        if not self._finds_leaks:
+            return
+        for guard in self.log.watch.stale_hits(self.guard, self.holds):
+            self.plan.leaks |= guard.sites
+        if self.guard is None:
+            return
+        for thing in self.log.watch.changed():
+            if not all(id(thing) in state.heap for state in self._waiting):
+                self.leak()
+        for coin, names in self._attributes.values():
+            for name in vars(coin).keys() ^ names:
+                is_cached = isinstance(getattr(type(coin), name, None), cached_property)
+                if is_cached and vars(coin).get(name) is not None:  # `is None` calls no operator
+                    vars(coin)[name] = Cached(vars(coin)[name], self.guard)
+                    names.add(name)
+                elif name not in {"_units", "_stored", *several_of(type(coin))}:
+                    self.leak()
+
+    # ---- values
 
     def is_certain(self, value: object) -> bool:
         """Return whether a number was computed without a guard. Else it may be out of range."""
@@ -176,6 +253,8 @@ class Flow:
         if self.guard is not None:
             if not self._is_taken(self.guard, why):
                 raise Left
+            self._find_leaks()
+            self.log.taken.append(self.guard)
             self._enter(None)
 
     def decide(self, test: Condition, why: str) -> bool:
@@ -203,8 +282,9 @@ class Flow:
                 return then() if self.decide(test, why) else otherwise()
             if self.guard is None:
                 self._certain |= saved.numbers
+            self._watch(saved)
             mark_used(test.element)
-            sides = guards.split(self.circuit, self.guard, test, len(self.log.branches))
+            sides = guards.split(self.circuit, self.guard, test, len(self.log.branches), site)
             self.log.branches.append((site, location.app_line()))
             arrived, both = list[State](), [self._wait(None, saved.heap, each) for each in sides]
             for state, block in zip(both, (then, otherwise), strict=True):
@@ -275,7 +355,7 @@ class Flow:
     def _join(self, arrived: list[State], site: Site, dead: set[int] | None = None) -> Any:
         """Merge the states that can be merged, fork between the rest, and go on."""
         groups: list[list[State]] = []  # each has the merged state first
-        lists: list[list[Any]] = []
+        lists: list[Choice] = []
         why = self.plan.forks.get(site, "")
         for state in reversed([each for each in arrived if each in self._waiting]):
             for group in () if site in self.plan.forks else groups:
@@ -303,7 +383,7 @@ class Flow:
             return value
         raise Left
 
-    def _merge(self, one: State, into: State, site: Site, dead: set[int]) -> list[list[Any]]:
+    def _merge(self, one: State, into: State, site: Site, dead: set[int]) -> list[Choice]:
         yes = Field.constant(1) if one.guard is None else one.guard.field
         merger = Merger(
             yes, one.heap, into.heap, site, self.plan, merges_tokens=self._merges_tokens

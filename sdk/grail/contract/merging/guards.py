@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from grail.contract.language.running import BRANCH
+from grail.contract.merging.plan import Origins, Site
 from grail.contract.values import Condition
 from grail.zk.circuit import Circuit, Field
 from grail.zk.program import Op
@@ -29,6 +30,7 @@ class Side:
     field: Field
     outer: Guard | None
     test: Condition
+    site: Site
 
     @property
     def holds(self) -> bool:
@@ -43,6 +45,11 @@ class Guard:
     field: Field
     sides: tuple[Side, ...]
 
+    @property
+    def sites(self) -> Origins:
+        """The branches that must fork, so that no code runs under this guard."""
+        return frozenset(side.site for side in self.sides)
+
     def implies(self, other: Guard) -> bool:
         """Return whether the structure of the code shows that `other` is 1 if this guard is."""
         waiting, seen = [*self.sides], {*other.sides}
@@ -55,7 +62,9 @@ class Guard:
         return True
 
 
-def split(circuit: Circuit, outer: Guard | None, test: Condition, count: int) -> list[Guard]:
+def split(
+    circuit: Circuit, outer: Guard | None, test: Condition, count: int, site: Site
+) -> list[Guard]:
     """Return the guards of both sides of a run's next branch, which `count` branches precede."""
     whole = Field.constant(1) if outer is None else outer.field
     secret = whole.secret or test.element.secret
@@ -65,7 +74,7 @@ def split(circuit: Circuit, outer: Guard | None, test: Condition, count: int) ->
         with circuit.statement(BRANCH, true=yes, false=no):
             circuit.enforce(whole, test.element, yes)
             circuit.enforce(whole - yes, Field.constant(1), no)
-    sides = Side(2 * count, yes, outer, test), Side(2 * count + 1, no, outer, test)
+    sides = Side(2 * count, yes, outer, test, site), Side(2 * count + 1, no, outer, test, site)
     return [Guard(side.field, (side,)) for side in sides]
 
 

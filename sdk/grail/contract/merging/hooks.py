@@ -6,7 +6,7 @@ import operator
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial, reduce
 from itertools import accumulate, starmap
-from types import BuiltinMethodType, CodeType, FunctionType, MethodType
+from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NoReturn
 
 from grail.contract import source
@@ -14,18 +14,20 @@ from grail.contract.debug import printing
 from grail.contract.debug.recompile import recompiled, text_of_file
 from grail.contract.description import OPPOSITE
 from grail.contract.functions.text_length import length
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import merging
 from grail.contract.language.texts import unmarked
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
-from grail.contract.merging import states
+from grail.contract.merging import bools, states
 from grail.contract.merging.flow import Block, Flow
-from grail.contract.merging.numbers import Kind, Mixed, parts_of
-from grail.contract.merging.plan import ITERATORS, CannotMerge, origins_of
+from grail.contract.merging.leaks import Cached
+from grail.contract.merging.numbers import Kind, Mixed, parts_of, unmasked
+from grail.contract.merging.plan import ITERATORS, CannotMerge, Exact, origins_of
 from grail.contract.merging.rewrite import rewrite
 from grail.contract.other_apps.reads import OtherMap
 from grail.contract.traced.refusals import RefusedHere
-from grail.contract.values import Condition, Id, Number, misused, state_that
+from grail.contract.values import Condition, Id, Number, Signed, Text, misused, state_that
 from grail.contract.watching import set_order
 from grail.zk import location
 from grail.zk.circuit import enforce_zero
@@ -62,7 +64,7 @@ def negated(test: Condition | bool) -> Condition | bool:
     """Return the opposite of a result of `truth`."""
     if not isinstance(test, Condition):
         return not test
-    opposite = ~test
+    opposite = Condition.__invert__(test)
     opposite.compared = {OPPOSITE.get(role, role): side for role, side in test.compared.items()}
     return opposite
 
@@ -86,6 +88,21 @@ def boolean(value: Any = False, /) -> Any:
     return found
 
 
+def inverted(value: Any) -> Any:
+    """`~value`."""
+    if isinstance(value, bool | Condition):
+        _flow().plan.need(Exact.BOOLS)
+    return ~value
+
+
+def _deciding(first: Any, known: Condition) -> Block:
+    """Return the side of `and` or `or` on which the first operand is the result."""
+    if not isinstance(first, Condition):
+        return partial(_same, first)
+    is_condition = Exact.BOOLS in _flow().plan.exact and not bools.may_be_bool(first)
+    return partial(_same, known if is_condition else bool(known))
+
+
 def both(first: Any, rest: Block) -> Any:
     """`first and rest()`."""
     second: list[object] = []
@@ -96,10 +113,9 @@ def both(first: Any, rest: Block) -> Any:
 
     flow = _flow()
     with flow.keeping(rest):
-        found = branch(
-            first, remembered, partial(_same, not isinstance(first, Condition) and first)
-        )
+        found = branch(first, remembered, _deciding(first, bools.FALSE))
     is_new = isinstance(found, Condition) and second and found is not second[0]
+    is_new = is_new and found is not bools.FALSE
     if is_new and all(isinstance(each, Condition) for each in (first, *second)):
         vars(found)["conjuncts"] = first, *second  # a rule then shows the comparison that fails
     return found
@@ -107,7 +123,7 @@ def both(first: Any, rest: Block) -> Any:
 
 def either(first: Any, rest: Block) -> Any:
     """`first or rest()`."""
-    return branch(first, partial(_same, isinstance(first, Condition) or first), rest)
+    return branch(first, _deciding(first, bools.TRUE), rest)
 
 
 def _any(items: Iterable[Any]) -> Any:
@@ -144,10 +160,22 @@ def _extreme(plain: Callable[..., Any], beats: str) -> Callable[..., Any]:
         return _choose(_compared(beats, item[0], best[0]), item, best)
 
     def run(*given: Any, key: Any = None, **named: Any) -> Any:
-        items = [*given[0]] if len(given) == 1 else given
-        if not items or named.keys() - {"default"}:
-            return plain(items, **named)
-        return reduce(better, (_keyed(each, key) for each in items))[1]
+        flow, items = _flow(), given[0] if len(given) == 1 else given
+
+        def best(among: Iterable[Any]) -> Any:
+            keyed = (_keyed(each, key) for each in among)
+            if named.keys() - {"default"} or (first := next(keyed, None)) is None:
+                return plain((), **named)
+            return reduce(better, keyed, first)[1]
+
+        if Exact.ORDER in flow.plan.exact:
+            return best(items)
+        if key is None or not isinstance(items, Iterator):
+            return best([*items])
+        has_effect, result = flow.has_effect(lambda: best([*items]), key)
+        if has_effect:
+            flow.plan.need(Exact.ORDER)
+        return result
 
     return run
 
@@ -223,6 +251,46 @@ def _asking(question: Callable[..., Any]) -> Callable[..., Any]:
     return ask
 
 
+def _getattr(owner: Any, name: str, /, *default: Any) -> Any:
+    if default and Correction.EXACT_MERGING.applies and not _asking(hasattr)(owner, name):
+        return default[0]
+    value = getattr(owner, name, *default)
+    return _cached(owner, name, value) if isinstance(value, Cached) else value
+
+
+def _cached(coin: Any, name: str, cached: Cached) -> Any:
+    """Read a `cached_property` that a side has filled. Elsewhere, Python may compute it anew."""
+    flow, (value, guard) = _flow(), cached.unwrapped()
+    if not flow.holds(guard):
+        size = len(flow.circuit.constraints)
+        try:
+            has_effect, anew = flow.has_effect(partial(getattr(type(coin), name).func, coin))
+        except Exception:  # noqa: BLE001 -- the forked method meets it again
+            cached.must_fork()
+        if has_effect or len(flow.circuit.constraints) != size or not _is_same(value, anew):
+            cached.must_fork()
+    return value
+
+
+def _is_same(a: Any, b: Any) -> bool:
+    """Return whether two values are equal for all calls."""
+    if a is b or type(a) is not type(b):
+        return a is b
+    if isinstance(a, tuple | list | dict):
+        x, y = ([*n.items()] if isinstance(n, dict) else n for n in (a, b))
+        return len(x) == len(y) and all(map(_is_same, x, y))
+    if type(a) in {Number, Signed}:
+        return bool(a.element.terms == b.element.terms) and not states.is_fresh(b)
+    return isinstance(a, int | str | bytes | range | frozenset) and a == b
+
+
+def changing(owner: Any) -> Any:
+    """Return an object whose attribute is about to be assigned."""
+    if isinstance(owner, ModuleType) or states.belongs_to_sdk(owner):
+        _flow().leak()
+    return owner
+
+
 def _applying(apply: Callable[..., Any], at: int) -> Callable[..., Any]:
     """The argument at this position is a function, which Python's own code calls."""
     return lambda *given, **named: apply(
@@ -237,6 +305,9 @@ _BUILT_IN: Mapping[int, Callable[..., Any]] = {
     id(all): _all,
     id(bool): boolean,
     id(sorted): _sorted,
+    id(getattr): _getattr,
+    id(setattr): lambda owner, *more: setattr(changing(owner), *more),
+    **dict.fromkeys(map(id, (operator.inv, operator.invert)), inverted),
     **{id(each): _asking(each) for each in (length, type, hasattr)},
     **{id(each): _applying(each, 0) for each in (map, reduce, starmap)},
     id(accumulate): _applying(accumulate, 1),
@@ -262,13 +333,30 @@ def _equal(a: Any, b: Any) -> Any:
     return a is b or _compared("Eq", a, b)
 
 
+def _may_be_constant(value: object) -> bool:
+    if isinstance(value, Number):
+        return Kind.INT in parts_of(value)
+    is_text = isinstance(value, Text) and bool(origins_of(value))
+    return is_text or isinstance(value, int | str | bools.MergedBool)
+
+
+def _compared_values(op: Callable[[Any, Any], Any], *sides: Any) -> Any:
+    result = op(*(n.as_stored() if isinstance(n, bools.MergedBool) else n for n in sides))
+    is_open = Exact.BOOLS in _flow().plan.exact and isinstance(result, Condition)
+    if is_open and all(map(_may_be_constant, sides)):
+        return bools.marked(result, origins_of(*sides))
+    return result
+
+
 def _compared(name: str, a: Any, b: Any) -> Any:
     if name in {"In", "NotIn"}:
         found = _contains(a, b)
         return found if name == "In" else boolean(negated(truth(found)))
     op = _OPERATORS[name]
-    if name in {"Is", "IsNot"} or not _are_rows(a, b, f"__{op.__name__}__"):
+    if name in {"Is", "IsNot"}:
         return op(a, b)
+    if not _are_rows(a, b, f"__{op.__name__}__"):
+        return _compared_values(op, *unmasked(a, b))
     flow, is_order = _flow(), name not in {"Eq", "NotEq"}
     if not is_order and type(a) is list and len(a) != len(b):
         return name == "NotEq"
@@ -328,6 +416,7 @@ def merged(called: Any) -> Any:
         known[id(code)] = code, code if is_done else _rewritten(code, code.co_filename, text)
     if (new := known[id(code)][1]) is code:
         return called
+    _flow().log.watch.add_code(called)
     if new is None:
         return partial(_without_source, called)
     made = FunctionType(new, called.__globals__, None, called.__defaults__, called.__closure__)
@@ -366,6 +455,12 @@ def _without_source(function: FunctionType, /, *given: object, **named: object) 
         running.pop()
 
 
+def _unconverted(value: Any) -> Any:
+    if type(value) is list and (written := _flow().converted.get(id(value))):
+        raise CannotMerge(written[1], "an index that depends on a condition, in a shared list")
+    return value
+
+
 class Hooks:
     """A constant of all rewritten code."""
 
@@ -374,6 +469,8 @@ class Hooks:
     truth, negated, boolean = staticmethod(truth), staticmethod(negated), staticmethod(boolean)
     branch, both, either = staticmethod(branch), staticmethod(both), staticmethod(either)
     compare, called = staticmethod(compare), staticmethod(merged)
+    inverted, changing = staticmethod(inverted), staticmethod(changing)
+    decided = staticmethod(bools.decided)
 
     @staticmethod
     def read(value: Any) -> Any:
@@ -389,7 +486,7 @@ class Hooks:
             if id(value) in flow.opaque:  # another side may have changed it
                 raise CannotMerge([ITERATORS], "")
             flow.opaque[id(value)] = value
-        return value
+        return _unconverted(value)
 
     @staticmethod
     def attribute(owner: Any, name: str) -> Any:
@@ -397,13 +494,14 @@ class Hooks:
         found = getattr(type(owner), name, None)
         if type(found) is property:
             return merged(found.fget)(owner)
-        return getattr(owner, name)
+        return _unconverted(_getattr(owner, name))
 
     @staticmethod
     def item(items: Any, at: Any) -> Any:
         """`items[at]`. A merged `int` chooses among the items of a list, a tuple or a dict."""
+        at = unmasked(at)[0] if isinstance(items, Cells | Entries) else at
         if not isinstance(at, Mixed) or [*parts_of(at)] != [Kind.INT]:
-            return items[at]
+            return _unconverted(items[at])
         if type(items) in {list, tuple}:
             places: Iterable[int] = range(-len(items), len(items))
         elif type(items) is dict and all(isinstance(key, int) for key in items):
@@ -433,7 +531,7 @@ class Hooks:
         """`(name := value)`. The function refers only to that variable."""
         [cell] = name.__closure__ or ()
         cell.cell_contents = value
-        return value
+        return Hooks.read(value) if Correction.EXACT_MERGING.applies else value
 
     @staticmethod
     def check(test: Any, message: Any) -> None:

@@ -11,12 +11,16 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from enum import Enum
+from enum import KEEP, Enum, Flag
 from functools import reduce
-from typing import Any, NamedTuple, NoReturn
+from types import FunctionType
+from typing import Any, NamedTuple, NoReturn, cast
 
+from grail.contract.language.edition import Correction
+from grail.contract.language.running import merging
 from grail.contract.language.texts import formatted
-from grail.contract.merging.plan import CannotMerge, Origins, origins_of
+from grail.contract.merging.bools import MergedBool
+from grail.contract.merging.plan import NOWHERE, CannotMerge, Exact, Origins, origins_of
 from grail.contract.values import Condition, Number, Signed, Wide, as_number, mark_used, where
 from grail.errors import Unsatisfied
 from grail.zk import location
@@ -47,11 +51,34 @@ class Part(NamedTuple):
 
 Parts = Mapping[Kind, Part]
 
+Enums = frozenset[type[Enum]]
+
+_BITWISE = operator.and_, operator.or_, operator.xor
+_NO_OPERATORS = frozenset(
+    {"__new__", "__new_member__", "__init__", "__repr__", "__str__", "__format__", "__reduce_ex__"}
+)
+
 
 def is_number(value: object) -> bool:
     """Return whether a value is a number that `parts_of` takes."""
     is_int = type(value) is int or (isinstance(value, int) and isinstance(value, Enum))
     return isinstance(value, Number) or (is_int and -LIMIT <= int.__int__(value) < LIMIT)  # type: ignore[arg-type]
+
+
+def enums_of(*numbers: object) -> Enums:
+    """Return the enums of which one of these numbers may be a member."""
+    own = {type(n) for n in numbers if isinstance(n, Enum) and Correction.EXACT_MERGING.applies}
+    return frozenset(own).union(*(n._enums for n in numbers if isinstance(n, Mixed)))
+
+
+def has_own_operators(enum: type[Enum]) -> bool:
+    """Return whether the author of an enum has given it an operator, or a truth value."""
+    return any(
+        name.startswith("__") and not name.startswith("__annotate") and name not in _NO_OPERATORS
+        for base in enum.__mro__
+        for name, member in vars(base).items()
+        if isinstance(member, FunctionType) and member.__module__ != "enum"
+    )
 
 
 def parts_of(value: Any) -> Parts:
@@ -63,17 +90,17 @@ def parts_of(value: Any) -> Parts:
     return {Kind.INT: Part(ONE, Signed(int(value)))}
 
 
-def number_of(parts: Parts, origins: Origins) -> Any:
+def number_of(parts: Parts, origins: Origins, enums: Enums = frozenset()) -> Any:
     """The reverse of `parts_of`. Exactly one part counts."""
     if len(parts) > 1:
-        return Mixed(parts, origins)
+        return Mixed(parts, origins, enums)
     [(kind, (_, number))] = parts.items()
     if kind is not Kind.INT:
         return number
     field = number.sint.unchecked
-    if field.is_constant:
+    if field.is_constant and not enums:
         return location.centered(field.value)
-    return Mixed({kind: Part(ONE, number)}, origins)
+    return Mixed({kind: Part(ONE, number)}, origins, enums)
 
 
 @contextmanager
@@ -122,8 +149,8 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     As a subclass of all other numbers, it computes the result even as the right operand.
     """
 
-    def __init__(self, parts: Parts, origins: Origins) -> None:
-        self._parts, self.merged_at = parts, origins
+    def __init__(self, parts: Parts, origins: Origins, enums: Enums = frozenset()) -> None:
+        self._parts, self.merged_at, self._enums = parts, origins, enums
         self._products: dict[Kind, tuple[Field, Field]] = {}
 
     # ---- as a number of one kind
@@ -159,6 +186,15 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         """The number as an unsigned one. Reading it refuses the call if it is negative."""
         found = self._unchecked()
         return found.unsigned("the number must not be negative here")
+
+    def _hashed(self) -> Field:
+        """Return the value for `grail.hash`, whatever its kind and size."""
+        return self._unchecked().field if Correction.EXACT_MERGING.applies else self.sint.field
+
+    def _used_as_index(self, items: list[Any]) -> None:
+        """A write at a number converts all items of a list field. A write at an `int` does not."""
+        if Kind.INT in self._parts and Correction.EXACT_MERGING.applies:
+            merging.get().converted[id(items)] = items, self.merged_at
 
     def rounded_up(self) -> Number:
         """Round the unsigned part up, if it is a quotient."""
@@ -246,6 +282,11 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         found: Number = _relabelled(self._by_kind(operator.neg, self, on_ints=operator.neg))
         return found
 
+    def __invert__(self) -> Number:
+        if any(issubclass(each, Flag) for each in self._enums):
+            self._needs_a_constant()
+        return -1 - self
+
     def __abs__(self) -> Number:
         found: Number = self._by_kind(abs, self, on_ints=abs)
         return found
@@ -276,6 +317,138 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         return formatted("a number")
 
     __str__ = __repr__ = __format__
+
+
+def _kind_blind(op: Operator) -> tuple[Operator, Operator]:
+    return (lambda a, b: Masked.through(op, a, b)), (lambda a, b: Masked.through(op, b, a))
+
+
+class Masked(Mixed):
+    """The result of `a & b` as a signed number, although it is unsigned if one operand is.
+
+    Ids of released apps depend on that form. It serves only for what gives the same value with
+    either kind. Any other use, such as `-`, reads `_parts`, and so gives the method `Exact.AND`.
+    """
+
+    _enums: Enums = frozenset()
+
+    def __init__(self, number: Any, *, is_quotient: bool = False) -> None:
+        self._number, self.merged_at = number, origins_of(number)
+        self._is_quotient = is_quotient
+        if _fills_a_signed_number(number):
+            _needs_its_kind()
+
+    @property
+    def _parts(self) -> NoReturn:  # type: ignore[override]
+        _needs_its_kind()
+
+    @staticmethod
+    def through(function: Operator, *operands: Any) -> Any:
+        """Apply a function whose value does not depend on the kinds of its operands."""
+        result = function(*unmasked(*operands))
+        if not isinstance(result, Signed) or isinstance(result, Masked):
+            return result
+        divides = any(isinstance(n, Masked) and n._is_quotient for n in operands)
+        return Masked(result, is_quotient=divides or function is operator.floordiv)
+
+    @property
+    def uint(self) -> UInt:
+        """The number as an unsigned one."""
+        return cast(UInt, self._number.uint)
+
+    @property
+    def sint(self) -> SInt:  # type: ignore[override]
+        """The number as a signed one."""
+        return cast(SInt, self._number.sint)
+
+    def rounded_up(self) -> Number:
+        """Only an unsigned quotient is rounded up."""
+        if self._is_quotient:
+            _needs_its_kind()
+        number = self._number
+        return number.rounded_up() if isinstance(number, Mixed) else as_number(number)
+
+    def _hashed(self) -> Field:
+        return self.sint.field
+
+    def _used_as_index(self, items: list[Any]) -> None:
+        if isinstance(self._number, Mixed):
+            self._number._used_as_index(items)
+
+    def __invert__(self) -> Any:
+        return ~self._number
+
+    def __neg__(self) -> Any:
+        return -self._number
+
+    __add__, __radd__ = _kind_blind(operator.add)
+    __mul__, __rmul__ = _kind_blind(operator.mul)
+    __floordiv__, __rfloordiv__ = _kind_blind(operator.floordiv)
+    __mod__, __rmod__ = _kind_blind(operator.mod)
+    __and__, __rand__ = _kind_blind(operator.and_)
+    __or__, __ror__ = _kind_blind(operator.or_)
+    __xor__, __rxor__ = _kind_blind(operator.xor)
+    __lshift__, __rlshift__ = _kind_blind(operator.lshift)
+    __rshift__, __rrshift__ = _kind_blind(operator.rshift)
+    __lt__, __le__, __gt__, __ge__, __eq__, __ne__ = (
+        _kind_blind(getattr(operator, name))[0] for name in ("lt", "le", "gt", "ge", "eq", "ne")
+    )
+    __hash__: Any = Number.__hash__
+
+
+def unmasked(*values: Any) -> list[Any]:
+    """Return the operands of an operation in which the kind of a number does not matter."""
+    plain = [n._number if isinstance(n, Masked) else n for n in values]
+    if any(isinstance(n, Masked) for n in values) and any(map(_fills_a_signed_number, plain)):
+        _needs_its_kind()
+    return plain
+
+
+def _needs_its_kind() -> NoReturn:
+    raise CannotMerge([Exact.AND], "the result of `&`")
+
+
+def _fills_a_signed_number(value: object) -> bool:
+    """At that size the kind matters, since an unsigned number may be twice as large."""
+    if not isinstance(value, Number):
+        return isinstance(value, int) and value >= LIMIT
+    numbers = (part.number for part in parts_of(value).values())
+    return any(
+        (n.sint.high if isinstance(n, Signed) else n._uint.bound) >= LIMIT - 1 for n in numbers
+    )
+
+
+def _anded(result: Any, *operands: Any) -> Any:
+    """Return `a & b`, given that result as `_by_kind` has it: signed if one operand is."""
+    parts = dict(parts_of(result))
+    views = [n if isinstance(n, Mixed) else Mixed(parts_of(n), NOWHERE) for n in operands]
+    if Kind.SIGNED not in parts or not any(_may_be_unsigned(each._parts) for each in views):
+        return result
+    if Exact.AND not in merging.get().plan.exact:
+        return Masked(result)
+    when, number = parts.pop(Kind.SIGNED)
+    signs = [_cases([each], keeps_ints=False).get(Kind.SIGNED, ZERO) for each in views]
+    stays = _product([*signs, when])
+    field, bound = number.sint.field, max(number.sint.high, 0)
+    was, other = parts.get(Kind.UNSIGNED, (ZERO, None))
+    if other is not None:
+        field, bound = field + was * (other.uint.field - field), max(bound, other.uint.bound)
+    parts[Kind.UNSIGNED] = Part(was + when - stays, Number(UInt(field, bound)))
+    if stays.terms:
+        parts[Kind.SIGNED] = Part(stays, number)
+    return number_of(parts, origins_of(*operands), enums_of(result))
+
+
+def _flags(*operands: Any) -> Enums:
+    """Return the flags that `&`, `|` or `^` may give. Forks where they compute unlike an `int`."""
+    flags = frozenset(each for each in enums_of(*operands) if issubclass(each, Flag))
+    ints = [parts[Kind.INT].number for n in operands if Kind.INT in (parts := parts_of(n))]
+    if not flags or len(ints) < len(operands):
+        return frozenset()
+    is_strict = any(vars(each)["_boundary_"] is not KEEP for each in flags)
+    if is_strict or any(each.sint.low < 0 for each in ints):
+        raise CannotMerge(origins_of(*operands), "a flag that depends on a condition")
+    return flags
 
 
 def _relabelled(value: Any) -> Any:
@@ -358,7 +531,12 @@ def _computed(op: Operator, left: Any, right: Any) -> Any:
             return checked(a, b)
         return checked(as_number(a), as_number(b))  # the same result, with fewer constraints
 
-    return Mixed._by_kind(checked, left, right, on_ints=on_ints)
+    result = Mixed._by_kind(checked, left, right, on_ints=on_ints)
+    if op not in _BITWISE or not Correction.EXACT_MERGING.applies:
+        return result
+    if flags := _flags(left, right):
+        result = number_of(parts_of(result), origins_of(left, right), flags)
+    return _anded(result, left, right) if op is operator.and_ else result
 
 
 def _may_divide(divisor: Any) -> bool:
@@ -377,7 +555,7 @@ def each_kind(values: Mapping[str, Any], use: Callable[[Mapping[str, Any]], None
                 with only_if(when):
                     each_kind({**values, name: given()}, use)
             return
-    use(values)
+    use({n: v.as_stored() if isinstance(v, MergedBool) else v for n, v in values.items()})
 
 
 def settled(result: Any) -> Any:
@@ -386,6 +564,8 @@ def settled(result: Any) -> Any:
         return tuple.__new__(type(result), map(settled, result))
     if isinstance(result, Mixed):
         return result._settled()
+    if isinstance(result, MergedBool):
+        return result.as_stored()
     if isinstance(result, Number) and not isinstance(result, Signed):
         _ = result.uint
     return result

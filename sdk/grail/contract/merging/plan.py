@@ -9,8 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from types import CodeType
 from weakref import WeakKeyDictionary
+
+from grail.contract.language.edition import Correction
 
 Site = Hashable
 """A branch, with the calls that lead to it; or one of the options below."""
@@ -27,6 +30,20 @@ LISTS = "lists"
 """With a site, the option that two lists in a variable merge there."""
 
 
+class Exact(Enum):
+    """Options for what needs other constraints to follow Python in all cases.
+
+    A method gets one only if its result may depend on that, so all other methods keep their ids.
+    """
+
+    AND = auto()
+    """`a & b` is unsigned if one of them is."""
+    BOOLS = auto()
+    """Python's bools are told from conditions."""
+    ORDER = auto()
+    """`min` and `max` compute each key before they take the next item."""
+
+
 class CannotMerge(BaseException):
     """These sites must fork. `error` is what an operation on the merged value has raised."""
 
@@ -41,6 +58,9 @@ class Plan:
 
     forks: dict[Site, str] = field(default_factory=dict)
     """The sites that fork, each with the reason."""
+    exact: set[Exact] = field(default_factory=set)
+    leaks: set[Site] = field(default_factory=set)
+    """The sites of which a side has changed what no state saves."""
     constants: set[Site] = field(default_factory=set)
     """The sites that have merged plain Python values."""
     codes: dict[int, tuple[CodeType, CodeType | None]] = field(default_factory=dict)
@@ -48,9 +68,15 @@ class Plan:
 
     def amend(self, sites: Iterable[Site], why: str) -> bool:
         """Let these sites fork. Returns whether any of them is new."""
-        new = {*sites} - self.forks.keys()
-        self.forks |= dict.fromkeys(new, why)
+        new = {*sites} - self.forks.keys() - self.exact
+        self.exact |= {each for each in new if isinstance(each, Exact)}
+        self.forks |= dict.fromkeys(new - self.exact, why)
         return bool(new)
+
+    def need(self, option: Exact) -> None:
+        """Start again with this option, unless the method has it."""
+        if option not in self.exact and Correction.EXACT_MERGING.applies:
+            raise CannotMerge([option], "")
 
 
 of_layout: WeakKeyDictionary[object, dict[str, Plan]] = WeakKeyDictionary()

@@ -84,6 +84,10 @@ class _Reads(ast.NodeTransformer):
                 node.func = hook("called", function, at=function)
             case ast.Attribute(value, name, ast.Load()) if not name.startswith("__"):
                 return hook("attribute", value, ast.Constant(name), at=node)
+            case ast.Attribute(value, _, ast.Store() | ast.Del()):
+                node.value = hook("changing", value, at=value)
+            case ast.UnaryOp(ast.Invert(), operand):
+                return hook("inverted", operand, at=node)
             case ast.Subscript(value, index, ast.Load()) if not _has_slice(index):
                 return hook("item", value, index, at=node)
             case ast.AugAssign(ast.Name(name)):
@@ -169,7 +173,7 @@ class _Blocks(ast.NodeTransformer):
     def _test(self, node: ast.expr) -> ast.expr:
         """Rewrite an expression of which only the truth counts."""
         if isinstance(node, ast.BoolOp):
-            return self._chain(node, [*map(self._test, node.values)])
+            return hook("decided", self._chain(node, [*map(self._test, node.values)]), at=node)
         if isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
             return hook("negated", self._test(node.operand), at=node)
         return hook("truth", self.visit(node), at=node)

@@ -6,19 +6,21 @@ import sys
 import traceback
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from grail.contract.language import signs
 from grail.contract.language.running import merging
 from grail.contract.merging import hooks
 from grail.contract.merging.flow import Flow
-from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, origins_of
+from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, Plan, origins_of
 from grail.contract.traced.refusals import refusal_of
 from grail.contract.watching.outside import ChangedOutside
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
 
 _SHOWN_LINES = 6
+
+_Result = TypeVar("_Result")
 
 NEEDS_CONSTANT = "a constant that depends on a condition, and is used where Python needs its value"
 
@@ -56,6 +58,23 @@ def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
     )
 
 
+def without_leaks(how: Plan, trace: Callable[[], _Result]) -> _Result:
+    """Trace a method. Raises `CannotMerge` for the branches whose sides leak a change.
+
+    A table that the first trace fills for good is no leak: an id must not depend on a warm cache.
+    """
+    for _ in range(2):
+        how.leaks.clear()
+        try:
+            result = trace()
+        except InvalidInput:
+            if not how.leaks:
+                raise
+        if not how.leaks:
+            return result
+    raise CannotMerge(how.leaks, "a side that changes a cache, or another thing outside the call")
+
+
 def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named: Any) -> Any:
     """Call a function. Without a flow, each of its branches forks. Raises `CannotMerge`."""
     if flow is not None and _is_forking.get():  # only a flow can compute with its result
@@ -72,7 +91,7 @@ def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named
     flow.entry = sys._getframe()  # noqa: SLF001 -- inspect.stack() is slow
     try:
         result = hooks.merged(function)(*given, **named)
-        flow.frozen.check()
+        flow.finish()
     except (TooManyWays, TooLarge, ChangedOutside, Unsatisfied):
         raise
     except RecursionError as error:

@@ -11,9 +11,20 @@ from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.held import Held
 from grail.contract.list_fields import Cells
 from grail.contract.maps.recorder import Usage
-from grail.contract.merging import copies, states
-from grail.contract.merging.numbers import ONE, ZERO, Kind, Part, is_number, number_of, parts_of
-from grail.contract.merging.plan import LISTS, Plan, Site, origins_of
+from grail.contract.merging import bools, copies, states
+from grail.contract.merging.numbers import (
+    ONE,
+    ZERO,
+    Kind,
+    Masked,
+    Part,
+    enums_of,
+    has_own_operators,
+    is_number,
+    number_of,
+    parts_of,
+)
+from grail.contract.merging.plan import LISTS, Exact, Plan, Site, origins_of
 from grail.contract.merging.states import Attributes, Contents, Heap, Lost, Partly
 from grail.contract.values import MAX_TEXT, Condition, Id, Number, Signed, Text, Token, as_condition
 from grail.errors import InvalidInput
@@ -40,7 +51,7 @@ class Merger:
         self._merges_tokens = merges_tokens
         self._known: dict[tuple[int, int], Any] = {}
         self._merges_lists = True
-        self.lists: list[list[Any]] = []
+        self.lists: list[copies.Choice] = []
 
     def heap(self, dead: set[int]) -> Heap:
         """Return the merged heap, without the variables that have these `id`s."""
@@ -126,13 +137,12 @@ class Merger:
         return self._known[key][0]
 
     def _value(self, a: Any, b: Any) -> Any:
+        if isinstance(a, Masked) or isinstance(b, Masked):
+            return Masked.through(self.value, a, b)
         if is_number(a) and is_number(b):
             return self._number(a, b)
         if isinstance(a, bool | Condition) and isinstance(b, bool | Condition):
-            found = Condition(Bool(self._field(as_condition(a).element, as_condition(b).element)))
-            if a is True or b is True:  # only the other side can fail
-                found.compared = as_condition(b if a is True else a).compared
-            return self._marked(found, a, b)
+            return self._condition(a, b)
         if isinstance(a, Id | str | bytes) and isinstance(b, Id | str | bytes):
             return self._marked(self._id(a, b), a, b)
         if isinstance(a, Usage):
@@ -144,6 +154,15 @@ class Merger:
             return self._list(a, b)
         names = " and ".join(sorted({*map(_described, (a, b))}))
         raise Differs(f"a choice between {names}")
+
+    def _condition(self, *sides: Any) -> Condition:
+        a, b = map(bools.decided, sides)
+        merged = Condition(Bool(self._field(as_condition(a).element, as_condition(b).element)))
+        if a is True or b is True:  # only the other side can fail
+            merged.compared = as_condition(b if a is True else a).compared
+        self._marked(merged, a, b)
+        is_bool = Exact.BOOLS in self._plan.exact and any(map(bools.may_be_bool, sides))
+        return bools.marked(merged, origins_of(merged)) if is_bool else merged
 
     def _marked(self, merged: Any, a: Any, b: Any) -> Any:
         if isinstance(merged, Token) or not all(isinstance(n, Condition | Id) for n in (a, b)):
@@ -186,10 +205,12 @@ class Merger:
         if len(one) != len(other):
             raise Differs("a list whose length depends on a condition")
         merged = [*map(self.value, one, other)]
-        self.lists += a, b, merged
+        self.lists.append(copies.Choice(self._yes, (a, b), merged))
         return merged
 
     def _number(self, a: Any, b: Any) -> Any:
+        if any(map(has_own_operators, enums := enums_of(a, b))):
+            raise Differs("a choice between members of an enum that defines operators")
         one, other = parts_of(a), parts_of(b)
         kinds, parts = [kind for kind in Kind if kind in one or kind in other], dict[Kind, Part]()
         for kind in kinds:
@@ -203,7 +224,7 @@ class Merger:
             parts[kind] = Part(when, merge(*numbers))
         if Kind.INT in parts:
             self._plan.constants.add(self._site)
-        return number_of(parts, origins_of(a, b) | {self._site})
+        return number_of(parts, origins_of(a, b) | {self._site}, enums)
 
     def _signed(self, a: Any, b: Any) -> Any:
         if a is None or b is None:

@@ -27,9 +27,10 @@ from typing import Any, Generic
 
 from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.held import Held, maps_of, several_of
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import any_tokens
 from grail.contract.list_fields import Cells
-from grail.contract.merging.numbers import Mixed
+from grail.contract.merging.numbers import Masked, Mixed
 from grail.contract.merging.plan import Origins
 from grail.contract.values import Condition, Id, Number, Signed, Token
 from grail.zk.circuit import Field
@@ -45,6 +46,7 @@ _FIXED = (
     *(int, str, bytes, float, range, slice, frozenset, type, type(None), type(...)),
     *(ModuleType, Enum, Fraction, Decimal, Condition, Id),
 )
+_MAY_HIDE_STATE = frozenset, type, ModuleType, Enum
 _SDK = "grail.contract.", "grail.zk.", "grail.protocol."
 _IMMUTABLE_TYPE = 1 << 8
 """The flag of a class that is written in C."""
@@ -63,6 +65,10 @@ class Lost:
     """In a variable: the sides had values that cannot merge. Using it makes these sites fork."""
 
     sites: Origins
+
+    def unwrapped(self) -> tuple[Any, ...]:
+        """Return the value that one side can still use, if any, and its guard."""
+        return ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -134,6 +140,18 @@ def is_same(one: Contents, other: Contents) -> bool:
     return has_same_keys(one, other) and all(map(operator.is_, one.values(), other.values()))
 
 
+def has_changed(heap: Heap) -> bool:
+    """Return whether a variable, a container or a coin differs from its saved contents."""
+    for thing, before in heap.values():
+        now = contents(thing)
+        if isinstance(thing, Units):
+            if not all(is_same(before[part], now[part]) for part in ("own", "others")):
+                return True
+        elif not isinstance(thing, Number | Cells) and not is_same(before, now):
+            return True
+    return False
+
+
 def has_same_keys(one: Contents, other: Contents) -> bool:
     """Compare the keys in order. `==` on an app's values would be a branch."""
     pairs = zip(one, other, strict=False)
@@ -144,10 +162,14 @@ def has_same_keys(one: Contents, other: Contents) -> bool:
 
 def _references(value: Any) -> Iterable[object] | None:
     """Return what an object that cannot change refers to, or None if it may change."""
+    if isinstance(value, Masked):
+        return [value._number]
     if isinstance(value, Mixed):
         return [part.number for part in value._parts.values()]
     if isinstance(value, Partly):
         return [value.value]
+    if isinstance(value, Lost):
+        return value.unwrapped()[:1]
     if isinstance(value, FunctionType):
         is_ours = (value.__module__ or "").startswith(_SDK)
         return () if is_ours else (value.__closure__, value.__defaults__)
@@ -176,6 +198,11 @@ def _adds_no_state(class_: type) -> bool:
     return is_python and not vars(class_).get("__slots__")
 
 
+def belongs_to_sdk(value: object) -> bool:
+    """Return whether this is `tx`, a number or the like, whose attributes no state saves."""
+    return type(value).__module__.startswith(_SDK)
+
+
 def is_opaque(value: object) -> bool:
     """Return whether an object may change, but cannot be saved. An iterator is such an object."""
     if isinstance(value, (*_FIXED, Number, CellType, Held, Cells, Units, Attributes)):
@@ -190,18 +217,22 @@ class Saved:
 
     - `numbers`: the other numbers that were found, by `id`, but for those that only one side has.
     - `in_variables`, `elsewhere`: whether opaque objects were found there.
+    - `unsaved`: the functions, classes and keys that were found, whose own state is not saved.
     """
 
     def __init__(self, roots: Iterable[object]) -> None:
         self.heap: Heap = {}
         self.numbers: dict[int, Number] = {}
         self.in_variables = self.elsewhere = False
+        self.unsaved: list[object] = []
+        one_sided = (Partly, Lost, Mixed) if Correction.EXACT_MERGING.applies else Partly
         waiting, seen = [(each, False, False) for each in roots], dict[int, object]()
         while waiting:
             each, is_variable, is_partly = waiting.pop()
             if isinstance(each, _FIXED):
-                continue
-            if type(each) in {Number, Signed} and not is_fresh(each):
+                if isinstance(each, _MAY_HIDE_STATE):
+                    self.unsaved.append(each)
+            elif type(each) in {Number, Signed} and not is_fresh(each):
                 if not is_partly:
                     self.numbers[id(each)] = each  # type: ignore[assignment]
             elif is_opaque(each):
@@ -210,13 +241,18 @@ class Saved:
             elif id(each) not in seen:
                 seen[id(each)] = each
                 is_variable = isinstance(each, CellType | Partly)
-                is_partly |= isinstance(each, Partly)
+                is_partly |= isinstance(each, one_sided)
                 waiting += [(value, is_variable, is_partly) for value in self._visit(each)]
 
     def _visit(self, thing: Any) -> Iterable[object]:
         is_container = isinstance(thing, CellType) or type(thing) in {list, dict}
         if not is_container and (referred := _references(thing)) is not None:
+            has_attributes = isinstance(thing, tuple) and hasattr(thing, "__dict__")
+            is_function = isinstance(thing, FunctionType)
+            self.unsaved.append(thing if is_function or has_attributes else type(thing))
             return referred
+        if type(thing) is dict:
+            self.unsaved += thing
         self.heap[id(thing)] = thing, (saved := contents(thing))
         if isinstance(thing, Cells):
             return [thing.items]
