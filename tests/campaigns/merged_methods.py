@@ -254,7 +254,7 @@ class Traced:
 def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0, given=()):
     """Assert that a class's action means the same in all three ways. Returns its merged form.
 
-    `given` has the arguments of the calls, in place of random ones.
+    `given` has the arguments of the calls, and maybe their "maps", in place of random ones.
     """
     try:
         forked = Traced(app, merged=False)
@@ -294,7 +294,8 @@ def _calls(plain, run, samples, count, given):
     ranked, seen = [], Counter()
     for arguments in given or [{}] * max(count, DRAWN):
         sample = samples.call("run")
-        sample = sample._replace(arguments=sample.arguments | arguments)
+        merged = sample.arguments | arguments
+        sample = sample._replace(maps=merged.pop("maps", sample.maps), arguments=merged)
         try:
             shape, python = same_meaning._by_python(plain, run, sample)
         except (InvalidInput, ArithmeticError, LookupError, NameError, ValueError):

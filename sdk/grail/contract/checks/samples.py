@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import dis
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from random import Random
 from typing import Any, NamedTuple
 
-from grail.contract import source, values
+from grail.contract import values
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import Items, ListType
@@ -19,6 +18,7 @@ from grail.contract.maps.hashes import Hash
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import Coin, Kind
+from grail.contract.reflection.instructions import summary
 from grail.contract.signed.keys import PublicKey, key_number, storable_key
 from grail.contract.signed.parameter import MessageType
 from grail.crypto.babyjub import SigningKey
@@ -55,11 +55,7 @@ class Samples:
     def __init__(self, app: PlainApp, *, any_token: bool = False, holds_own: bool = False) -> None:
         """Gives the app an address, and if it `holds_own` its own token."""
         self._app, self._random = app, Random(0)  # noqa: S311 -- no secret
-        codes = [code for each in app.code.functions for code in source.codes(each.__code__)]
-        written = [each for code in codes for each in code.co_consts]
-        if small := dis.opmap.get("LOAD_SMALL_INT"):  # from 3.14 on, these are no constants
-            pairs = (zip(c.co_code[::2], c.co_code[1::2], strict=True) for c in codes)
-            written += [number for each in pairs for op, number in each if op == small]
+        written = [n for each in app.code.functions for n in summary(each.__code__).constants]
         limits = {n + d for n in written if type(n) is int and 0 < n < 1 << 40 for d in (-1, 0, 1)}
         self._limits, self._texts = sorted(limits) or [1], [values.text_number("")]
         for text in sorted({each for each in written if isinstance(each, str) and " " not in each}):

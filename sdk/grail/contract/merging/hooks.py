@@ -410,7 +410,7 @@ def merged(called: Any) -> Any:
         return _BUILT_IN.get(id(called), called)
     code, known = called.__code__, _flow().plan.codes
     if id(code) not in known:
-        is_own = source._is_own(called) and not source.is_generated(called)  # noqa: SLF001
+        is_own = source.is_outside_sdk(called) and not source.is_generated(called)
         is_done = code.co_name == "<lambda>" or is_rewritten(code) or not is_own
         text = "" if is_done else text_of_file(code)
         known[id(code)] = code, code if is_done else _rewritten(code, code.co_filename, text)

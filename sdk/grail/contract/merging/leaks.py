@@ -132,7 +132,7 @@ class Watch:
         return referents
 
     def _is_authors(self, module: str) -> bool:
-        return module in self._modules or source._is_authors(module)
+        return source.is_authors(module, self._modules)
 
     def _parts(self, thing: Any) -> Iterable[object]:
         kind = type(thing)

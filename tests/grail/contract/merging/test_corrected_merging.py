@@ -113,7 +113,8 @@ RIGHT = {
     "a key that has its slot": "self.m[a] = 1\nif b > 4:\n    del self.m[a]\nself.m[a] += 1",
 }  # fmt: skip
 
-CALLS = [{"a": a, "b": b} for a, b in product((0, 3, 9, 77), (0, 2, 8))]
+CALLS = [{"a": a, "b": b} for a, b in product((0, 3, 9), (0, 2, 8))]
+CALLS += [{"a": 9, "b": 0, "maps": [{(key,): (1,) for key in range(7)}]}]
 
 
 def app(body):

@@ -11,7 +11,7 @@ from merged_methods import Traced, campaign, class_of, compare
 import grail
 from grail import U64, PooledApp, action
 from grail.contract import branches
-from grail.contract.language.edition import differing
+from grail.contract.language.edition import Edition
 from grail.contract.measure.coverage import items_of
 from grail.contract.measure.recording import recording
 from grail.contract.merging.flow import Flow
@@ -144,7 +144,7 @@ def test_a_method_whose_paths_nearly_all_refuse_keeps_its_released_id(monkeypatc
     with pytest.warns(UserWarning, match="nearly all refuse"):
         described = describe(made)
     assert len(described.methods["run"].ways) == 32
-    assert described.compiled.vk == describe_as_released(made, max(differing())).compiled.vk
+    assert described.compiled.vk == describe_as_released(made, Edition.FOURTH).compiled.vk
 
 
 def test_random_methods():
