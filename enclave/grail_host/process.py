@@ -17,7 +17,6 @@ from starlette.routing import Route
 
 from grail.errors import InvalidInput
 from grail.node.node import Node
-from grail.protocol.requests import files
 from grail.protocol.requests.configuration import Configuration
 from grail.quorum.transport import Host
 from grail.runtime.timed_lines import timed
@@ -29,11 +28,10 @@ from grail_host.runtime.certificate import read_certificate, server_context
 from grail_host.runtime.enclave_client import SocketClient
 from grail_host.runtime.peers import Cut, Peers
 from grail_host.runtime.settings import KeySettings, Settings, check_settings, read_settings
-from grail_host.serving.access_checks import Callers, Public
+from grail_host.serving.access_checks import Public
 from grail_host.serving.addresses import Proxies
 from grail_host.serving.api import Api, Endpoint
 from grail_host.serving.application import application
-from grail_host.serving.files import FileService
 from grail_host.serving.keystore_quota import KeystoreQuota
 from grail_host.serving.public_server import PublicServer
 from grail_host.serving.quota import Quota
@@ -85,6 +83,11 @@ class HostProcess:
         else:
             self.peers = Peers((), renewed=partial(peers.hosts, settings.local_url), cut=cut)
         self._journal = _journal(settings)
+        removed = [*map(bytes.fromhex, settings.removed_apps)]
+        apps = AppStore(
+            Path(settings.apps) if settings.apps else None, settings.app_megabytes, removed
+        )
+        self.files = FileStore(apps, Path(settings.files) if settings.files else None)
         self.host = OperatorHost(
             self.node,
             self.enclave,
@@ -94,7 +97,7 @@ class HostProcess:
             finish_after=settings.finish_after,
             journal=self._journal,
             bundles=_bundles(settings.bundles),
-            apps=AppStore(Path(settings.apps)) if settings.apps else None,
+            files=self.files,
         )
         self.api = Api(
             self.host.service,
@@ -104,8 +107,6 @@ class HostProcess:
         if public is not None:
             strangers = Quota(public.requests, public.megabytes * 1_000_000)
             self.api = replace(self.api, strangers=strangers)
-        own = Path(settings.files) if settings.files else None
-        self.files = FileStore(self.host.service.apps, own, settings.app_keys_megabytes)
         self._is_working = False
         self._metrics = None
         if settings.metrics is not None:
@@ -142,7 +143,7 @@ class HostProcess:
             if self._cards is not None:
                 public = replace(public, peer=self._cards.caller)
         app = application(
-            (*self.api.endpoints(), *self._file_endpoints(), *endpoints),
+            (*self.api.endpoints(), *endpoints),
             port=settings.port,
             token=settings.token,
             tokens=settings.tokens,
@@ -154,15 +155,6 @@ class HostProcess:
             paths = [route.path for route in app.routes if isinstance(route, Route)]
             app.add_middleware(self._metrics.counting, paths)  # outside the access checks
         return app
-
-    def _file_endpoints(self) -> tuple[Endpoint, ...]:
-        service, route = FileService(self.files), partial(self.api.route, callers=Callers.ANYBODY)
-        ask = "A piece of the file with this SHA-256, or null if this host does not have it."
-        keep = "Store a piece of a proving key that the bundle of a stored app names."
-        return (
-            route(files.ASK, ask, service.piece, most=64),
-            route(files.KEEP, keep, service.keep, most=files.PIECE + 256),
-        )
 
     @contextlib.asynccontextmanager
     async def _running(self, loops: Sequence[Loop]) -> AsyncIterator[None]:

@@ -35,6 +35,7 @@ from grail.types import XOnlyKey
 from grail.wire import read, written
 from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import StartAfresh, StatementInvalid, ask, for_key
+from grail_host.group.app_copier import AppCopier
 from grail_host.runtime.card_peers import CardPeers, Peer
 from grail_host.runtime.enclave_client import EnclaveClient, level_of
 from grail_host.runtime.peers import Peers
@@ -293,13 +294,13 @@ class Exchange:
             others = {n: text for n, text in (others | {card.name: trouble}).items() if text}
             self._report = msgspec.structs.replace(self._report, others=others)
 
-    async def settle(self, enclave: EnclaveClient, peers: Peers) -> None:
+    async def settle(self, enclave: EnclaveClient, peers: Peers, apps: AppCopier) -> None:
         """Note when this member has taken over from the last roster. That may take long."""
 
         async def look() -> None:
             own = self.board.known.own
             if own is not None and own.statement.settled < (self.board.known.epoch or 0):
-                said = await handover.settle(enclave, peers, own.statement)
+                said = await handover.settle(enclave, peers, own.statement, apps.epoch)
                 self._settled = {said.seat.key: said.settled}
 
         await run_periodically("taking over", look, SETTLE_PAUSE)

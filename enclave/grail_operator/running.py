@@ -175,7 +175,7 @@ def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
         )
         say(f"{folder.card().name} starts. To see what is missing, run: grail operator status")
         loops.append(partial(exchange.run, host.enclave, host.node))
-        loops.append(partial(exchange.settle, host.enclave, host.peers))
+        loops.append(partial(exchange.settle, host.enclave, host.peers, host.host.copier))
         # The server raises the signal that stopped it again. The enclave must be stopped first.
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         if host.serve([route], loops):

@@ -23,15 +23,21 @@ from grail.types import OutPoint
 from grail_enclave.enclave import Enclave
 from grail_enclave.system.serve import Server
 from grail_host.chain.auditor import Auditor
+from grail_host.chain.confirmed_apps import ConfirmedApps
 from grail_host.chain.finisher import Finisher
 from grail_host.chain.follower import Follower
+from grail_host.chain.needed_bundles import NeededBundles
 from grail_host.chain.prechecks import Prechecks
+from grail_host.group.app_copier import AppCopier
 from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
 from grail_host.runtime.peers import Connect, Peers
 from grail_host.serving.api import Api
 from grail_host.serving.application import application
+from grail_host.serving.files import FileService
 from grail_host.serving.quota import Quota
 from grail_host.serving.service import HostService
+from grail_host.storage.app_store import AppStore
+from grail_host.storage.file_store import FileStore
 from grail_host.storage.journal import FolderJournal
 
 PORT = 18_999
@@ -200,6 +206,13 @@ class Running:
         )
 
 
+def stored_apps(world: World, node: Node, link: EnclaveClient) -> tuple[FileService, NeededBundles]:
+    """The parts of a host's service that store apps, in memory."""
+    apps, terms = AppStore(), world.configuration
+    copier = AppCopier(apps, ConfirmedApps(node, apps, terms), link, Peers([]))
+    return FileService(FileStore(apps), node, copier), NeededBundles(node, link, apps, terms)
+
+
 @contextlib.asynccontextmanager
 async def served(path: Path, enclave: Enclave) -> AsyncIterator[asyncio.Task[None]]:
     """The enclave's own server on a socket in a private folder."""
@@ -233,7 +246,8 @@ async def running(
     others = Peers(peers, connect)
     finisher = Finisher(node, link, world.network, others, patience=0.01, journal=journal)
     auditor = Auditor(node, link, rest=0)
-    service = HostService(link, follower, Prechecks(node), finisher, auditor=auditor)
+    stored = stored_apps(world, node, link)
+    service = HostService(link, follower, Prechecks(node), finisher, *stored, auditor=auditor)
     api = Api(service, quota or Quota(1_000, 10**9))
     app = application(
         api.endpoints(), port=PORT, token=TOKEN, tokens=[HOSTS_TOKEN], version="0.0.0"

@@ -31,6 +31,7 @@ from grail.errors import (
 from grail.node.node import Node
 from grail.payments.session import Session
 from grail.protocol.founding.statement import Statement
+from grail.protocol.requests import apps
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import (
@@ -181,19 +182,40 @@ class RosterChange:
     async def _settle(self, state: RosterState) -> None:
         """Have the members copy the keystore's entries that their hosts have not copied yet.
 
-        Raises `Unavailable` unless a quorum then has all entries of the previous roster.
+        Raises `Unavailable` unless a quorum then has all entries and apps of the previous roster.
         """
+        copied = await self._apps_copied(state)
         up = self._up()
         sockets = dict(zip((o.url for o in up), clusters.sockets(up).sockets, strict=True))
         peers = Peers([Host(o.url, "", o.key) for o in up], partial(_sockets, sockets))
         said = await self._done(
             [o for o in up if o.key in state.keys],
-            lambda o: handover.settle(_enclave(o), peers, _statement(o)),
+            lambda o: handover.settle(_enclave(o), peers, _statement(o), copied.get(o.key, 0)),
         )
         if lacking := handover.missing(state, said.values()):
             raise Unavailable(str(lacking), hint=f"{lacking.hint}; see: grail devnet status")
         keys = "\n".join(sorted(self._handed_over() | set(map(str, await self._just_left()))))
         write_private(self.folder.path / HANDED_OVER, keys.encode())
+
+    async def _apps_copied(self, state: RosterState) -> dict[XOnlyKey, int]:
+        """Wait while the members' hosts copy apps. Returns the epoch that each has reached."""
+        members = self._up(state.keys)
+        async with HttpTransport(
+            [Host(o.url, self.file.token) for o in members], timeout=5
+        ) as hosts:
+
+            async def stock(operator: Operator) -> apps.Stock:
+                at = members.index(operator)
+                return apps.Stock.parse(await hosts.post(at, apps.STOCK, apps.ask_stock()))
+
+            deadline = time.monotonic() + FOLLOW_SECONDS
+            while True:
+                stocks = await self._done(members, stock)
+                epochs = {key: each.epoch for key, each in stocks.items()}
+                done = sum(epoch >= state.epoch for epoch in epochs.values())
+                if done >= min(state.quorum, len(members)) or time.monotonic() > deadline:
+                    return epochs
+                await anyio.sleep(PAUSE)
 
     def _handed_over(self) -> set[str]:
         """Return the keys, in hex, of the operators that left and whose entries were copied."""

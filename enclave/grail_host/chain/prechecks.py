@@ -20,7 +20,6 @@ from grail.bitcoin.tx import Tx
 from grail.errors import Incorrect, InvalidInput, NodeError, Refused, RuleBroken
 from grail.node import clusters
 from grail.node.node import NOT_FOUND, Coin, MempoolEntry, Node
-from grail.protocol.charms import spell
 from grail.protocol.charms.user_signatures import check_compressed
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import SigningRequest
@@ -93,22 +92,6 @@ class Prechecks:
                 raise
             confirmed = await self._unspent(asked)
         await self._pays(asked, confirmed)
-
-    async def check_named(self, txid: Txid, *vks: bytes) -> None:
-        """Raise `Refused` AppUnknown unless the node has this transaction, naming one of `vks`."""
-        try:
-            tx = Tx.parse(await self._node.getrawtransaction(txid))
-        except NodeError as exc:
-            if exc.code != NOT_FOUND:
-                raise
-        else:
-            if spell.vks([tx]).intersection(vks):
-                return
-        raise Refused(
-            "AppUnknown",
-            f"the node has no transaction {txid} of the app",
-            hint="publish that transaction first",
-        )
 
     async def cluster(self, body: bytes) -> bytes:
         """Show a caller the rival that `check` has named, with its unconfirmed relatives."""

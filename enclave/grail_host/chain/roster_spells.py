@@ -170,8 +170,7 @@ class RosterSpellWatcher:
 
     async def _known(self, found: Found, seats: Sequence[EpochSeat]) -> KnownChain:
         """The evidence that the enclave needs for a transaction, from the operator's own node."""
-        zkbtc = Contract.parse(self._configuration.zkbtc)
-        record = Record(zkbtc, _epochs(seats))
+        record = record_of(self._configuration, seats)
         txs = {found.tx.txid: found.tx}
         inclusions = {found.tx.txid: await self._node.inclusion(found.tx.txid, found.block)}
         while True:
@@ -186,8 +185,10 @@ class RosterSpellWatcher:
                     inclusions[txid] = await self._node.inclusion(txid, status.block)
 
 
-def _epochs(seats: Sequence[EpochSeat]) -> tuple[Epoch, ...]:
-    return tuple(
+def record_of(configuration: Configuration, seats: Sequence[EpochSeat]) -> Record:
+    """Return the record of the rosters that an enclave knows."""
+    epochs = tuple(
         Epoch(Roster(seat.epoch, seat.keys, seat.quorum, seat.internal_key), seat.start)
         for seat in seats
     )
+    return Record(Contract.parse(configuration.zkbtc), epochs)

@@ -1,7 +1,7 @@
 """Tells an operator that has left the roster when it may switch off.
 
-Hosts fetch the group key and the keystore's entries from the previous roster by themselves. A
-member states when it has both. Until a quorum has, the operators that left must keep running.
+Hosts fetch the group key, the keystore's entries and the apps from the previous roster. A
+member states when it has them. Until a quorum has, the operators that left must keep running.
 """
 
 from __future__ import annotations
@@ -17,20 +17,23 @@ from grail_host.group.keystore_copier import EntryCopier
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 
-LACKING = "members still fetch their share of the key, or users' stored secrets"
+LACKING = "members still fetch their share of the key, apps, or users' stored secrets"
 
 
-async def settle(enclave: EnclaveClient, peers: Peers, own: Statement) -> Statement:
+async def settle(
+    enclave: EnclaveClient, peers: Peers, own: Statement, apps_epoch: int
+) -> Statement:
     """Return a member's statement, which names the newest roster once the member has taken over.
 
     For that it needs its share of the key, and all entries that a quorum of the previous roster
     stored. This copies those that are still missing. Raises `Unavailable` if some may be missing.
+    Its host must also have that roster's apps: `apps_epoch` is the host's `AppCopier.epoch`.
     """
     status = await enclave.status()
     own = for_key(own, status.key)
     if not status.epoch or status.index is None or own.settled == status.epoch:
         return own
-    if not status.seats[-1].begun:
+    if not status.seats[-1].begun or apps_epoch < status.epoch:
         return own
     await EntryCopier(enclave, peers).inherit(status)
     return replace(own, settled=status.epoch)

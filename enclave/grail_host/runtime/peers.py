@@ -9,10 +9,11 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import cast
 
 from grail.errors import GrailError, Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply, Status
-from grail.quorum.transport import NOBODY, Host, HttpTransport, Transport
+from grail.quorum.transport import NOBODY, Host, HostTransport, HttpTransport, Transport
 from grail.types import XOnlyKey
 
 STATUS_SECONDS = 5.0
@@ -43,12 +44,16 @@ class _Reaching:
     """A transport that treats the hosts listed in `cut` as unreachable."""
 
     inner: Transport
-    hosts: Sequence[Host]
+    hosts: tuple[Host, ...]
     cut: Cut
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
         self.cut.check(self.hosts[operator])
         return await self.inner.ask(operator, frame)
+
+    async def post(self, operator: int, path: str, body: bytes) -> bytes:
+        self.cut.check(self.hosts[operator])
+        return await cast(HostTransport, self.inner).post(operator, path, body)
 
 
 class Peers:
@@ -77,7 +82,7 @@ class Peers:
     @contextlib.asynccontextmanager
     async def _connect(self, hosts: Sequence[Host]) -> AsyncIterator[Transport]:
         async with self._bare(hosts) as transport:
-            yield transport if self._cut is None else _Reaching(transport, hosts, self._cut)
+            yield transport if self._cut is None else _Reaching(transport, (*hosts,), self._cut)
 
     def connected(self) -> AbstractAsyncContextManager[Transport]:
         """Open connections to all hosts. They are numbered in the order of `hosts`."""

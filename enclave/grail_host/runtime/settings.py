@@ -6,6 +6,7 @@ They do not affect what the enclave decides.
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -13,6 +14,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from grail.errors import InvalidInput
+from grail.protocol.requests.apps import Sizes
 
 LOOPBACK = "127.0.0.1"
 """The only address at which a host listens, unless `public` or `metrics` names one (threat D4)."""
@@ -22,8 +24,8 @@ MIN_TOKEN = 32
 
 METRICS_PORT = 9_464
 
-APP_KEYS_MEGABYTES = 4_000
-"""Default room for the proving keys of strangers' apps."""
+APP_MEGABYTES = Sizes(bundles=1_000, descriptions=20_000, keys=50_000)
+"""Default rooms for the files of apps."""
 
 KEYSTORE_MEGABYTES = 2
 """Default quota of an access token in the keystore, which has room for 67 MB."""
@@ -167,8 +169,9 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     bundles         paths of apps' bundles. An operator who joins needs the bundle of zkBTC
     cut             file with the URLs of hosts that cannot be reached, for tests
     apps            folder of the apps that the host serves to wallets
-    app_keys_megabytes
-                    room for the proving keys of these apps. One app may fill a quarter
+    app_bundles_megabytes, app_descriptions_megabytes, app_keys_megabytes
+                    the rooms for these apps. A full room refuses new files, and deletes none
+    removed_apps    vks in hex. The host deletes and refuses their descriptions and keys
     files           folder of further files that the host serves, each named by its SHA-256 in hex:
                     the charter, and the proving keys of zkBTC, the token and the pool
     store           the enclave's encrypted records: an SQLite file, or a `postgresql://` address
@@ -201,8 +204,18 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     keystore_megabytes: int = KEYSTORE_MEGABYTES
     public: PublicSettings | None = None
     files: str = ""
-    app_keys_megabytes: int = APP_KEYS_MEGABYTES
+    app_keys_megabytes: int = APP_MEGABYTES.keys
     metrics: MetricsSettings | None = None
+    app_bundles_megabytes: int = APP_MEGABYTES.bundles
+    app_descriptions_megabytes: int = APP_MEGABYTES.descriptions
+    removed_apps: tuple[str, ...] = ()
+
+    @property
+    def app_megabytes(self) -> Sizes:
+        """The sizes of the three rooms for apps."""
+        return Sizes(
+            self.app_bundles_megabytes, self.app_descriptions_megabytes, self.app_keys_megabytes
+        )
 
     @property
     def address(self) -> str:
@@ -252,8 +265,11 @@ def check_settings(settings: Settings) -> None:
         settings.metrics.check(settings.port, tokens)
     times = settings.finish_after, settings.takeover_after
     quotas = settings.requests, settings.megabytes, settings.keystore_megabytes
-    if min(*quotas, settings.app_keys_megabytes) < 1 or min(times) <= 0:
+    if min(*quotas, *settings.app_megabytes) < 1 or min(times) <= 0:
         raise InvalidInput("quotas and times must be above zero")
+    for vk in settings.removed_apps:
+        if not re.fullmatch("[0-9a-fA-F]{64}", vk):
+            raise InvalidInput(f"removed_apps: got {vk[:80]!r}, expected a vk of 64 hex digits")
     if len({bool(settings.calls), bool(settings.store), settings.key is not None}) != 1:
         raise InvalidInput("set all of calls, store and key, or none of them")
     if settings.zone and not settings.store:

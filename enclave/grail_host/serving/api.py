@@ -18,7 +18,7 @@ from starlette.responses import Response
 
 from grail.errors import DecodeError, GrailError, Refused, TooLarge, Unavailable
 from grail.node import clusters
-from grail.protocol.requests import apps, frames
+from grail.protocol.requests import apps, files, frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame
 from grail_host.chain.follower import NodeBehind
 from grail_host.serving.access_checks import ADDRESS, KNOWN, Callers
@@ -77,7 +77,8 @@ class HostStatus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `rank` is the enclave's index in the roster, the list of operators. `recovered` says whether the
     enclave has begun to vote in the newest roster. `alarm` is the txid of an incorrect transaction
     that a quorum has signed; after an alarm the enclave signs only roster changes. `instance` is
-    always null, and exists for programs that were written for an earlier version.
+    always null, and exists for programs that were written for an earlier version. `room` has
+    the bytes that uploads may still add to the stored `bundles`, `descriptions` and `keys`.
     """
 
     enclave: str
@@ -91,6 +92,7 @@ class HostStatus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     instance: int | None = None
     recovered: bool | None = None
     alarm: str | None = None
+    room: dict[str, int] | None = None
 
 
 Handler = Callable[[Request], Awaitable[bytes]]
@@ -186,14 +188,33 @@ class Api:
             self.route(
                 apps.ASK,
                 "An app's bundle or description, or null if this host does not have it.",
-                self.service.app,
+                self.service.files.app,
                 callers=Callers.ANYBODY,
             ),
-            self.route(
+            self._upload_route(
                 apps.KEEP,
                 "Store an app that is used by a transaction which the enclave or the node knows.",
-                self.service.keep_app,
+                self.service.files.keep_app,
+                MAX_FRAME,
+            ),
+            self._upload_route(
+                apps.STOCK,
+                "The room that is left for apps, and which of the named files this host lacks.",
+                self.service.files.stock,
+                40 * apps.MAX_ASKED,
+            ),
+            self.route(
+                files.ASK,
+                "A piece of the file with this SHA-256, or null if this host does not have it.",
+                self.service.files.piece,
                 callers=Callers.ANYBODY,
+                most=64,
+            ),
+            self._upload_route(
+                files.KEEP,
+                "Store a piece of a proving key that the bundle of a stored app names.",
+                self.service.files.keep,
+                files.PIECE + 256,
             ),
             self.route(
                 clusters.PATH,
@@ -227,6 +248,17 @@ class Api:
 
         return _post(path, summary, handle, callers=callers)
 
+    def _upload_route(
+        self, path: str, summary: str, act: Callable[[bytes, str], Awaitable[bytes]], most: int
+    ) -> Endpoint:
+        """Like `route`, for anybody. `act` also gets a stranger's address, for his quota."""
+
+        async def handle(request: Request) -> bytes:
+            address = _requester(request) if _is_stranger(request) else ""
+            return self._charged(request, await act(await self._body(request, most=most), address))
+
+        return _post(path, summary, handle, callers=Callers.ANYBODY)
+
     async def turn(self, request: Request) -> bytes:
         """Give the caller a place in a pool's queue."""
         asked = await self._small(request, TurnAsked)
@@ -257,7 +289,8 @@ class Api:
                 found.seats[-1].begun if found.seats else None,
                 None if found.alarm is None else str(found.alarm),
             )
-        return msgspec.json.encode(told)
+        room = self.service.apps.left()._asdict()
+        return msgspec.json.encode(msgspec.structs.replace(told, room=room))
 
     def _relay(self, kind: str) -> Handler:
         async def relay(request: Request) -> bytes:

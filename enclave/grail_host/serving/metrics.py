@@ -144,6 +144,13 @@ class Metrics:
             "Transactions that the enclave locked, and that the host still waits for.",
             self._service.finisher.unfinished,
         )
+        left = Gauge("grail_room_left_bytes", "Bytes left for uploads.", ["room"], registry=now)
+        used = Gauge("grail_room_used_bytes", "Bytes of apps' files.", ["room"], registry=now)
+        for room in self._service.apps.rooms:
+            left.labels(room.what).set(room.left())
+            used.labels(room.what).set(room.used)
+        missing = len(self._service.files.copier.missing)
+        gauge("bundles_missing", "Bundles on the chain that no member has delivered.", missing)
         if height is not None:
             gauge("node_height", "Height of the node's best block.", height)
         if status is not None:

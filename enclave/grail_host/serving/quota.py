@@ -55,6 +55,10 @@ class Quota:
         requests, left = self._filled(requester, now)
         self._left.put(requester, (now, requests, left - size))
 
+    def left(self, requester: str) -> int:
+        """Return the bytes that a requester may still use."""
+        return max(0, int(self._filled(requester, self._clock())[1]))
+
     def _filled(self, requester: str, now: float) -> list[float]:
         before, *left = self._left.get(requester) or (now, *self._full)
         return [

@@ -1,98 +1,185 @@
-"""Stores the bundles and descriptions of apps, and serves them to wallets.
+"""Stores the bundles, descriptions and proving keys of apps (docs/protocol.md, "Stored apps").
 
-A bundle is an app as operators read it, and a description as wallets read it. The shelf accepts an
-app only if the enclave signed or checked a transaction of the app, or if the operator's node has
-such a transaction, or one of a factory that deploys it. So nobody can use the shelf as free
-storage. Wallets check the hash of what they receive.
+A bundle is an app as operators read it, and a description as wallets read it. Without them, coins
+cannot move. So the store never deletes what belongs to a confirmed transaction: when it is full, it
+refuses new files. Wallets check the hash of what they receive.
 """
 
 from __future__ import annotations
 
+import hashlib
 import logging
-from collections import OrderedDict, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
-from typing import Literal
 
 import anyio
 
 from grail.contract import compression as packing
-from grail.errors import GrailError, InvalidInput, Refused, Unavailable
-from grail.protocol.charms.bundle import Bundle, vk_of
-from grail.storage.private_files import private_folder, write_private
+from grail.contract.keys.key_file import zkey_hashes
+from grail.errors import GrailError, InvalidInput, Refused
+from grail.protocol.charms.bundle import MAX_BUNDLE, Bundle, vk_of
+from grail.protocol.requests.apps import MAX_FAMILY, Part, Sizes
+from grail.protocol.requests.files import MAX_FILE
+from grail.storage.private_files import private_folder
+from grail_host.runtime.settings import APP_MEGABYTES
+from grail_host.storage.room import Claim, Files, Room
 
 log = logging.getLogger("grail_host")
-
-MAX_APPS = 256
-"""Maximum number of apps. The least recently used app is deleted first."""
 
 MAX_WAITING = 64
 """Maximum number of descriptions that wait for their check. Each takes up to 3.5 MB of memory."""
 
+FOLDER = "kept"
+"""The store's folder inside the setting `apps`. Hosts up to release 0.6 delete files in `apps`
+itself, but not here."""
+
+CHECKSUM = 32
+"""A description's file begins with the SHA-256 of the rest, which is quicker than unpacking it."""
+
 
 class AppStore:
-    """Bundles and descriptions in memory. With a `folder`, they are also stored in files."""
+    """Three rooms of these `megabytes` in a `folder`. Without a folder, they are in memory.
 
-    def __init__(self, folder: Path | None = None) -> None:
-        """Raises `InvalidInput` if other users can enter the folder."""
-        self._folder = None if folder is None else private_folder(folder)
-        self._bundles: OrderedDict[bytes, Bundle] = OrderedDict()
-        self._packed: dict[bytes, bytes] = {}
+    The store has no description and no keys of the `removed` vks. `wanted` has lists of vks whose
+    files are still to be fetched. Raises `InvalidInput` if other users can enter the folder.
+    """
+
+    def __init__(
+        self,
+        folder: Path | None = None,
+        megabytes: Sizes = APP_MEGABYTES,
+        removed: Collection[bytes] = (),
+    ) -> None:
+        self.folder = folder and private_folder(private_folder(folder) / FOLDER)
+        self.removed = frozenset(removed)
+
+        def room(what: str, size: int, shares: int, reserve: int = 0) -> Room:
+            return Room(what, self.folder and self.folder / what, size, size // shares, reserve)
+
+        bundles, descriptions, keys = (each * 1_000_000 for each in megabytes)
+        self.bundles = room("bundles", bundles, 10, reserve=bundles // 10)
+        self.descriptions = room("descriptions", descriptions, 10)
+        self.keys = room("keys", keys, 4)
+        self.rooms = self.bundles, self.descriptions, self.keys
+        self.wanted = Files(self.folder and self.folder / "wanted")
         self._checks, self._waiting = anyio.CapacityLimiter(1), 0
-        for path in [] if self._folder is None else sorted(self._folder.glob("[0-9a-f]*.bundle")):
-            self._read(path)
+        if folder is not None:
+            self._adopt(folder)
+            self._remove(folder)
 
-    @property
-    def folder(self) -> Path | None:
-        """The folder of the files, if there is one."""
-        return self._folder
+    def left(self) -> Sizes:
+        """Return the bytes that uploads may still add to each room."""
+        return Sizes(*(room.left() for room in self.rooms))
 
-    @property
-    def bundles(self) -> Mapping[bytes, Bundle]:
-        """The stored bundles by vk."""
-        return self._bundles
+    def bundle(self, vk: bytes) -> Bundle | None:
+        """Return a stored bundle, or None."""
+        raw = self.part(vk, "bundle")
+        return None if raw is None else Bundle.parse(raw)
 
-    def factories(self, vk: bytes) -> list[bytes]:
-        """The vks of the stored bundles that deploy this one, or deploy a factory of it."""
-        above = defaultdict[bytes, set[bytes]](set)
-        for each in [*self._bundles.values()]:
-            for child in each.children:
-                above[child].add(each.vk)
-        found, seen = [vk], {vk}
-        for child in found:
-            found += (new := above[child] - seen)
-            seen |= new
-        return found[1:]
+    def part(self, vk: bytes, part: Part) -> bytes | None:
+        """Return an app's bundle or description, or None. A damaged file is fetched again."""
+        room = self.bundles if part == "bundle" else self.descriptions
+        if (raw := room.read(vk)) is None:
+            return None
+        if part == "bundle" and vk_of(raw) == vk:
+            return raw
+        if part == "description" and hashlib.sha256(raw[CHECKSUM:]).digest() == raw[:CHECKSUM]:
+            return raw[CHECKSUM:]
+        log.warning("the %s of %s is damaged", part, vk.hex())
+        if room.is_kept(vk):
+            self.want([vk])
+        room.remove(vk)
+        return None
 
-    def _read(self, path: Path) -> None:
-        """Read a bundle and its description. A damaged file is deleted."""
-        try:
-            bundle = Bundle.parse(path.read_bytes())
-            self._bundles[bundle.vk] = bundle
-            path = path.with_suffix(".about")
-            if path.exists():
-                self.keep(bundle.vk, path.read_bytes())
-        except (OSError, GrailError) as exc:
-            log.warning("%s: %s", path.name, exc)
-            path.unlink(missing_ok=True)
+    def want(self, vks: Collection[bytes]) -> None:
+        """Note that files of these apps, which one transaction names, are missing."""
+        raw = b"".join(sorted(vks))
+        if raw and self.wanted.size(name := hashlib.sha256(raw).digest()) is None:
+            self.wanted.write(name, raw)
+
+    def wanted_vks(self, entry: bytes) -> list[bytes]:
+        """Return the vks in an entry of `wanted`."""
+        raw = self.wanted.read(entry) or b""
+        return [raw[at : at + 32] for at in range(0, len(raw), 32)]
+
+    def family(self, named: Collection[bytes]) -> list[bytes]:
+        """Return the vks that a transaction admits now, if its spell names these.
+
+        They are the named ones and their stored descendants, up to `MAX_FAMILY`. Below that number,
+        the missing children follow. So no order of uploads gets more bundles stored.
+        """
+        family, missing = sorted(named), dict[bytes, None]()
+        for vk in family:
+            for child in bundle.children if (bundle := self.bundle(vk)) else ():
+                if child in family or len(family) >= MAX_FAMILY:
+                    continue
+                if child in self.bundles:
+                    family.append(child)
+                else:
+                    missing[child] = None
+        return family if len(family) >= MAX_FAMILY else [*family, *missing]
+
+    def files(self, vk: bytes) -> Iterator[tuple[Room, bytes]]:
+        """Yield the room and the name of an app's bundle, and of each file that it names."""
+        yield self.bundles, vk
+        if (bundle := self.bundle(vk)) is not None:
+            if bundle.about is not None:
+                yield self.descriptions, vk
+            yield from ((self.keys, digest) for digest in zkey_hashes(bundle).values())
+
+    def lacks(self, vk: bytes) -> list[tuple[Room, bytes]]:
+        """Return those of `files` that are missing, and that the store would take."""
+        files = [(self.bundles, vk)] if vk in self.removed else [*self.files(vk)]
+        return [(room, name) for room, name in files if name not in room]
+
+    def confirm(self, vk: bytes) -> None:
+        """Keep an app's waiting files for good."""
+        for room, name in self.files(vk):
+            room.keep(name)
+
+    def confirm_family(self, named: Collection[bytes]) -> list[bytes]:
+        """Keep the waiting files of a confirmed transaction's `family`, and return that."""
+        for vk in (family := self.family(named)):
+            self.confirm(vk)
+        return family
+
+    def put(self, bundle: Bundle, claim: Claim) -> None:
+        """Store a bundle. Raises `Refused` StorageFull, and `Unavailable`."""
+        self.bundles.put(bundle.vk, bundle.serialize(), claim)
+        if claim is not Claim.WAITING:
+            self.confirm(bundle.vk)
 
     def take(self, bundles: Iterable[bytes]) -> None:
-        """Store bundles, and ignore invalid ones. The caller checks that their apps are in use."""
+        """Keep those bundles that are valid and fit. The caller checks that they are in use."""
         for raw in bundles:
-            vk = vk_of(raw)
-            if vk not in self._bundles:
-                try:
-                    self._bundles[vk] = Bundle.parse(raw)
-                except GrailError as exc:
-                    log.info("an invalid bundle of %d bytes is ignored: %s", len(raw), exc)
-                    continue
-                self._write(vk, "bundle", raw)
-            self._bundles.move_to_end(vk)
-        while len(self._bundles) > MAX_APPS:
-            vk, _ = self._bundles.popitem(last=False)
-            self._packed.pop(vk, None)
-            for suffix in ("bundle", "about") if self._folder is not None else ():
-                (self._folder / f"{vk.hex()}.{suffix}").unlink(missing_ok=True)  # type: ignore[operator]
+            try:
+                self.put(Bundle.parse(raw), Claim.CONFIRMED)
+            except GrailError as exc:
+                log.info("a bundle of %d bytes is not stored: %s", len(raw), exc)
+
+    def reserve(self, bundle: Bundle) -> None:
+        """Hold room for the uploads that follow a bundle: description, keys and children."""
+        for room, name in self.lacks(bundle.vk):
+            room.reserve(name, MAX_FILE if room is self.keys else packing.MAX_PACKED)
+        for child in bundle.children:
+            self.bundles.reserve(child, MAX_BUNDLE)
+            self.descriptions.reserve(child, packing.MAX_PACKED)
+
+    def admitted(self, vk: bytes) -> Bundle:
+        """Return the bundle for an upload. Raises `Refused` AppUnknown or AppRemoved."""
+        if vk in self.removed:
+            raise Refused("AppRemoved", "this operator stores only the bundle of the app")
+        if (bundle := self.bundle(vk)) is None:
+            raise Refused(
+                "AppUnknown", "this operator has no bundle of the app", hint="send the bundle first"
+            )
+        return bundle
+
+    def add(self, vk: bytes, room: Room, name: bytes, raw: bytes) -> None:
+        """Store a checked file of an app. It waits as long as the app's bundle does."""
+        room.put(name, raw, Claim.CONFIRMED if self.bundles.is_kept(vk) else Claim.WAITING)
+        if self.bundles.is_kept(vk):  # a block may have come meanwhile
+            room.keep(name)
 
     async def keep_in_turn(self, vk: bytes, packed: bytes) -> None:
         """Check and store a description that a stranger sent. Only one check runs at a time.
@@ -117,33 +204,51 @@ class AppStore:
     def keep(self, vk: bytes, packed: bytes) -> None:
         """Store an app's description.
 
-        Raises `Refused` AppUnknown if the shelf has no bundle of the app, and `InvalidInput` if the
-        description is not the one that the bundle names.
+        Raises `Refused` (AppUnknown, AppRemoved, StorageFull), `Unavailable`, and `InvalidInput` if
+        the description is not the one that the bundle names.
         """
-        bundle = self._bundles.get(vk)
-        if bundle is None or bundle.about is None:
-            raise Refused(
-                "AppUnknown", "this operator has no bundle of the app", hint="send the bundle, too"
-            )
-        if vk in self._packed:
-            return
-        if packing.digest(packed) != bundle.about:
-            raise InvalidInput("app: the description is not the one that its bundle names")
-        self._packed[vk] = packed
-        self._write(vk, "about", packed)
+        bundle = self.admitted(vk)
+        if bundle.about is None:
+            raise Refused("AppUnknown", "the app's bundle names no description")
+        if self.part(vk, "description") is None:
+            self.descriptions.check(len(packed), Claim.CONFIRMED, vk)
+            self.add(vk, self.descriptions, vk, _description_file(bundle, packed))
 
-    def part(self, vk: bytes, part: Literal["bundle", "description"]) -> bytes | None:
-        """The bundle or the description of an app, or None if the shelf does not have it."""
-        bundle = self._bundles.get(vk)
-        if bundle is None:
-            return None
-        self._bundles.move_to_end(vk)
-        return self._packed.get(vk) if part == "description" else bundle.serialize()
+    def _adopt(self, old: Path) -> None:
+        """Take over the files of a host up to release 0.6. They stay, for a downgrade."""
+        for path in old.glob("[0-9a-f]*.bundle"):
+            try:
+                raw, about = path.read_bytes(), path.with_suffix(".about")
+                if not self.bundles.is_kept(vk := vk_of(raw)):
+                    self.put(Bundle.parse(raw), Claim.OWED)
+                if about.exists() and vk not in self.descriptions:
+                    file = _description_file(Bundle.parse(raw), about.read_bytes())
+                    self.descriptions.put(vk, file, Claim.OWED)
+            except (OSError, GrailError) as exc:
+                log.warning("the app %s is not taken over: %s", path.stem, exc)
+        if (old / "keys").is_dir():
+            for digest in (keys := Files(old / "keys")):
+                try:
+                    self.keys.adopt(digest, keys)
+                except GrailError as exc:
+                    log.warning("the key %s is not taken over: %s", digest.hex(), exc)
 
-    def _write(self, vk: bytes, suffix: str, raw: bytes) -> None:
-        if self._folder is None:
-            return
-        try:
-            write_private(self._folder / f"{vk.hex()}.{suffix}", raw)
-        except Unavailable as exc:
-            log.warning("an app is kept in memory only: %s", exc)
+    def _remove(self, old: Path) -> None:
+        """Delete the descriptions of the `removed` apps, and the keys that no other app names."""
+
+        def keys_of(vks: Iterable[bytes]) -> set[bytes]:
+            return {name for vk in vks for room, name in self.files(vk) if room is self.keys}
+
+        for vk in self.removed:
+            (old / f"{vk.hex()}.about").unlink(missing_ok=True)
+            self.descriptions.remove(vk)
+        if keys := {digest for digest in keys_of(self.removed) if digest in self.keys}:
+            for digest in keys - keys_of(vk for vk in self.bundles if vk not in self.removed):
+                (old / "keys" / digest.hex()).unlink(missing_ok=True)
+                self.keys.remove(digest)
+
+
+def _description_file(bundle: Bundle, packed: bytes) -> bytes:
+    if packing.digest(packed) != bundle.about:
+        raise InvalidInput("app: the description is not the one that its bundle names")
+    return hashlib.sha256(packed).digest() + packed

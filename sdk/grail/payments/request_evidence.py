@@ -10,9 +10,9 @@ from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx
 from grail.payments.known_apps import needed_bundles
-from grail.protocol.charms import spell
 from grail.protocol.charms.bundle import is_second_version, vk_of
 from grail.protocol.requests import evidence
+from grail.protocol.requests.apps import checked_with
 from grail.protocol.requests.evidence import (
     HistoryPart,
     KnownChain,
@@ -57,25 +57,11 @@ async def request_for(
         judged = set(ancestors(known.sources(psbt.tx), known, anchored=True))
         unsigned = (item.tx for item in request.evidence if item.prevouts is None)
         txs = [psbt.tx, *(tx for tx in unsigned if tx.txid in judged)]
-        used = {vk for tx in txs for vk in _checked_with(tx, known, ledger)}
+        rules = ledger.record, ledger.network
+        used = {vk for tx in txs for vk in checked_with(tx, known.spent(tx)[0], *rules)}
         needed = {raw for raw in needed if not is_second_version(raw) or vk_of(raw) in used}
     items = tuple([await _as_checkable(item, psbt, ledger) for item in request.evidence])
     return fitted(replace(request, bundles=tuple(sorted(needed)), evidence=items), known, most)
-
-
-def _checked_with(tx: Tx, known: KnownChain, ledger: Ledger) -> set[bytes]:
-    """Return the vks of the bundles that a spell's check needs. A transfer needs none."""
-    if (found := spell.readable(tx)) is None:
-        return set()
-    scripts = {output.script for output in (*known.spent(tx)[0], *tx.outputs)}
-    proven = {found.contracts[proof.contract] for proof in found.proofs}
-    return {
-        contract.vk
-        for contract in found.contracts
-        if contract in proven
-        or contract.nft in found.apps
-        or not scripts.isdisjoint(ledger.record.guarded(contract, ledger.network))
-    }
 
 
 async def _as_checkable(item: TxEvidence, psbt: Psbt, ledger: Ledger) -> TxEvidence:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import os
 import re
 from pathlib import Path
 
@@ -58,16 +57,8 @@ class HashedFiles:
             return (self.folder / digest.hex()).stat().st_size
         return None
 
-    def touch(self, digest: bytes) -> None:
-        """Mark a file as used now, which moves it to the end of `sizes`."""
-        if self.folder is not None:
-            with contextlib.suppress(OSError):
-                os.utime(self.folder / digest.hex())
-        elif digest in self._memory:
-            self._memory[digest] = self._memory.pop(digest)
-
     def sizes(self) -> dict[bytes, int]:
-        """Return the size of each file by its hash, the least recently used file first."""
+        """Return the size of each file by its hash, the oldest file first."""
         if self.folder is None:
             return {digest: len(raw) for digest, raw in list(self._memory.items())}
         found = []

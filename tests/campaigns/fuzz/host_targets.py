@@ -49,7 +49,7 @@ class Direct(EnclaveClient):
 
 @cache
 def _served() -> tuple[asyncio.AbstractEventLoop, Callable[..., Awaitable[None]]]:
-    from host_world import FakeNode
+    from host_world import FakeNode, stored_apps
 
     from fuzz import seeds
 
@@ -63,7 +63,8 @@ def _served() -> tuple[asyncio.AbstractEventLoop, Callable[..., Awaitable[None]]
     # A clock that leaps: nobody waits for a turn.
     turns = Turns(itertools.count(0, 60).__next__)
     quota = Quota(1 << 40, 1 << 60)
-    api = Api(HostService(link, follower, Prechecks(node), finisher, turns=turns), quota)
+    stored = stored_apps(world, node, link)
+    api = Api(HostService(link, follower, Prechecks(node), finisher, *stored, turns=turns), quota)
     app = application(api.endpoints(), port=PORT, token=TOKEN_TEXT, version="0")
     return asyncio.new_event_loop(), app
 

@@ -35,9 +35,10 @@ def test_R14_the_last_holders_of_an_entry_go_only_after_a_quorum_has_it(monkeypa
     hosts = [Host(f"http://peer/{n}", "", each._key.public) for n, each in enumerate(old)]
     said = [Statement(seat) for seat in state.seats]
 
-    def settle(place: int) -> None:
+    def settle(place: int, apps_epoch: int = 1) -> None:
         peers = Peers(hosts, reach(old, dead))
-        said[place] = asyncio.run(handover.settle(EnclaveHere(new[place]), peers, said[place]))
+        enclave = EnclaveHere(new[place])
+        said[place] = asyncio.run(handover.settle(enclave, peers, said[place], apps_epoch))
 
     settle(0)
     assert not said[0].settled, "it has no share of the key yet"
@@ -48,6 +49,8 @@ def test_R14_the_last_holders_of_an_entry_go_only_after_a_quorum_has_it(monkeypa
     with monkeypatch.context() as patch, pytest.raises(Unavailable):  # noqa: PT012
         patch.setattr("grail_enclave.group.keystore.MAX_BYTES", 0)
         settle(0)
+    settle(0, apps_epoch=0)
+    assert not said[0].settled, "its host lacks apps"
     for place in range(3):
         late = tuple(sorted(seat.owner for seat in state.seats[place:]))
         assert handover.missing(state, said).owners == late

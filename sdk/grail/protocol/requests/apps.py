@@ -8,11 +8,16 @@ enclave signed a transaction of the app, or if its Bitcoin node knows such a tra
 
 from __future__ import annotations
 
-from typing import Literal, get_args
+from collections.abc import Iterable
+from typing import Literal, NamedTuple, get_args
 
 from grail import codec
+from grail.bitcoin.network import Network
+from grail.bitcoin.tx import Tx
 from grail.errors import DecodeError
-from grail.types import Txid
+from grail.protocol.charms import spell
+from grail.protocol.charms.roster_record import Record
+from grail.types import Txid, TxOut
 from grail.wire import read
 
 ASK = "app"
@@ -21,7 +26,108 @@ ASK = "app"
 KEEP = "app/keep"
 """The URL path on a host for uploading an app."""
 
+STOCK = "app/stock"
+"""The URL path on a host for its `Stock`. Hosts up to release 0.6 lack it."""
+
+FULL, FAMILY_FULL = "StorageFull", "FamilyTooLarge"
+"""The rules by which a host refuses a file for lack of room, and a bundle beyond `MAX_FAMILY`."""
+
+MAX_FAMILY = 32
+"""Maximum number of bundles that a host stores for one transaction, children included."""
+
+MAX_ASKED = 256
+"""Maximum number of files in a request for a host's stock."""
+
+BUNDLES, DESCRIPTIONS, KEYS = range(3)
+"""The numbers of a host's rooms."""
+
 Part = Literal["bundle", "description"]
+
+
+class Sizes(NamedTuple):
+    """A size for each of a host's rooms."""
+
+    bundles: int
+    descriptions: int
+    keys: int
+
+
+class File(NamedTuple):
+    """A file in a host's room. A key's name is its SHA-256, and any other's is the app's vk."""
+
+    room: int
+    name: bytes
+
+
+class Stock(NamedTuple):
+    """What a host says about its stored apps.
+
+    - `left`: the bytes that the caller may still upload
+    - `lacks`: those of the asked files that the host does not have
+    - `wanted`: some vks on the chain whose bundles the host has got from no other host
+    - `epoch`: the newest roster for which the host has copied the apps of the roster before
+    """
+
+    left: Sizes
+    lacks: frozenset[File]
+    wanted: tuple[bytes, ...]
+    epoch: int
+
+    def serialize(self) -> bytes:
+        """Return the host's answer."""
+        lacks = [[*file] for file in sorted(self.lacks)]
+        return codec.encode([[*self.left], lacks, [*self.wanted], self.epoch])
+
+    @staticmethod
+    def parse(body: bytes) -> Stock:
+        """Read a host's answer. Raises `DecodeError`."""
+        match codec.decode(body, max_items=4 * MAX_ASKED):
+            case [[int(), int(), int()] as left, lacks, list() as wanted, int() as epoch]:
+                if len(wanted) <= MAX_FAMILY and all(isinstance(vk, bytes) for vk in wanted):
+                    return Stock(Sizes(*left), frozenset(_files(lacks)), tuple(wanted), epoch)
+        raise DecodeError("app/stock: expected [three sizes, files, vks, epoch]")
+
+
+def checked_with(tx: Tx, spent: Iterable[TxOut], record: Record, network: Network) -> set[bytes]:
+    """Return the vks of the bundles that a spell's check needs. A transfer needs none."""
+    if (own := spell.readable(tx)) is None:
+        return set()
+    scripts = {output.script for output in (*spent, *tx.outputs)}
+    proven = {own.contracts[proof.contract] for proof in own.proofs}
+    return {
+        contract.vk
+        for contract in own.contracts
+        if contract in proven
+        or contract.nft in own.apps
+        or not scripts.isdisjoint(record.guarded(contract, network))
+    }
+
+
+def on_disk(size: int) -> int:
+    """Return the bytes that a file counts for in a room: whole blocks of 4,096."""
+    return -(-size // 4_096) * 4_096
+
+
+def ask_stock(files: Iterable[File] = ()) -> bytes:
+    """Return the body of a request for a host's `Stock`."""
+    return codec.encode([[*file] for file in files])
+
+
+def read_ask_stock(body: bytes) -> list[File]:
+    """Read the files that a request asks about. Raises `DecodeError`."""
+    return _files(codec.decode(body, max_items=4 * MAX_ASKED))
+
+
+def _files(value: object) -> list[File]:
+    def file(each: object) -> File:
+        match each:
+            case [int() as room, bytes() as name] if 0 <= room <= KEYS and len(name) == 32:
+                return File(int(room), name)
+        raise DecodeError("app/stock: expected [room, name of 32 bytes]")
+
+    if not isinstance(value, list) or len(value) > MAX_ASKED:
+        raise DecodeError(f"app/stock: expected at most {MAX_ASKED} files")
+    return [*map(file, value)]
 
 
 def ask(vk: bytes, part: Part) -> bytes:

@@ -1,0 +1,231 @@
+"""A folder of limited size that refuses new files when it is full.
+
+A file is *kept* or *waiting*. The room never deletes a kept file by itself. Waiting files belong to
+unconfirmed transactions: they share a part of the room, and the oldest makes way for a new one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import threading
+import time
+from collections.abc import Iterator
+from enum import Enum, auto
+from pathlib import Path
+
+from grail.errors import Refused
+from grail.protocol.requests.apps import FULL, on_disk
+from grail.storage.private_files import private_folder, unwritable, write_private
+
+DISK_RESERVE = 500_000_000
+"""Bytes of the disk that uploads leave free, for the enclave's sealed store and the journal."""
+
+URGENT_DISK = 100_000_000
+"""The part of `DISK_RESERVE` that bundles may use if a signing request needs them."""
+
+RESERVED_SECONDS = 3_600.0
+"""Seconds for which a room holds space for a file that is still to be uploaded."""
+
+_NAME = re.compile("[0-9a-f]{64}")
+
+
+class Claim(Enum):
+    """Why a file is stored. That decides how much of the room and of the disk it may use."""
+
+    WAITING = auto()
+    """An unconfirmed transaction names it."""
+    CONFIRMED = auto()
+    """A confirmed transaction names it."""
+    URGENT = auto()
+    """A signing request needs it, so it may use the reserve."""
+    OWED = auto()
+    """The host has taken it on already, so no limit applies."""
+
+
+class Files:
+    """Files with names of 32 bytes, read on demand. Without a `folder`, they are in memory."""
+
+    def __init__(self, folder: Path | None) -> None:
+        self._folder = folder and private_folder(folder)
+        self._memory: dict[bytes, bytes] = {}
+
+    def __iter__(self) -> Iterator[bytes]:
+        if self._folder is None:
+            yield from list(self._memory)
+            return
+        with os.scandir(self._folder) as entries:
+            yield from (bytes.fromhex(each.name) for each in entries if _NAME.fullmatch(each.name))
+
+    def size(self, name: bytes) -> int | None:
+        """Return a file's number of bytes, or None if it is missing."""
+        if self._folder is None:
+            return None if (raw := self._memory.get(name)) is None else len(raw)
+        with contextlib.suppress(OSError):
+            return os.stat(f"{self._folder}/{name.hex()}").st_size  # noqa: PTH116 -- twice as fast
+        return None
+
+    def read(self, name: bytes, offset: int = 0, length: int | None = None) -> bytes | None:
+        """Return a file or a part of it, or None if it is missing."""
+        if self._folder is None:
+            raw = self._memory.get(name)
+            return raw and raw[offset : None if length is None else offset + length]
+        with contextlib.suppress(OSError), (self._folder / name.hex()).open("rb") as file:
+            file.seek(offset)
+            return file.read(length)
+        return None
+
+    def write(self, name: bytes, raw: bytes) -> None:
+        """Write a file that survives a loss of power. Raises `Unavailable`."""
+        if self._folder is None:
+            self._memory[name] = raw
+        else:
+            write_private(self._folder / name.hex(), raw, lasting=True)
+
+    def link(self, name: bytes, source: Files) -> None:
+        """Add a file of another folder, if possible without a copy. Raises `Unavailable`."""
+        if self._folder is not None and source._folder is not None:
+            with contextlib.suppress(OSError):
+                os.link(source._folder / name.hex(), self._folder / name.hex())
+                return
+        if (raw := source.read(name)) is not None:
+            self.write(name, raw)
+
+    def remove(self, name: bytes) -> None:
+        """Delete a file, if it exists. Raises `Unavailable`."""
+        self._memory.pop(name, None)
+        if self._folder is not None:
+            try:
+                (self._folder / name.hex()).unlink(missing_ok=True)
+            except OSError as exc:
+                raise unwritable(self._folder, exc) from exc
+
+
+class Room:
+    """The files of one kind, `what`, within `capacity` bytes. Threads may share it.
+
+    `share` is the number of bytes for all waiting files, and as many for all reservations.
+    `reserve` is the number of bytes that only urgent files may use.
+    """
+
+    def __init__(
+        self, what: str, folder: Path | None, capacity: int, share: int, reserve: int = 0
+    ) -> None:
+        self.what, self.folder = what, folder
+        self.capacity, self.share, self._reserve = capacity, share, reserve
+        self._kept, self._waiting = Files(folder), Files(folder and folder / "waiting")
+        self._queue = {name: on_disk(self._waiting.size(name) or 0) for name in self._waiting}
+        self._reserved: dict[bytes, tuple[int, float]] = {}
+        self._lock = threading.RLock()
+        self.used = sum(self._queue.values())
+        self.used += sum(on_disk(self._kept.size(name) or 0) for name in self._kept)
+
+    def __iter__(self) -> Iterator[bytes]:
+        yield from self._kept
+        yield from self._waiting
+
+    def __contains__(self, name: bytes) -> bool:
+        return self.size(name) is not None
+
+    def is_kept(self, name: bytes) -> bool:
+        """Whether the room has this file, and will not evict it."""
+        return self._kept.size(name) is not None
+
+    def size(self, name: bytes) -> int | None:
+        """Return a file's number of bytes, or None if it is missing."""
+        return self._waiting.size(name) or self._kept.size(name)
+
+    def read(self, name: bytes, offset: int = 0, length: int | None = None) -> bytes | None:
+        """Return a file or a part of it, unchecked, or None if it is missing."""
+        raw = self._waiting.read(name, offset, length)  # first, since `keep` may move it meanwhile
+        return self._kept.read(name, offset, length) if raw is None else raw
+
+    def left(self, claim: Claim = Claim.CONFIRMED, name: bytes = b"") -> int:
+        """Return how many bytes a new file may take, with what is reserved for this `name`."""
+        room, disk = self.capacity - self.used, self.free_disk()
+        if claim is Claim.URGENT:
+            return max(0, min(room, disk + URGENT_DISK))
+        others = sum(size for each, size in self._reservations().items() if each != name)
+        return max(0, min(room - self._reserve, disk) - others)
+
+    def free_disk(self) -> int:
+        """Return the free bytes of the disk beyond `DISK_RESERVE`. This may be negative."""
+        if self.folder is None:
+            return self.capacity
+        with contextlib.suppress(OSError):
+            return shutil.disk_usage(self.folder).free - DISK_RESERVE
+        return -DISK_RESERVE
+
+    def check(self, size: int, claim: Claim, name: bytes = b"") -> None:
+        """Raise `Refused` StorageFull unless a file of this size fits."""
+        if claim is not Claim.OWED and on_disk(size) > (left := self.left(claim, name)):
+            raise Refused(
+                FULL,
+                f"this host has {left:,} bytes left for apps' {self.what}, and needs "
+                f"{on_disk(size):,}",
+                hint=f"its operator can raise `app_{self.what}_megabytes`, or free disk space",
+            )
+
+    def would_evict(self, size: int) -> bool:
+        """Whether a new waiting file of this size would push out another."""
+        sizes = list(self._queue.values())
+        return bool(sizes) and sum(sizes) + on_disk(size) > self.share
+
+    def reserve(self, name: bytes, most: int) -> None:
+        """Hold up to `most` bytes for a missing file, as far as the room and the share allow."""
+        with self._lock:
+            reserved = self._reservations()
+            self._reserved = {each: self._reserved[each] for each in reserved}
+            size = min(on_disk(most), self.left(), self.share - sum(reserved.values()))
+            if size > 0 and name not in reserved and name not in self:
+                self._reserved[name] = size, time.monotonic() + RESERVED_SECONDS
+
+    def _reservations(self) -> dict[bytes, int]:
+        now = time.monotonic()
+        return {name: size for name, (size, end) in self._reserved.copy().items() if now < end}
+
+    def put(self, name: bytes, raw: bytes, claim: Claim) -> None:
+        """Store a file. Raises `Refused` StorageFull, and `Unavailable` if the write fails."""
+        with self._lock:
+            if name in self:
+                if claim is not Claim.WAITING:
+                    self.keep(name)
+                return
+            self.check(len(raw), claim, name)
+            if claim is Claim.WAITING:
+                while self.would_evict(len(raw)):
+                    self._drop_waiting(next(iter(self._queue)))
+                self._waiting.write(name, raw)
+                self._queue[name] = on_disk(len(raw))
+            else:
+                self._kept.write(name, raw)
+            self.used += on_disk(len(raw))
+            self._reserved.pop(name, None)
+
+    def keep(self, name: bytes) -> None:
+        """Keep a file if it is waiting. It is counted already, so this needs no room."""
+        if name in self._queue:
+            with self._lock:
+                self.adopt(name, self._waiting)
+                self._drop_waiting(name)
+
+    def adopt(self, name: bytes, source: Files) -> None:
+        """Keep a file of another folder, even if the room is full. Raises `Unavailable`."""
+        with self._lock:
+            if not self.is_kept(name):
+                self._kept.link(name, source)
+                self.used += on_disk(self._kept.size(name) or 0)
+
+    def remove(self, name: bytes) -> None:
+        """Delete a file that is damaged, or that the operator has named."""
+        with self._lock:
+            self._drop_waiting(name)
+            size = self._kept.size(name) or 0
+            self._kept.remove(name)
+            self.used -= on_disk(size)
+
+    def _drop_waiting(self, name: bytes) -> None:
+        self._waiting.remove(name)
+        self.used -= self._queue.pop(name, 0)
