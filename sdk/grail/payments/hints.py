@@ -159,6 +159,18 @@ def must_wait(earlier: TxStatus) -> Unavailable:
     )
 
 
+def missing_bundles(session: SendContext, scripts: Iterable[bytes]) -> str:
+    """Return a hint if missing bundles hide coins at these scripts, else an empty text."""
+    if not (vks := sorted(session.ledger.missing_at(scripts))):
+        return ""
+    more = f" and {len(vks) - 3} more" * (len(vks) > 3)
+    return (
+        "some coins cannot be checked, because no host delivers the bundle "
+        f"{', '.join(vk.hex() for vk in vks[:3])}{more} of their history. Anybody who has that "
+        "app's class can upload it: net.app(id, Class)"
+    )
+
+
 def what_frees_coins(session: SendContext, script: bytes) -> str:
     """Return a hint if other transactions reserve coins of a script, else an empty text."""
     for sent in session.outbox.waiting(session.ledger):

@@ -11,16 +11,21 @@ import contextlib
 import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import MappingProxyType
+from weakref import WeakValueDictionary
 
 import anyio
 
 from grail.bitcoin.tx import Tx
 from grail.contract import compression
+from grail.contract.description import Description
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.protocol.charms.bundle import Bundle, is_second_version
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.bundle import Bundle, vk_of
 from grail.protocol.charms.spell import vks
 from grail.protocol.requests import apps
+from grail.quorum.app_uploads import AppFiles, Uploader
 from grail.quorum.transport import HostTransport
+from grail.storage.hashed_files import user_files
 from grail.storage.store import APPS, Store
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
@@ -35,13 +40,15 @@ MAX_BACK_OFF = 144
 """Maximum number of blocks after which `look_for` asks again for a description."""
 
 OFFER_SECONDS = 1.0
-"""Maximum number of seconds for uploading an app to the hosts."""
+"""Maximum number of seconds for which uploads may delay a call's receipt."""
 
 
 class KnownApps:
     """Reads and writes apps in a user's store, and exchanges them with the operators' hosts.
 
-    `shipped` has the encoded descriptions of the apps that come with the project, by vk.
+    `shipped` has the encoded descriptions of the apps that come with the project, by vk. `opened`
+    has the descriptions that this program uses now. The user pays into `own_copies` even if too few
+    hosts store them.
     """
 
     def __init__(self, store: Store, shipped: Mapping[bytes, bytes] = MappingProxyType({})) -> None:
@@ -49,6 +56,20 @@ class KnownApps:
         self._shipped = shipped
         self._asked: dict[bytes, int] = {}
         self._missed: dict[bytes, range] = {}
+        self._wanted: set[bytes] = set()  # by hosts, and on this machine
+        self._returned: set[bytes] = set()
+        self.uploader = Uploader(self._file)
+        self.opened: WeakValueDictionary[bytes, Description] = WeakValueDictionary()
+        self.own_copies: set[Contract] = set()
+
+    def bundle(self, vk: bytes) -> Bundle | None:
+        """Return a stored or opened bundle, or None."""
+        if (opened := self.opened.get(vk)) is not None:
+            return opened.compiled.bundle
+        with contextlib.suppress(GrailError):
+            if (raw := self._store.read(f"{APPS}/{vk.hex()}.bundle")) and vk_of(raw) == vk:
+                return Bundle.parse(raw)
+        return None
 
     def bundles(self) -> list[Bundle]:
         """Return all stored bundles. A damaged bundle is deleted, and fetched again later."""
@@ -105,6 +126,17 @@ class KnownApps:
                 ledger.learn(bundle)
             # now the ledger can check more transactions, which may need further bundles
             await ledger.follow()
+        if self._wanted:
+            await self._return_bundles(ledger, hosts)
+
+    async def _return_bundles(self, ledger: Ledger, hosts: HostTransport) -> None:
+        """Upload the bundles that a host has asked for, each once. Only wallets may have them."""
+        wanted, self._wanted = self._wanted, set()
+        self._returned |= wanted
+        named = {vk: tx.txid for tx in ledger.newest() for vk in vks([tx]) & wanted}
+        lost = [AppFiles("an app", vk, self.bundle(vk), txid) for vk, txid in named.items()]
+        with anyio.move_on_after(OFFER_SECONDS):
+            await self.uploader.upload(hosts, lost, len(hosts.hosts))
 
     async def fetch_bundles(self, wanted: Iterable[bytes], hosts: HostTransport) -> list[Bundle]:
         """Fetch and store the bundles with these vks. Returns those that a host has."""
@@ -132,9 +164,9 @@ class KnownApps:
         if found := await self._fetch_descriptions([bundle], hosts):
             return found[bundle.vk]
         raise Unavailable(
-            "no operator's host has this app's description",
-            hint="use the app once from the wallet that deployed it: that wallet then uploads the "
-            "description",
+            f"no operator's host has this app's description (bundle {bundle.vk.hex()})",
+            hint="open it with its class, and its first entries if it has any: net.app(id, Class, "
+            "**first_entries). Or use it once from a wallet that has it. Both upload it",
         )
 
     async def look_for(self, bundles: Iterable[Bundle], hosts: HostTransport, height: int) -> None:
@@ -165,63 +197,37 @@ class KnownApps:
         return found
 
     async def offer(self, vk: bytes, txid: Txid, hosts: HostTransport) -> int:
-        """Upload an app's bundle and description to all hosts. Returns how many hosts stored them.
+        """Ask one random host for an app that `txid` names. If it lacks any, upload to all hosts.
 
-        A host stores an app only if its operator has signed for the app, or if the transaction
-        `txid` names the app. Hosts keep only the apps that were used most recently. So after the
-        first upload, this method asks one random host, and uploads again only if that host no
-        longer has the app.
-
-        The user waits for a receipt meanwhile, so the timeout is short. A full disk is ignored: the
-        upload is then repeated at the next use of the app.
+        Returns how many hosts have the app after an upload. The user waits for a receipt meanwhile,
+        so the timeout is short, and proving keys are left out. Never raises.
         """
-        taken = await self._offer(vk, txid, hosts)
-        for child in self._descendants(vk):  # others cannot use a factory without them
-            await self._offer(child, txid, hosts)
-        return taken
+        if (bundle := self.bundle(vk)) is None:
+            return 0
+        with contextlib.suppress(GrailError, TimeoutError), anyio.move_on_after(OFFER_SECONDS):
+            family = self.files(bundle, txid)
+            host = random.SystemRandom().randrange(len(hosts.hosts))
+            stock = await self.uploader.stock(hosts, host, family)
+            self._wanted.update(filter(self.bundle, {*stock.wanted} - self._returned))
+            if any(map(self._file, stock.lacks)):
+                return len((await self.uploader.upload(hosts, family, len(hosts.hosts))).fine)
+        return 0
 
-    def _descendants(self, vk: bytes) -> list[bytes]:
-        """Return the vks of a factory's children, and of theirs. Each comes after its factory."""
-        found = [vk]
-        for factory in found:
-            with contextlib.suppress(GrailError):
-                raw = self._store.read(f"{APPS}/{factory.hex()}.bundle") or b""
-                children = Bundle.parse(raw).children if is_second_version(raw) else ()
-                found += [child for child in dict.fromkeys(children) if child not in found]
-        return found[1:]
+    def files(self, bundle: Bundle, txid: Txid, *, with_keys: bool = False) -> list[AppFiles]:
+        """Return an app and its descendants, as many as one transaction admits, factories first."""
+        name = opened.name if (opened := self.opened.get(bundle.vk)) else "an app"
+        family = [AppFiles(name, bundle.vk, bundle, txid, with_keys)]
+        for factory in family:
+            for vk in factory.bundle.children if factory.bundle else ():
+                if len(family) < apps.MAX_FAMILY and all(vk != each.vk for each in family):
+                    child = f"a child of {name}"
+                    family.append(AppFiles(child, vk, self.bundle(vk), txid, with_keys))
+        return [each for each in family if each.vk not in self._shipped]
 
-    async def _offer(self, vk: bytes, txid: Txid, hosts: HostTransport) -> int:
-        name, taken = f"{APPS}/{vk.hex()}", list[int]()
-        with contextlib.suppress(Unavailable), anyio.move_on_after(OFFER_SECONDS):
-            offered = self._store.read(f"{name}.offered") is not None
-            if offered and await self._is_kept(vk, hosts):
-                return 0
-            parts = [self._store.read(f"{name}.{part}") for part in ("bundle", "about")]
-            bundle, description = parts
-            if bundle is None or description is None:
-                return 0
-            body = apps.keep(txid, bundle, description)
-
-            async def give(operator: int) -> None:
-                with contextlib.suppress(GrailError):
-                    await hosts.post(operator, apps.KEEP, body)
-                    taken.append(operator)
-
-            async with anyio.create_task_group() as group:
-                for operator in range(len(hosts.hosts)):
-                    group.start_soon(give, operator)
-        if taken:
-            with contextlib.suppress(Unavailable):
-                self._store.write(f"{name}.offered", b"")
-        return len(taken)
-
-    async def _is_kept(self, vk: bytes, hosts: HostTransport) -> bool:
-        """Whether a random host has the description. Returns True if the host does not answer."""
-        operator = random.SystemRandom().randrange(len(hosts.hosts))
-        with contextlib.suppress(GrailError, TimeoutError), anyio.fail_after(SECONDS):
-            body = apps.ask(vk, "description")
-            return await hosts.post(operator, apps.ASK, body) != apps.answer(None)
-        return True
+    def _file(self, file: apps.File) -> bytes | None:
+        if file.room == apps.BUNDLES:
+            return bundle.serialize() if (bundle := self.bundle(file.name)) else None
+        return (user_files().get if file.room == apps.KEYS else self.description)(file.name)
 
 
 async def _fetch(

@@ -301,6 +301,10 @@ async def waiting_for_coins(
             busy = busy or isinstance(exc, CoinsTaken) or coin_selection.busy(session, script)
             if not busy or anyio.current_time() >= deadline:
                 exc.hint = hints.what_frees_coins(session, script) or exc.hint
+                record = session.ledger.record
+                scripts = (script, *record.guarded(record.zkbtc, session.network))
+                if hidden := hints.missing_bundles(session, scripts):
+                    exc.hint = f"{exc.hint}. Besides, {hidden}" if exc.hint else hidden
                 raise
         await anyio.sleep(BUSY_PAUSE)
         await session.refresh()

@@ -11,6 +11,7 @@ from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse
 from grail.node.node import Node
+from grail.payments.known_apps import KnownApps
 from grail.payments.outbox import Outbox
 from grail.payments.receipt import Receipt
 from grail.payments.request_log import RequestLog
@@ -47,6 +48,7 @@ class SendContext(Protocol):
     network: Network
     node: Node
     ledger: Ledger
+    known_apps: KnownApps
     outbox: Outbox
     labels: Labels
     request_log: RequestLog

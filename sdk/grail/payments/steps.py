@@ -20,7 +20,7 @@ from grail.draft.fee_limit import ANY_USUAL, FeeLimit
 from grail.errors import ChainFull, InvalidInput, NodeError, QuorumNotReached, Refused, Unavailable
 from grail.node.node_errors import least_fee
 from grail.payments import ancestor_fees, coin_selection
-from grail.payments.checks import operators_rules
+from grail.payments.checks import operators_rules, stored_apps
 from grail.payments.flow import flow_of
 from grail.payments.hints import KEPT_HINT, OUTDATED_HINT, REPEAT_HINT, ROOM_HINT, if_stopped
 from grail.payments.keys import acceptance, files
@@ -66,12 +66,14 @@ async def reserve(
 ) -> AsyncIterator[None]:
     """Check a transaction's limits, and lock the user's coins in it; all inputs if it has none.
 
-    Raises `InvalidInput`, `KeysRefused`, `ChainFull`, and `CoinsTaken` if another call was faster.
+    Raises `InvalidInput`, `KeysRefused`, `ChainFull`, `Unavailable` if too few hosts store an app
+    that it pays into, and `CoinsTaken` if another call was faster.
     """
     acceptance.check_transaction(session, built)
     await operators_rules.check(session, built)
     fee_limit.check(built.fee, built.vsize)
     _check_size(len(built.spends), built.vsize, MAX_TRANSACTION, "bytes")
+    await stored_apps.check(session, built)
     spends = [spend for spend in built.spends if spend.guarded is None] or built.spends
     with session.outbox.reserve([spend.coin.outpoint for spend in spends]):
         await session.refresh()

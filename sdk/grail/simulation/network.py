@@ -180,8 +180,11 @@ class Simulation(MarketViews, Renderable):
         """The id of an app, given by its name. Raises `InvalidInput`."""
         return self.world.labels.contract(which, "app")
 
-    def app(self, which: Any, written_as: type | None = None) -> SimulatedApp:
-        """The app with this name or id. Raises `InvalidInput` if it is not of the class given."""
+    def app(self, which: Any, written_as: type | None = None, **_for_hosts: Any) -> SimulatedApp:
+        """The app with this name or id. Raises `InvalidInput` if it is not of the class given.
+
+        A simulation has no hosts, so it ignores `keys`, `own_copy` and first entries.
+        """
         state = self.world.apps.get(self.contract(which).identity)
         if state is None:
             raise InvalidInput(f"{which!s:.60} is no app of this simulation", hint="deploy it here")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from own_machines import own_stores
 
 import grail
 from grail.contract import pooled_compiler
@@ -76,7 +77,7 @@ def test_what_a_new_app_left_over_is_counted_before_anybody_uses_it() -> None:
 
 
 def test_S33_whoever_uses_an_app_brings_it_back_to_the_hosts() -> None:
-    """They keep a limited number, and strangers may have pushed it out."""
+    """Hosts of earlier releases have deleted apps."""
     with grail.local(proofs=False) as net:
         alice = net.wallet("alice")
         usd = alice.issue(1_000, "USD").token
@@ -84,9 +85,7 @@ def test_S33_whoever_uses_an_app_brings_it_back_to_the_hosts() -> None:
         net.mine()
         alice.use(club.join, 1)
         net.mine()
-        shelf = net.network.operators._apps
-        shelf._packed.clear()
-        shelf._bundles.clear()
+        own_stores(net)
         alice.use(club.join, 1)
         assert stranger(net).app("CLUB").state.shares == 2
 
@@ -101,7 +100,7 @@ def test_a_token_that_nobody_describes_is_shown_and_not_counted() -> None:
         net.mine()
         alice.transfer(club.token, 20, bob)
         net.mine()
-        net.network.operators._apps._bundles.clear()
+        own_stores(net)
         other = stranger(net)
         balance = other.wallet("bob").balance()
         assert balance.units(club.token) == 0

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -11,16 +13,21 @@ from typing import Any
 
 import pytest
 from enclave_world import ALICE, World, zkbtc_app
+from hypothesis import given
+from hypothesis import strategies as st
 from spellbook import bundle
 
 from grail.contract import app_bytes, compression
 from grail.errors import DecodeError, InvalidInput, Refused
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps
+from grail.protocol.requests.apps import Sizes
 from grail.types import Txid
-from grail_host.serving.service import HostService
-from grail_host.storage import app_store
+from grail_host.serving.files import FileService
+from grail_host.storage import app_store, room
 from grail_host.storage.app_store import AppStore
+from grail_host.storage.file_store import FileStore
+from grail_host.storage.room import Claim, Room
 
 ABOUT = b"how to use it" * 100
 
@@ -52,7 +59,7 @@ def test_a_host_takes_an_app_that_a_transaction_names(host: Any, world: World) -
     async def main() -> None:
         async with host() as running, running.client() as client:
 
-            async def given(txid: Txid, bundle: Bundle) -> str:
+            async def refusal(txid: Txid, bundle: Bundle) -> str:
                 body = apps.keep(txid, bundle.serialize(), compression.pack(ABOUT))
                 answer = await client.post("/v1/app/keep", content=body)
                 assert answer.status_code == 409, answer.content
@@ -63,11 +70,11 @@ def test_a_host_takes_an_app_that_a_transaction_names(host: Any, world: World) -
                 return apps.read_answer(answer.content) == bundle.serialize()
 
             for txid in (paid.outpoint.txid, Txid(bytes(32))):
-                assert "no transaction" in await given(txid, known)
-            assert "no transaction" in await given(world.deploy.txid, app())
+                assert "no transaction" in await refusal(txid, known)
+            assert "no transaction" in await refusal(world.deploy.txid, app())
             assert not await there(known)
             assert not await there(app())
-            await given(world.deploy.txid, known)  # it has no description, so that is refused
+            await refusal(world.deploy.txid, known)  # it has no description, so that is refused
             assert await there(known)
 
     asyncio.run(main())
@@ -80,7 +87,7 @@ def test_S33_wrong_descriptions_of_apps_leave_the_host_its_threads(
     shelf, mine, ends = AppStore(), app(), threading.Event()
     shelf.take([mine.serialize()])
     unused: Any = None
-    service = HostService(unused, unused, unused, unused, apps=shelf)
+    service = FileService(FileStore(shelf), unused, unused)
     monkeypatch.setattr(app_store, "MAX_WAITING", 4)
     monkeypatch.setattr(compression, "digest", lambda _: b"" if ends.wait(20) else b"late")
     body = apps.keep(Txid(bytes(32)), mine.serialize(), b"wrong")
@@ -108,39 +115,131 @@ def test_S33_millions_of_empty_arrays_for_an_app_cost_nothing() -> None:
             read(junk)
 
 
-def test_a_damaged_file_is_forgotten(tmp_path: Path) -> None:
-    shelf, mine = AppStore(tmp_path / "apps"), app()
-    shelf.take([mine.serialize()])
-    [path] = (tmp_path / "apps").glob("*.bundle")
-    path.write_bytes(b"?")
-    assert AppStore(tmp_path / "apps").part(mine.vk, "bundle") is None
-    assert not path.exists()
+def full():
+    return pytest.raises(Refused, check=lambda exc: exc.rule == "StorageFull")
 
 
-def test_S33_reading_an_app_counts_as_use(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Eight transactions with nonsense spells pushed every app that people use out of the hosts."""
-    monkeypatch.setattr(app_store, "MAX_APPS", 3)
-    shelf, (used, *nonsense) = AppStore(), (app(kind=kind) for kind in range(12))
-    shelf.take([used.serialize()])
-    for each in nonsense:
-        shelf.take([each.serialize()])
-        assert shelf.part(used.vk, "bundle") is not None
+def stored(folder, mine):
+    store = AppStore(folder)
+    store.put(mine, Claim.CONFIRMED)
+    store.keep(mine.vk, compression.pack(ABOUT))
+    return store
 
 
-def test_the_least_used_app_makes_room(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr(app_store, "MAX_APPS", 2)
-    shelf, (a, b, c) = AppStore(tmp_path / "apps"), (app(kind=kind) for kind in range(3))
-    for each in (a, b, a, c):
-        shelf.take([each.serialize()])
-    assert [shelf.part(each.vk, "bundle") is not None for each in (a, b, c)] == [True, False, True]
-    assert len(list((tmp_path / "apps").iterdir())) == 2
+def test_a_damaged_file_is_not_served_but_wanted_again(tmp_path):
+    store = stored(tmp_path / "apps", mine := app())
+    for where, part in ((store.descriptions, "description"), (store.bundles, "bundle")):
+        assert store.part(mine.vk, part)
+        (where.folder / mine.vk.hex()).write_bytes(b"damaged")
+        assert store.part(mine.vk, part) is None
+        assert store.lacks(mine.vk) == [(where, mine.vk)]
+        assert [*map(store.wanted_vks, store.wanted)] == [[mine.vk]]
 
 
-def test_a_damaged_description_does_not_cost_its_bundle(tmp_path: Path) -> None:
-    shelf, mine = AppStore(tmp_path / "apps"), app()
-    shelf.take([mine.serialize()])
-    (tmp_path / "apps" / f"{mine.vk.hex()}.about").write_bytes(b"damaged")
-    for _restart in range(2):
-        again = AppStore(tmp_path / "apps")
-        assert again.part(mine.vk, "bundle") == mine.serialize()
-        assert again.part(mine.vk, "description") is None
+CLAIMS = st.sampled_from([Claim.WAITING, Claim.CONFIRMED, Claim.URGENT, "keep", "reserve"])
+
+
+@given(st.lists(st.tuples(CLAIMS, st.integers(0, 11)), max_size=40))
+def test_S33_a_room_stays_within_its_size_and_loses_no_kept_file(steps):
+    block, kept = 4_096, set()
+    files = Room("bundles", None, 12 * block, share=3 * block, reserve=2 * block)
+    for claim, n in steps:
+        name, raw = bytes([n]) * 32, bytes([n]) * (1 + 1_000 * n)
+        if claim == "reserve":
+            files.reserve(name, len(raw))
+        elif claim == "keep":
+            kept |= {name} & {*files}
+            files.keep(name)
+        elif name in files or files.left(claim, name) >= apps.on_disk(len(raw)):
+            files.put(name, raw, claim)
+            kept |= set() if claim is Claim.WAITING else {name}
+            assert files.read(name) == raw
+        else:
+            with full():
+                files.put(name, raw, claim)
+        sizes = {each: apps.on_disk(files.size(each)) for each in files}
+        assert kept == {*filter(files.is_kept, sizes)}
+        assert files.used == sum(sizes.values()) <= files.capacity
+        assert sum(sizes[each] for each in sizes.keys() - kept) <= files.share
+
+
+def test_S33_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch):
+    store, mine, late = AppStore(None, Sizes(1, 1, 1)), app(), app(kind=1)
+    store.take([mine.serialize(), late.serialize()])
+    store.reserve(mine)
+    store.descriptions.put(bytes(32), bytes(store.left().descriptions - 4_095), Claim.CONFIRMED)
+    with full():
+        store.keep(late.vk, compression.pack(ABOUT))
+    store.keep(mine.vk, compression.pack(ABOUT))
+    left = store.left()
+    monkeypatch.setattr(room, "RESERVED_SECONDS", 0)
+    store.reserve(late)
+    assert store.left() == left, "a reservation lapses"
+
+
+def test_S33_uploads_leave_disk_space_for_requests_and_these_for_the_sealed_store(
+    tmp_path, monkeypatch
+):
+    store, usage, free = AppStore(tmp_path / "apps"), shutil.disk_usage(tmp_path), room.DISK_RESERVE
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free))
+    assert store.left() == (0, 0, 0)
+    with full():
+        store.put(app(), Claim.CONFIRMED)
+    store.put(app(), Claim.URGENT)
+    free -= room.URGENT_DISK
+    with full():
+        store.put(app(kind=1), Claim.URGENT)
+
+
+def test_an_old_folder_is_taken_over_and_a_downgrade_deletes_nothing(tmp_path):
+    old, mine, other, key = tmp_path / "apps", app(), app(kind=1), bytes(32)
+    for folder in (old, old / "keys"):
+        folder.mkdir(mode=0o700)
+    files = {
+        f"{mine.vk.hex()}.bundle": mine.serialize(),
+        f"{mine.vk.hex()}.about": compression.pack(ABOUT),
+        f"{other.vk.hex()}.bundle": other.serialize(),
+        f"{other.vk.hex()}.about": b"damaged",
+        "00.bundle": b"damaged",
+        f"keys/{key.hex()}": b"a key",
+    }
+    for name, raw in files.items():
+        (old / name).write_bytes(raw)
+    first = AppStore(old, Sizes(0, 0, 0))
+    for name in files:  # a host of 0.6 finds its files again, and may evict them all
+        (old / name).unlink()
+    store = AppStore(old)
+    assert {*store.bundles} == {mine.vk, other.vk}
+    assert compression.unpack(store.part(mine.vk, "description")) == ABOUT
+    assert ([*store.descriptions], store.keys.read(key)) == ([mine.vk], b"a key")
+    assert [each.used for each in store.rooms] == [each.used for each in first.rooms]
+
+
+def test_a_start_reads_no_stored_app(tmp_path, monkeypatch):
+    stored(tmp_path / "apps", mine := app())
+    monkeypatch.setattr(Path, "open", lambda *_: pytest.fail("a file is read"))
+    assert mine.vk in AppStore(tmp_path / "apps").descriptions
+
+
+def test_a_removed_app_keeps_its_bundle_and_its_description_does_not_come_back(tmp_path):
+    stored(tmp_path / "apps", mine := app())
+    store = AppStore(tmp_path / "apps", removed=[mine.vk])
+    assert (store.bundle(mine.vk), store.descriptions.used, store.lacks(mine.vk)) == (mine, 0, [])
+    with pytest.raises(Refused, check=lambda exc: exc.rule == "AppRemoved"):
+        store.keep(mine.vk, compression.pack(ABOUT))
+
+
+FILES = st.frozensets(st.builds(apps.File, st.integers(0, 2), st.binary(min_size=32, max_size=32)))
+
+
+@given(FILES, st.integers(0, 99), st.binary(max_size=3))
+def test_a_stock_is_read_back_and_a_damaged_one_raises_only_decode_errors(files, at, junk):
+    stock = apps.Stock(Sizes(1, 2, 3), files, (bytes(32),), 4)
+    assert apps.Stock.parse(stock.serialize()) == stock
+    assert {*apps.read_ask_stock(apps.ask_stock(files))} == files
+    for read, raw in (
+        (apps.Stock.parse, stock.serialize()),
+        (apps.read_ask_stock, apps.ask_stock(files)),
+    ):
+        with contextlib.suppress(DecodeError):
+            read(raw[:at] + junk + raw[at + len(junk) :])

@@ -15,14 +15,16 @@ from grail.apps.shipped import shipped
 from grail.errors import GrailError, InvalidInput, Refused, TooLarge
 from grail.protocol.charms.bundle import Setup
 from grail.protocol.requests import files as wire
+from grail.protocol.requests.apps import Sizes
 from grail.protocol.requests.files import MAX_FILE, PIECE, Upload
 from grail.quorum import files
 from grail.quorum.transport import HttpTransport
 from grail.storage.hashed_files import HashedFiles
 from grail.zk.snarkjs import Zkey
-from grail_host.storage import app_store, file_store
+from grail_host.storage import file_store
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import FileStore
+from grail_host.storage.room import Claim
 
 
 def sha(raw):
@@ -66,43 +68,52 @@ def test_only_the_key_that_a_known_bundle_names_is_kept(zkey, tmp_path):
     for bundle, raw, named in ((good, zkey[::-1], zkey), (other, zkey, zkey), (film, junk, junk)):
         with pytest.raises(InvalidInput):
             upload(store, bundle, raw, named=named)
-    assert not store.keys.sizes()
+    assert not [*store.keys]
     upload(store, good, zkey)
     assert FileStore(AppStore(tmp_path / "apps")).piece(sha(zkey), 0) == (len(zkey), zkey)
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
-def test_keys_stay_within_their_room_and_the_operator_s_files_stay(monkeypatch):
-    apps, raws = AppStore(), [bytes([n]) * 250_000 for n in range(6)]
-    store, large = FileStore(apps, megabytes=1), bytes(250_001)
-    charter = store.own.put(b"charter")
+def test_S33_a_full_room_refuses_new_keys_and_deletes_none():
+    apps, raws = AppStore(None, Sizes(1, 1, 1)), [bytes([n]) * 240_000 for n in range(5)]
+    store, large = FileStore(apps), bytes(250_001)
     apps.take(naming(raw).serialize() for raw in (large, *raws))
     with pytest.raises(Refused, check=lambda exc: exc.rule == "KeysTooLarge"):
         upload(store, naming(large), large)
-    for raw in raws[:5]:
+    for raw in raws[:4]:
         upload(store, naming(raw), raw)
-        assert store.piece(sha(raws[0]), 0), "the first key is in use"
-    assert set(store.keys.sizes()) == {sha(raws[n]) for n in (0, 2, 3, 4)}
-    monkeypatch.setattr(app_store, "MAX_APPS", 1)
-    apps.take([])
-    upload(store, naming(raws[5]), raws[5])
-    assert set(store.keys.sizes()) == {sha(raws[n]) for n in (0, 3, 4, 5)}
-    assert store.piece(charter, 0).data == b"charter"
+    with pytest.raises(Refused, check=lambda exc: exc.rule == "StorageFull"):
+        upload(store, naming(raws[4]), raws[4])
+    assert {*store.keys} == {*map(sha, raws[:4])}
     with pytest.raises(TooLarge):
-        wire.read_keep(wire.keep(Upload(bytes(16), charter, charter, MAX_FILE + 1, 0, b"")))
+        wire.read_keep(wire.keep(Upload(bytes(16), sha(b""), sha(b""), MAX_FILE + 1, 0, b"")))
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
-def test_a_flood_of_bundles_and_small_keys_deletes_no_other_key(monkeypatch):
-    monkeypatch.setattr(app_store, "MAX_APPS", 1)
-    monkeypatch.setattr(file_store, "MAX_KEYS", 3)
-    apps, key = AppStore(), bytes(1_000)
-    store = FileStore(apps)
-    for raw in (key, *(bytes([n]) for n in range(5))):
-        apps.take([naming(raw).serialize()])
+def test_S33_a_twin_that_is_evicted_or_removed_takes_no_key_of_another_app_along(tmp_path):
+    apps, (key, *flood) = (
+        AppStore(tmp_path / "a", Sizes(1, 1, 1)),
+        [bytes([n]) * 200_000 for n in range(3)],
+    )
+    store, twin = FileStore(apps), replace(naming(key), about=bytes(32))
+    apps.put(twin, Claim.WAITING)
+    upload(store, twin, key)
+    apps.put(naming(key), Claim.CONFIRMED)
+    for raw in flood:
+        apps.put(naming(raw), Claim.WAITING)
         upload(store, naming(raw), raw)
-    assert store.keys.get(sha(key)) == key
-    assert len(store.keys.sizes()) == 3
+    assert {*apps.keys} == {sha(key), sha(flood[1])}
+    assert {*AppStore(tmp_path / "a", removed=[twin.vk, naming(flood[1]).vk]).keys} == {sha(key)}
+
+
+@pytest.mark.usefixtures("any_file_is_a_key")
+def test_a_damaged_key_is_replaced_by_an_upload(tmp_path):
+    store, key = FileStore(AppStore(tmp_path / "apps")), b"a key"
+    store.apps.put(naming(key), Claim.CONFIRMED)
+    upload(store, naming(key), key)
+    (store.keys.folder / sha(key).hex()).write_bytes(b"a kez")
+    upload(store, naming(key), key)
+    assert store.piece(sha(key), 0).data == key
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
@@ -118,7 +129,7 @@ def test_a_stranger_s_pieces_spoil_no_upload_and_unfinished_ones_are_limited(mon
         with pytest.raises(Refused, check=lambda exc: exc.rule == "UploadLost"):
             upload(store, bundle, raw, id_=bytes([1]) * 16, offsets=[PIECE])
         upload(store, bundle, raw, offsets=[PIECE])
-        assert store.keys.get(sha(raw)) == raw
+        assert store.keys.read(sha(raw)) == raw
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")

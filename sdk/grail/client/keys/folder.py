@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
 from os import PathLike
 from pathlib import Path
+
+import anyio
 
 from grail.contract.ceremony.folder import verify
 from grail.contract.ceremony.keys import Keys
 from grail.contract.compiler import CompiledApp
+from grail.contract.description import Description
 from grail.contract.keys.zkeys import with_zkeys, zkey_hashes
 from grail.display import notebook
 from grail.display.user_input import as_given
-from grail.errors import InvalidInput, TooLarge, WrongArguments
+from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments
 from grail.protocol.requests.files import MAX_FILE
-from grail.storage.hashed_files import HashedFiles
+from grail.storage.hashed_files import HashedFiles, user_files
 
 
 def path_of(keys: object) -> Path:
@@ -43,6 +49,22 @@ def all_with_folder(apps: Sequence[CompiledApp], folder: Path, *, shown: bool) -
     if shown:
         notebook.note(str(verified))
     return made
+
+
+async def with_keys(apps: Sequence[Description], folder: Path, *, shown: bool) -> list[Description]:
+    """Verify the folder of a ceremony for these apps, and return them with its keys."""
+    verified = partial(all_with_folder, [app.compiled for app in apps], folder, shown=shown)
+    keyed = await anyio.to_thread.run_sync(verified)
+    for each in keyed:
+        await anyio.to_thread.run_sync(_cache_keys, each)
+    return [replace(app, compiled=each) for app, each in zip(apps, keyed, strict=True)]
+
+
+def _cache_keys(app: CompiledApp) -> None:
+    """Store the keys in the user's cache, where the author's later programs look first."""
+    with suppress(GrailError):
+        for circuit in app.circuits.values():
+            user_files().put(circuit.pk)
 
 
 def with_verified(app: CompiledApp, verified: Keys) -> CompiledApp:

@@ -10,16 +10,14 @@ import anyio
 from grail.contract.keys.key_file import zkey_hashes
 from grail.display import Cell, Table
 from grail.display.progress import transferring
-from grail.errors import GrailError, Refused
+from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps
 from grail.quorum import files
+from grail.quorum.app_uploads import give_app
 from grail.quorum.transport import HostTransport
 from grail.types import Txid
-
-PAUSES = (0.5, 2.0, 5.0)
-"""Seconds between the attempts to give a host the app. Its node may not have the deploy yet."""
 
 HAS_THEM = "has the keys"
 
@@ -78,7 +76,7 @@ async def send(
 
     async def give(host: int) -> None:
         try:
-            await _give_app(hosts, host, app)
+            await give_app(hosts, host, app)
             await _give_keys(hosts, host, bundle.vk, by_hash, sent)
             results[host] = HAS_THEM
         except GrailError as exc:
@@ -91,20 +89,6 @@ async def send(
             for host in range(len(keys)):
                 group.start_soon(give, host)
     return SentKeys(name, {session.file.name_of(key): results[at] for at, key in enumerate(keys)})
-
-
-async def _give_app(hosts: HostTransport, host: int, app: bytes) -> None:
-    """Give a host the bundle, without which it takes no key, and the description."""
-    for pause in (*PAUSES, None):
-        try:
-            with anyio.fail_after(files.SECONDS[-1]):
-                await hosts.post(host, apps.KEEP, app)
-        except Refused as exc:
-            if pause is None or exc.rule not in ("AppUnknown", "QueueFull"):
-                raise
-            await anyio.sleep(pause)
-        else:
-            return
 
 
 async def _give_keys(

@@ -108,7 +108,7 @@ def test_a_stranger_fetches_only_the_key_that_he_needs(net, home, written_as):
 
 def test_a_key_that_hosts_have_dropped_is_sent_again(net, home, keys):
     store = net.network.operators.files.keys
-    for digest in store.sizes():
+    for digest in [*store]:
         store.remove(digest)
     as_a_stranger(home)
     till, bob = net.app("TILL"), net.wallet("bob")
