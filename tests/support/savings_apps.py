@@ -28,7 +28,7 @@ class Counter(PooledApp):
     count: U64 = 0
 
     @action
-    def touch(self, tx):
+    def touch(self, tx):  # noqa: ARG002 -- every action gets it
         self.count += 1
 
 

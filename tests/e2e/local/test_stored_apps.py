@@ -264,7 +264,8 @@ def test_a_class_brings_its_family_back_for_everybody(net, written):
         other.app(app.contract, written, **entries)
     with new_machine(net) as other:
         owner = other.restore("alice", alice.words())
-        assert owner.use(other.app(app.contract).take(9_000)).gets["sats"] == 9_000
+        owner.use(other.app(app.contract).take(9_000))
+        assert owner.balance().units(app.token) == 41_000
 
 
 def test_wrong_sources_rebuild_nothing(net):

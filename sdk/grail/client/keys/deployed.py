@@ -15,8 +15,10 @@ from grail.contract.compiler import CompiledApp
 from grail.contract.keys.key_file import is_seeded, zkey_hashes
 from grail.display import Cell, Id, Table
 from grail.errors import Incorrect, InvalidInput, Unavailable
+from grail.payments.checks import stored_apps
 from grail.payments.keys import files
 from grail.payments.keys.acceptance import hides_public_seed
+from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.wallet import family
 
@@ -108,8 +110,9 @@ async def _of_one_ceremony(app: AsyncDeployedApp) -> list[tuple[str, CompiledApp
 async def send_keys(
     app: AsyncDeployedApp, keys: str | PathLike[str] | None = None, *, shown: bool = True
 ) -> sending.SentKeys:
-    """Give the hosts the app's keys that they lack: from a folder, this machine, or another host.
+    """Give the hosts the keys that they lack of an app, its minters and its children.
 
+    The keys come from a folder, this machine, or another host. A callee has its own ceremony.
     Raises `InvalidInput` if the app or the folder has no such keys, and `Unavailable` if a key is
     nowhere, or if no host takes the keys.
     """
@@ -117,23 +120,38 @@ async def send_keys(
     if not zkey_hashes(compiled.bundle):
         raise InvalidInput(f"{app.name} has no keys from a ceremony, so there is nothing to send")
     await session.refresh()
-    if keys is not None:
-        zkeys = await anyio.to_thread.run_sync(folder.find_keys, compiled, folder.path_of(keys))
-    else:
-        try:
-            zkeys = {
-                n: await files.read(session, compiled, n, shown=shown) for n in compiled.circuits
-            }
-        except Unavailable as exc:
-            exc.hint = 'name the ceremony\'s folder: app.send_keys("keys/"), or --keys keys/'
-            raise
-    pool = app.now().pool
+    pool, described = app.now().pool, {compiled.vk: app.description}
     assert pool is not None
-    sent = await sending.send(
-        session, app.name, compiled.bundle, pool.outpoint.txid, zkeys, shown=shown
-    )
+    results, done = dict[str, str](), set[bytes | None]()
+    for member in family.members(session.ledger, app.contract, described.get):
+        if member.role is family.Role.CALLEE or member.vk in done:
+            continue
+        done.add(member.vk)
+        name = ".".join((app.name, *member.path))
+        at = member.contract or Contract(bytes(32), member.vk or bytes(32))
+        description = described.get(at.vk) or await others.fetch(session, at, or_bundle=True)
+        if description is None:
+            raise Unavailable(f"no host has the bundle of {name}", hint=stored_apps.RESTORE)
+        described[at.vk], own = description, description.compiled
+        txid = [*session.ledger.holders(at.nft, 0), pool][0].outpoint.txid
+        zkeys = await _zkeys(session, own, keys, shown=shown)
+        sent = await sending.send(session, name, own.bundle, txid, zkeys, shown=shown)
+        results = {**sent.hosts, **{h: r for h, r in results.items() if r != sending.HAS_THEM}}
+    sent = sending.SentKeys(app.name, results)
     if not sent.kept:
         raise Unavailable(
             f"no host takes the keys of {app.name}: {sent.faults}", hint="try again later"
         )
     return sent
+
+
+async def _zkeys(
+    session: Session, app: CompiledApp, keys: str | PathLike[str] | None, *, shown: bool
+) -> dict[str, bytes]:
+    if keys is not None:
+        return await anyio.to_thread.run_sync(folder.find_keys, app, folder.path_of(keys))
+    try:
+        return {n: await files.read(session, app, n, shown=shown) for n in zkey_hashes(app.bundle)}
+    except Unavailable as exc:
+        exc.hint = 'name the ceremony\'s folder: app.send_keys("keys/"), or --keys keys/'
+        raise
