@@ -33,9 +33,9 @@ from grail.quorum.transport import Host, HttpTransport
 from grail.storage.hashed_files import HashedFiles
 from grail.types import XOnlyKey
 from grail.wire import read, written
+from grail_host.chain.app_copier import AppCopier
 from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import StartAfresh, StatementInvalid, ask, for_key
-from grail_host.group.app_copier import AppCopier
 from grail_host.runtime.card_peers import CardPeers, Peer
 from grail_host.runtime.enclave_client import EnclaveClient, level_of
 from grail_host.runtime.peers import Peers

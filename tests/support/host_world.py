@@ -22,13 +22,13 @@ from grail.quorum.transport import Host, HttpTransport
 from grail.types import OutPoint
 from grail_enclave.enclave import Enclave
 from grail_enclave.system.serve import Server
+from grail_host.chain.app_copier import AppCopier
 from grail_host.chain.auditor import Auditor
 from grail_host.chain.confirmed_apps import ConfirmedApps
 from grail_host.chain.finisher import Finisher
 from grail_host.chain.follower import Follower
 from grail_host.chain.needed_bundles import NeededBundles
 from grail_host.chain.prechecks import Prechecks
-from grail_host.group.app_copier import AppCopier
 from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
 from grail_host.runtime.peers import Connect, Peers
 from grail_host.serving.api import Api

@@ -16,7 +16,7 @@ from grail.protocol.charms import spell
 from grail.protocol.charms.bundle import Bundle, vk_of
 from grail.protocol.requests import apps, files
 from grail.types import Txid
-from grail_host.group.app_copier import AppCopier
+from grail_host.chain.app_copier import AppCopier
 from grail_host.serving.quota import Quota
 from grail_host.storage.file_store import FileStore
 from grail_host.storage.room import Claim, Room

@@ -15,7 +15,7 @@ from pathlib import Path
 import anyio
 
 from grail.client.app_reader import AppReader
-from grail.client.apps import children, others
+from grail.client.apps import children, known_here, others
 from grail.client.keys import folder
 from grail.client.maps import first_entries
 from grail.contract import compression
@@ -57,6 +57,8 @@ async def rebuild(session: Session, contract: Contract, app: type[Pooled], given
             rebuilt = [replace(rebuilt[0], compiled=rekeyed(rebuilt[0].compiled, bundle))]
         if rebuilt[0].compiled.vk == contract.vk:
             await children.keep(session, rebuilt)
+            for each in rebuilt if keys is not None else ():
+                known_here.note_verified(session, each.compiled.vk)
             return
     raise InvalidInput(
         f"{app.__name__} with these keys and first entries is not the app "

@@ -21,7 +21,7 @@ from grail.protocol.requests.apps import Sizes
 from grail.protocol.requests.evidence import SigningRequest
 from grail.quorum import app_uploads
 from grail.storage import hashed_files
-from grail_host.group import app_copier
+from grail_host.chain import app_copier
 from grail_host.serving.files import FileService
 from grail_host.storage.room import Claim
 
