@@ -416,3 +416,22 @@ def show_keys(
         app, call = net.app(which).inner, net.portal.call
         found = call(send_keys, app, keys) if send else call(proving_keys, app)
     emit(found.as_dict(), as_json=as_json, text=str(found))
+
+
+@verbs.command("verify", epilog=example("app verify JAR jar.py:Jar", READING))
+def verify(
+    which: AppName,
+    written_as: Annotated[str, typer.Argument(metavar="FILE:CLASS", help="The app's class.")],
+    *,
+    keys: Annotated[
+        list[Path] | None,
+        typer.Option(metavar="FOLDER", help="Its ceremony's folder. Repeat it for its callees."),
+    ] = None,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Check that an app has the rules of a class, and the keys of a ceremony."""
+    app = loaded(written_as)
+    with opened(network) as net, prints_apart():
+        verified = net.verify_app(which, app, keys or None)
+    emit(verified.as_dict(), as_json=as_json, text=str(verified))
