@@ -11,7 +11,7 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any
 
 from grail.bitcoin.tx import Tx
@@ -22,10 +22,12 @@ from grail.client.app_coins import (
     Positions,
     beside,
     coin_told,
+    flow_rows,
     serial_of,
     units_told,
 )
 from grail.client.apps import past_calls
+from grail.client.apps.changes import CoinChanges
 from grail.client.maps.views import Published, plain
 from grail.contract.abi.results import Record, in_line
 from grail.contract.maps.hashes import Digest
@@ -59,6 +61,8 @@ class ActionResult(Published):
     - `opened`: the guarded coins that the action creates.
     - `returned`: the return value of the app's method. Owners and tokens come as their names,
       which also equal the wallets and tokens themselves.
+    - `called`: a `CalledApp` for each app that the action calls or deploys, at any depth. `wrote`
+      and `events` are only the action's own.
     """
 
     app: str = ""
@@ -68,6 +72,7 @@ class ActionResult(Published):
     # `Positions`; with `Any`, type checkers accept a coin as the argument of an app's action
     opened: Any = field(default_factory=Positions)
     returned: Any = None
+    called: Sequence[CalledApp] = ()
 
     @property
     def details(self) -> list[Sequence[Cell]]:
@@ -78,7 +83,15 @@ class ActionResult(Published):
         return [(f"{who} gets", units_told(gets)) for who, gets in self.paid.items() if gets]
 
     def _own_rows(self) -> list[Sequence[Cell]]:
-        return [*coin_rows(self.opened), *self._published_rows(), *returned_rows(self.returned)]
+        return [
+            *coin_rows(self.opened),
+            *self._published_rows(),
+            *self._called_rows(),
+            *returned_rows(self.returned),
+        ]
+
+    def _called_rows(self) -> list[Sequence[Cell]]:
+        return [(f"{e.app}: {what}", text) for e in self.called for what, text in e._rows()]  # noqa: SLF001 -- both are `Renderable`
 
     def _result(self) -> dict[str, Any]:
         """Plain values, ready for JSON. Empty parts after `gets` are left out."""
@@ -88,12 +101,14 @@ class ActionResult(Published):
             told["paid"] = {who: dict(gets) for who, gets in self.paid.items()}
         if self.opened:
             told["opened"] = [beside({"what": coin.what}, coin.as_dict()) for coin in self.opened]
+        if self.called:
+            told["called"] = [each.as_dict() for each in self.called]
         return told if self.returned is None else {**told, "returned": plain(self.returned)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         """Add the members that earlier releases did not store."""
         app, _, action = state.get("what", "").rpartition(" ")
-        vars(self).update({"app": app, "action": action, "paid": {}} | state)
+        vars(self).update({"app": app, "action": action, "paid": {}, "called": ()} | state)
 
 
 @dataclass(frozen=True, repr=False)
@@ -114,23 +129,59 @@ class AppReceipt(ActionResult, Receipt):
 
 @dataclass(frozen=True, repr=False)
 class CalledApp(Published, Renderable):
-    """What an app would do that the previewed action calls. The members are those of a preview."""
+    """What an app does that an action calls or deploys. A child's `action` is "deploy".
+
+    - `coins`, `ended`: the guarded coins that it opens or changes, and those that it closes.
+    - `contract`: its id, for `net.app`.
+    - `gains`: how the holdings of its pool change, by token.
+    - `state`: a child's fields and holdings. None for an app that existed before.
+    """
 
     app: str
     action: str
     coins: Positions
     ended: Positions
+    _: KW_ONLY
+    contract: Contract | None = field(default=None, compare=False)
+    gains: Mapping[str, int] = field(default_factory=dict)
+    state: CoinView | None = None
+
+    @classmethod
+    def of(
+        cls, contract: Contract, action: str, changes: CoinChanges, published: Mapping[str, Any]
+    ) -> CalledApp:
+        """Return the result of an app's action. `published` has `wrote` and `events`."""
+        pool, *coins = changes.after
+        return cls(
+            pool.what,
+            action,
+            Positions(coins),
+            changes.ended,
+            contract=contract,
+            gains=changes.gains,
+            state=None if changes.before else pool,
+            **published,
+        )
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """Add the member that 0.6.0 did not store, and that has no default in the class."""
+        vars(self).update({"gains": {}} | state)
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
-        told = {"app": self.app, "action": self.action}
-        return told | coins_as_dict(self.coins, self.ended) | self._published()
+        values: dict[str, Any] = {"app": self.app, "action": self.action, "gains": dict(self.gains)}
+        if self.contract is not None:
+            values["contract"] = str(self.contract)
+        if self.state is not None:
+            values["state"] = self.state.as_dict()
+        return values | coins_as_dict(self.coins, self.ended) | self._published()
 
     def _title(self) -> str:
         return f"{self.app} {self.action}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*coin_rows(self.coins, self.ended), *self._published_rows()]
+        pool = flow_rows(self.gains) if self.state is None else [("is new", coin_told(self.state))]
+        return [*pool, *coin_rows(self.coins, self.ended), *self._published_rows()]
 
 
 def coins_as_dict(coins: Positions, ended: Positions) -> dict[str, Any]:

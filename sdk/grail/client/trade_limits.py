@@ -9,11 +9,13 @@ the same amount, but a smaller part of it may end up in his new guarded coin, su
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeGuard
+from typing import Any, TypeGuard, cast
 
-from grail.client.app_coins import CoinViews, serial_of
+from grail.client.app_coins import CoinView, CoinViews, serial_of
+from grail.client.apps.changes import CoinChanges, difference
 from grail.client.maps.reads import updated_parts
 from grail.client.maps.views import entry_name, told
 from grail.contract.abi.scalars import OWNER
@@ -28,6 +30,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import App, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
+from grail.wallet.named_values import OwnerName
 
 Value = int | bool | str | bytes | list[Any]
 Units = Mapping[tuple[str, str], int]
@@ -50,24 +53,44 @@ class Written:
     """A part of a map's value after an action.
 
     `change` is None unless it is a number. `is_own` says that the key names the sender.
-    `is_update` says that the value depends on a stored one, as with `+=`.
+    `is_update` says that the value depends on a stored one, as with `+=`. `place` has its app,
+    its map and its column. `serial` is that of the first coin that the action opens, if any.
     """
 
     value: Any
     change: int | None
     is_own: bool
     is_update: bool
+    place: object = field(default=None, compare=False)
+    key: Sequence[int] = field(default=(), compare=False)
+    serial: int | None = field(default=None, compare=False)
+
+    def is_renumbered(self, now: Written, was: object, number: object) -> bool:
+        """Whether two numbers end with the serials of two writes, and are otherwise the same."""
+        if self.serial is None or now.serial is None or not (type(was) is type(number) is int):
+            return False
+        rest = cast(int, was) - self.serial
+        return number == rest + now.serial and (rest % 256 == 0 or rest % 1_000 == 0)
+
+    def has_moved_to(self, now: Written) -> bool:
+        """Whether `now` has this write's key, but for the serial of the action's new coin."""
+        return self.place == now.place and all(
+            was == part or self.is_renumbered(now, was, part)
+            for was, part in zip(self.key, now.key, strict=True)
+        )
 
 
 @dataclass(frozen=True)
 class Quoted:
     """The result of an action at a certain height. Negative numbers are payments.
 
-    - `own`: what the sender gets, and the contents of the new guarded coins that the action opens.
+    - `own`: what the sender gets, and the contents of the coins and children that it creates.
     - `others`: what other people get, and how the contents of existing coins change.
-    - `fields`: the fields of all these coins.
+    - `fields`: the fields of all these coins and children.
     - `written`: what the action writes to maps, by names such as `balances[bob]`.
     - `sender`, `pools`: the sender's script and the apps' pools, for which this is the result.
+    - `taken`: what each callee takes from its caller, for itself and for those whom it pays.
+    - `closed`: the fields and contents of the sender's coins, if the action only closes these.
     """
 
     height: int
@@ -77,6 +100,8 @@ class Quoted:
     written: Mapping[str, Written] = field(default_factory=dict)
     sender: bytes = field(default=b"", compare=False)
     pools: Mapping[App, OutPoint] = field(default_factory=dict, compare=False)
+    taken: Units = field(default_factory=dict)
+    closed: Sequence[object] = ()
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
@@ -97,7 +122,7 @@ class Quoted:
         pools = {each.contract.nft: each.pool.outpoint for each in apps if each.pool}
         own, others = {**gets, **found.own}, {**paid, **found.others}
         found = replace(found, own=own, others=others, sender=planned.sender, pools=pools)
-        new = (each.app for each in planned.called if each.app.pool is None)
+        new = planned.children
         return found.with_children({str(e.contract.token): e.description.name for e in new})
 
     def with_children(self, classes: Mapping[str, str]) -> Quoted:
@@ -112,12 +137,12 @@ class Quoted:
                 value = value.replace(id_, f"the new {name}") if id_ in value else value
             return value
 
-        parts = ("own", "others", "fields", "written") if classes else ()
+        parts = ("own", "others", "fields", "written", "taken") if classes else ()
         renamed: Any = {p: {named(k): named(v) for k, v in getattr(self, p).items()} for p in parts}
         return replace(self, **renamed)
 
     def with_callee(self, name: str, part: Quoted) -> Quoted:
-        """Add what the callee `name` does to its coins and its maps."""
+        """Add what the callee `name` does to its coins and its maps, and what it takes."""
 
         def named(values: Mapping[tuple[str, str], Any]) -> dict[tuple[str, str], Any]:
             return {(f"{coin} of {name}", key): value for (coin, key), value in values.items()}
@@ -128,6 +153,7 @@ class Quoted:
             others={**self.others, **named(part.others)},
             fields={**self.fields, **named(part.fields)},
             written={**self.written, **{f"{k} of {name}": w for k, w in part.written.items()}},
+            taken={**self.taken, **{(name, token): n for (_, token), n in part.taken.items()}},
         )
 
     def cause(self, now: Quoted, session: Session) -> str:
@@ -144,6 +170,21 @@ class Quoted:
             return "a block has passed" if blocks == 1 else f"{blocks:,} blocks have passed"
         return "blocks were undone" if blocks else "the wallet's coins or the fee have changed"
 
+    def is_partly_filled(self, now: Quoted) -> bool:
+        """Whether the sender only closes coins of his own, and others have drawn on them since.
+
+        That is a maker who cancels an order. A refusal would leave the rest to the takers, so no
+        default limit applies. A result that only a moved price has made worse is no such case.
+        """
+        if not (self.closed and now.closed) or min(now.own.values(), default=0) < 0:
+            return False
+        emptied = [
+            {name: w.change for name, w in each.written.items() if not w.value}
+            for each in (self, now)
+        ]
+        is_exchanged = any(units > self.own.get(key, 0) for key, units in now.own.items())
+        return is_exchanged or self.closed != now.closed or emptied[0] != emptied[1]
+
     def check(self, now: Quoted, action: str, slippage: int, cause: str = FASTER) -> None:
         """Raise `LimitMissed` if the sender's result is worse by more than `slippage`.
 
@@ -151,9 +192,10 @@ class Quoted:
         action adds less to that number, and also leaves it lower.
         """
         _check(self.own, now.own, f"{cause}, and {action}", slippage)
+        written = self._aligned(now)
         for name, was in self.written.items():
             if was.is_own and was.change is not None:
-                entry = now.written.get(name)
+                entry = written.get(name)
                 change = 0 if entry is None else entry.change or 0
                 is_lower = entry is None or entry.value < was.value
                 if is_lower and change < was.change - abs(was.change) * slippage // 10_000:
@@ -164,19 +206,50 @@ class Quoted:
         """As `check`, but also compares payments to other people, fields of coins, and writes."""
         self.check(now, action, slippage, cause)
         _check(self.others, now.others, f"{cause}, and {action}", slippage)
+        self._check_taken(now, f"{cause}, and {action}", slippage)
         for (coin, name), was in self.fields.items():
             value = now.fields.get((coin, name), "gone")
             if not self._same(was, value, slippage, now.height - self.height):
                 change = f"{name} of {coin} was {told(was)}, is {told(value)}"
                 raise stale(f"{action} is not what you were shown: {change}", value, was)
-        for name in {**self.written, **now.written}:
-            shown, entry = self.written.get(name), now.written.get(name)
+        written = self._aligned(now)
+        for name in {**self.written, **written}:
+            shown, entry = self.written.get(name), written.get(name)
             if not (
                 shown and entry and self._alike(shown, entry, slippage, now.height - self.height)
             ):
                 before, after = (each.value if each else "nothing" for each in (shown, entry))
                 change = f"it wrote {text_of(before)} to {name}, and now writes {text_of(after)}"
                 raise stale(f"{action} is not what you were shown: {change}", after, before)
+
+    def _check_taken(self, now: Quoted, action: str, slippage: int) -> None:
+        """Compare what each callee gets that gives nothing back, as for any other payee.
+
+        It may get less by what the sender saves. What other callees give back is compared where
+        it arrives.
+        """
+        trading = {callee for (callee, _), units in self.taken.items() if units < 0}
+        for (callee, token), units in self.taken.items():
+            saved = max(now.own.get(("", token), 0) - self.own.get(("", token), 0), 0)
+            if callee not in trading and units > saved:
+                key = callee, token
+                _check({key: units - saved}, {key: now.taken.get(key, 0)}, action, slippage)
+
+    def _aligned(self, now: Quoted) -> dict[str, Written]:
+        """Return the writes of `now`. A key with a new coin's serial has the name that was shown.
+
+        That serial changes whenever somebody else opens a coin first.
+        """
+        rest, aligned = dict(now.written), {}
+        for name, was in self.written.items():
+            moved = (
+                n
+                for n, each in rest.items()
+                if was.serial != each.serial and was.has_moved_to(each)
+            )
+            if (match := name if name in rest else next(moved, None)) is not None:
+                aligned[name] = rest.pop(match)
+        return rest | aligned
 
     def _alike(self, was: Written, now: Written, slippage: int, blocks: int) -> bool:
         """Whether a write makes the change that the user was shown, or sets the same value.
@@ -186,6 +259,8 @@ class Quoted:
         if was.change is None or now.change is None:
             return bool(was.value == now.value)
         if self._same(was.change, now.change, slippage, blocks):
+            return True
+        if was.serial != now.serial and (was.value, now.value) == (was.serial, now.serial):
             return True
         is_update = was.is_update or now.is_update
         return not is_update and self._same(was.value, now.value, slippage, blocks)
@@ -211,27 +286,72 @@ def _is_quantity(value: Value) -> TypeGuard[int]:
     return isinstance(value, int) and not isinstance(value, bool | Digest)
 
 
-def _kept(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
-    """Return what one call does to its app's coins and maps. `sender` is the user's script."""
-    before = {serial_of(coin): coin.holds for coin in map(views.of, call.asked.coins)}
-    pool, *coins = views.after(call.outcome)
+def quoted_part(
+    changes: CoinChanges,
+    written: Mapping[str, Written],
+    *,
+    height: int,
+    sender: int,
+    uses_others: bool,
+    passed_on: Iterable[Mapping[str, int]] | None,
+) -> Quoted:
+    """Return what one app's part of a call does to its coins and maps, on any network.
+
+    `uses_others` says that the app calls or deploys another. `passed_on` is None for the app that
+    the user calls. For a callee, it has its payments, and what it mints with a minus sign.
+    """
     own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
-    links = call.outcome.way.links
-    if (links.calls or links.requests) and call.app.pool is not None:  # the app may trade badly
-        had, has = views.of(call.app.pool).holds, pool.holds
-        others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
     fields: dict[tuple[str, str], Value] = {}
-    opened = 0
-    for coin in coins:
+    if not changes.before:
+        own |= {("the pool", token): units for token, units in changes.gains.items()}
+        fields |= {
+            ("the pool", n): v for n, v in changes.after[0].fields.items() if n != "last_block"
+        }
+    elif uses_others:  # the app may trade badly
+        others |= {("the app", token): units for token, units in changes.gains.items()}
+    before, opened = {serial_of(coin): coin.holds for coin in changes.before[1:]}, list[int]()
+    for coin in changes.after[1:]:
         held, called = before.get(serial_of(coin)), f"{coin.what} {coin.serial}"
         if held is None:  # its serial number changes if somebody else opens a coin first
-            opened += 1
-            called = f"the new {coin.what}" + (f" ({opened})" if opened > 1 else "")
-        for token in {**(held or {}), **coin.holds}:
-            more = coin.holds.get(token, 0) - (held or {}).get(token, 0)
+            opened.append(coin.serial)
+            called = f"the new {coin.what}" + f" ({len(opened)})" * (len(opened) > 1)
+        for token, more in difference(held or {}, coin.holds).items():
             (own if held is None else others)[called, token] = more
         fields |= {(called, name): v for name, v in coin.fields.items() if name != "serial"}
-    return Quoted(call.app.height, own, others, fields, dict(_written(call, views, sender)))
+    if opened:
+        written = {name: replace(each, serial=opened[0]) for name, each in written.items()}
+    quoted = Quoted(height, own, others, fields, written)
+    if passed_on is not None:
+        taken = Counter[tuple[str, str]]()
+        for units in (*passed_on, *(coin.holds for coin in changes.after)):
+            taken.update({("", token): n for token, n in units.items()})
+        for coin in changes.before:
+            taken.subtract({("", token): n for token, n in coin.holds.items()})
+        return replace(quoted, taken=dict(taken))
+    ended = changes.ended
+    if uses_others or len(changes.after) > 1 or not all(_names(coin, sender) for coin in ended):
+        return quoted
+    return replace(quoted, closed=[(coin.fields, coin.holds) for coin in ended])
+
+
+def _names(coin: CoinView, owner: int) -> bool:
+    return any(isinstance(v, OwnerName) and v.number == owner for v in coin.fields.values())
+
+
+def _kept(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
+    """Return `quoted_part` for a call on a chain. `sender` is the user's script."""
+    links, passed_on = call.outcome.way.links, None
+    if isinstance(call, Called):
+        minted = {call.app.shown(call.app.contract.token): -call.outcome.minted}
+        passed_on = [minted, *views.paid(call.outcome, ()).values()]
+    return quoted_part(
+        CoinChanges.of(call, views),
+        dict(_written(call, views, sender)),
+        height=call.app.height,
+        sender=script_fe(sender),
+        uses_others=bool(links.calls or links.requests),
+        passed_on=passed_on,
+    )
 
 
 def _views_of(callee: Called, views: CoinViews) -> CoinViews:
@@ -305,7 +425,11 @@ def _written(
             change = new - old if column.type in {"u64", "u128"} else None
             part = f"{name}.{column.name}" if len(shape.values) > 1 else name
             is_update = (shape.name, write.key, i) in updated
-            yield part, Written(views.part(column, new), change, is_own, is_update)
+            place = call.app.contract, shape.name, column.name
+            yield (
+                part,
+                Written(views.part(column, new), change, is_own, is_update, place, write.key),
+            )
 
 
 def _check(before: Units, now: Units, action: str, slippage: int) -> None:

@@ -12,12 +12,14 @@ from typing import Any, NoReturn, Self
 
 from grail.client.app_coins import CoinView, Positions, flow_rows
 from grail.client.app_results import ActionResult, AppReceipt, CalledApp
+from grail.client.apps.changes import CoinChanges
 from grail.client.async_app import Preview
 from grail.client.exchanges.sizes import large_trade
 from grail.client.maps.views import Event, entry_name
 from grail.client.together.receipts import flow_told
-from grail.client.trade_limits import Quoted, Written
+from grail.client.trade_limits import Quoted, Written, quoted_part
 from grail.contract.abi.scalars import OWNER
+from grail.contract.call import DEPLOY
 from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
@@ -217,6 +219,11 @@ class _Result(Simulated, ActionResult):
         return self._views.answer(self.plan.state.app.plain.answer_of(self.plan.tx))
 
     @cached_property
+    def called(self) -> Sequence[CalledApp]:
+        """What each app does that the action calls or deploys."""
+        return tuple(map(_called, self.plan.called))
+
+    @cached_property
     def _maps_after(self) -> list[Snapshot]:
         return [*map(Snapshot, self.plan.state.maps, map(writes_of, self.plan.tx.maps))]
 
@@ -252,13 +259,13 @@ class SimulatedReceipt(_Result, SimulatedTransaction, AppReceipt):
         return self.plan.height + 1, 0
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"_sent_at": Simulated._sent_at} | state)  # noqa: SLF001 -- its base class
+        vars(self).update({"_sent_at": Simulated._sent_at, "called": ()} | state)  # noqa: SLF001 -- its base class
 
 
 class SimulatedPreview(_Result, Preview):
     """What a simulated action would do now. `wallet.use(preview)` carries it out."""
 
-    _OF_ITS_KIND = "state", "coins", "ended", "called", "warning"
+    _OF_ITS_KIND = "state", "coins", "ended", "warning"
 
     def __init__(self, plan: Plan, warning: str = "") -> None:
         super().__init__(plan)
@@ -295,19 +302,7 @@ class SimulatedPreview(_Result, Preview):
     @cached_property
     def ended(self) -> Positions:
         """The guarded coins that the action would close."""
-        return _ended(self.plan)
-
-    @cached_property
-    def called(self) -> Sequence[CalledApp]:
-        """What each app would do that the action calls."""
-
-        def of(plan: Plan) -> CalledApp:
-            seen, views = _Result(plan), Views(plan.world, plan.state)
-            coins = Positions(views.coin(each.coin) for each in plan.coins.values())
-            published: Any = {"wrote": seen.wrote, "events": seen.events}
-            return CalledApp(seen.app, plan.name, coins, _ended(plan), **published)
-
-        return tuple(map(of, self.plan.called))
+        return _changes(self.plan).ended
 
     @property
     def quoted(self) -> Quoted:
@@ -318,9 +313,18 @@ class SimulatedPreview(_Result, Preview):
         return f"{self.what}, if it were simulated now\n{self.warning}".rstrip()
 
 
-def _ended(plan: Plan) -> Positions:
-    gone = (coin for coin in plan.tx.before[1:] if (coin.kind, coin.fields[0]) not in plan.coins)
-    return Positions(map(Views(plan.world, plan.state).coin, gone))
+def _changes(plan: Plan) -> CoinChanges:
+    view, before = Views(plan.world, plan.state).coin, () if plan.name == DEPLOY else plan.tx.before
+    return CoinChanges([*map(view, before)], [*map(view, plan.tx.after)])
+
+
+def _called(plan: Plan) -> CalledApp:
+    views, tx = Views(plan.world, plan.state), plan.tx
+    published = {
+        "wrote": views.wrote([*map(writes_of, tx.maps)]),
+        "events": views.events(tx.events),
+    }
+    return CalledApp.of(plan.state.app.contract, plan.name, _changes(plan), published)
 
 
 def size_warning(plan: Plan) -> str:
@@ -346,7 +350,7 @@ def quoted(plan: Plan) -> Quoted:
     paid = {(who, token): n for who, each in by_owner.items() for token, n in each.items()}
     found = _kept(plan, plan.sender)
     for each in plan.called:
-        found = found.with_callee(each.app_name, _kept(each, plan.sender))
+        found = found.with_callee(plan.world.shown(each.state.tokens[0]), _kept(each, plan.sender))
     found = replace(found, own={**gets, **found.own}, others={**paid, **found.others})
     return found.with_children(plan.children)
 
@@ -354,21 +358,6 @@ def quoted(plan: Plan) -> Quoted:
 def _kept(plan: Plan, sender: int) -> Quoted:
     """Return what a call, or the part of a callee, does to its app's coins and maps."""
     views, tx = Views(plan.world, plan.state), plan.tx
-    own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
-    if plan.called:  # a bad trade of the app is refused as one of the sender's would be
-        had, has = (views.units(*views.held(coins[0])) for coins in (tx.before, tx.after))
-        others |= {("the app", t): has.get(t, 0) - had.get(t, 0) for t in {**had, **has}}
-    before = {(coin.kind, coin.fields[0]): views.coin(coin).holds for coin in tx.before[1:]}
-    fields, new = dict[tuple[str, str], Any](), 0
-    for key, position in plan.coins.items():
-        coin, held = views.coin(position.coin), before.get(key)
-        new += held is None
-        called = f"the new {coin.what}" + f" ({new})" * (new > 1)
-        called = called if held is None else f"{coin.what} {coin.serial}"
-        for token in {**(held or {}), **coin.holds}:
-            more = coin.holds.get(token, 0) - (held.get(token, 0) if held else 0)
-            (own if held is None else others)[called, token] = more
-        fields |= {(called, name): n for name, n in coin.fields.items() if name != "serial"}
     written = {}
     for of, entries in zip(plan.state.app.plain.maps, tx.maps, strict=True):
         shape = of.shape
@@ -379,5 +368,20 @@ def _kept(plan: Plan, sender: int) -> Quoted:
             for column, was, now in zip(shape.values, old or shape.zeros, after, strict=True):
                 change = now - was if column.type in ("u64", "u128") else None
                 part = f"{name}.{column.name}" if len(after) > 1 else name
-                written[part] = Written(views.part(column, now), change, is_own, old is not None)
-    return Quoted(plan.height, own, others, fields, written)
+                value, place = (
+                    views.part(column, now),
+                    (plan.state.app.contract, shape.name, column.name),
+                )
+                written[part] = Written(value, change, is_own, old is not None, place, at)
+    passed_on = None
+    if plan.sender != sender:  # a callee
+        passed_on = [{views.shown(token): units} for _, token, units in plan.payments()]
+        passed_on.append({views.name: int(tx.burned) - int(tx.minted)})
+    return quoted_part(
+        _changes(plan),
+        written,
+        height=plan.height,
+        sender=sender,
+        uses_others=bool(plan.called),
+        passed_on=passed_on,
+    )

@@ -224,11 +224,6 @@ def _limits(gets: Mapping[str, int], given: Collection[int], slippage: int) -> d
 def _in_words(
     who: str, before: CoinView, found: async_app.Preview, limits: Mapping[str, int]
 ) -> list[tuple[str, str]]:
-    def told(coin: CoinView) -> str:
-        fields = words.listed({k: v for k, v in coin.fields.items() if k != "serial"})
-        holds = f"holds {words.held(coin.holds)}" if coin.holds else ""
-        return ", ".join(filter(None, (fields, holds))) or "empty"
-
     rows = [
         (f"{who} {'gets' if n > 0 else 'pays'}", amount(abs(n), short(token)))
         for token, n in sorted(found.gets.items(), key=lambda each: each[1] > 0)
@@ -238,8 +233,7 @@ def _in_words(
             rows.append((name, f"{words.held(bound)}, or the action is refused"))
     rows += [(f"{other} gets", words.held(gets)) for other, gets in found.paid.items() if gets]
     rows += words.change_rows(before, found.state, found)
-    rows += [(f"{coin.what} {coin.serial}", told(coin)) for coin in found.coins]
-    rows += [(f"{coin.what} {coin.serial}", "is closed") for coin in found.ended]
+    rows += [*words.coin_rows(found.coins, found.ended), *words.called_rows(found.called)]
     rows += [] if found.returned is None else [("result", words.shown(found.returned))]
     return [*rows, *words.event_rows(found), ("miners' fee", amount(found.fee))]
 

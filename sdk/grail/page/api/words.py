@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from grail.client.app_coins import CoinView
+from grail.client.app_results import CalledApp
 from grail.client.maps.views import MapView, Published, Record, SetView
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
@@ -84,6 +85,11 @@ def change_rows(before: CoinView | None, after: CoinView, did: Published) -> lis
         called = "units issued" if name == "shares" else " ".join(map(short, name.split(" ")))
         called = f"app {called}" if name.startswith("holds ") else called
         rows.append((called, f"{in_line(old)} {ARROW} {in_line(new)}"))
+    return rows + _write_rows(did)
+
+
+def _write_rows(did: Published) -> list[tuple[str, str]]:
+    rows = []
     for name, value in did.wrote.items():
         said = "is removed" if value is None else f"{ARROW} {in_line(value)}"
         rows.append((_cut(escaped(name)), said))
@@ -93,3 +99,27 @@ def change_rows(before: CoinView | None, after: CoinView, did: Published) -> lis
 def event_rows(did: Published) -> list[tuple[str, str]]:
     """The events of an action, as names and texts."""
     return [(f"event {event.name}", listed(event.values) or "emitted") for event in did.events]
+
+
+def contents(coin: CoinView) -> str:
+    """A coin's fields and holdings, as one line."""
+    fields = listed({name: value for name, value in coin.fields.items() if name != "serial"})
+    holds = f"holds {held(coin.holds)}" if coin.holds else ""
+    return ", ".join(filter(None, (fields, holds))) or "empty"
+
+
+def coin_rows(coins: Iterable[CoinView], ended: Iterable[CoinView]) -> list[tuple[str, str]]:
+    """The guarded coins that an action leaves and closes, as names and texts."""
+    rows = [(f"{coin.what} {coin.serial}", contents(coin)) for coin in coins]
+    return rows + [(f"{coin.what} {coin.serial}", "is closed") for coin in ended]
+
+
+def called_rows(called: Iterable[CalledApp]) -> list[tuple[str, str]]:
+    """What the callees and the children of an action do, as names and texts."""
+    rows = []
+    for app in called:
+        own = [("gets" if n > 0 else "pays", held({t: abs(n)})) for t, n in app.gains.items()]
+        own = own if app.state is None else [("is new", contents(app.state))]
+        own += [*coin_rows(app.coins, app.ended), *_write_rows(app), *event_rows(app)]
+        rows += [(f"{app.app}: {name}", text) for name, text in own]
+    return rows
