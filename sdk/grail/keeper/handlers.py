@@ -141,7 +141,7 @@ class Subscription:
         cursor.call, cursor.height = "", max(cursor.start, height - DAY)
         if height > cursor.start:
             raise Reorganised(
-                f"the call {call} of {self.feed.name} had {self.confirmations} confirmations, and "
+                f"the call {call} of {self.feed.name} was read in block {height:,}, and "
                 f"is undone. The handler reads again from block {cursor.height + 1:,}",
                 hint="check what it has paid for undone events, and raise confirmations=",
             )

@@ -45,7 +45,7 @@ class Keeper(StaysHere, Renderable):
         self._rounds, self._outage, self._is_stopped = 0, "", False
         self._log: Log | None = None  # set while `run` makes the rounds
         self._in_round = threading.Lock()
-        self._id = secrets.token_hex(8)
+        self._instance = secrets.token_hex(8)
         if (earlier := backend.hooks.get(wallet.script)) is not None:
             if notebook.shell() is None:
                 raise wallet_in_use(wallet.name)
@@ -54,7 +54,7 @@ class Keeper(StaysHere, Renderable):
         with ExitStack() as stack:
             stack.enter_context(backend.lock())
             backend.progress.load()
-            backend.progress.state.keeper = self._id
+            backend.progress.state.keeper = self._instance
             backend.progress.save()
             hook = block_hooks.Hook(backend.owner, self._after_block, self._after_revert, self.stop)
             backend.hooks[wallet.script] = hook
@@ -217,16 +217,16 @@ class Keeper(StaysHere, Renderable):
     def _after_revert(self) -> None:
         if self._in_round.locked():  # a handler has tried something in `net.undo()`
             return
-        self._load()
+        self._load(discard=True)
         for handler in self._handlers:
             if handler.events is not None and not self._is_stopped:
                 with suppress(GrailError):  # its app is undone too, and `_deliver` reports that
                     handler.events.begin()
                     self._backend.progress.save()
 
-    def _load(self) -> None:
-        self._backend.progress.load()
-        if self._backend.progress.state.keeper != self._id:
+    def _load(self, *, discard: bool = False) -> None:
+        self._backend.progress.load(discard=discard)
+        if self._backend.progress.state.keeper != self._instance:
             self._note("stopping: the network has returned to a state without this keeper")
             self.stop()
 

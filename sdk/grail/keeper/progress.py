@@ -94,9 +94,12 @@ class ProgressFile:
         self._raw: bytes | None = None
         self.state = Progress()
 
-    def load(self) -> None:
-        """Read the file again, because a revert may have replaced it."""
-        if (raw := self._read()) != self._raw:
+    def load(self, *, discard: bool = False) -> None:
+        """Read the file again, because a revert may have replaced it.
+
+        With `discard`, unsaved changes are dropped even if the file is the same.
+        """
+        if (raw := self._read()) != self._raw or discard:
             self.state = Progress() if raw is None else Progress.parse(raw, self._path)
             self._raw = raw
 

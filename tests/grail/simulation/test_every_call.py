@@ -43,6 +43,7 @@ CALLS = [
     "wallet.transfer('GOLD', 5, bob); wallet.transfer('GOLD', 10**9, bob); wallet.transfer('GOLD', 5)",
     "wallet.transfer('GOLD', 0, bob); wallet.transfer('GOLD', 5, bob, fast=True)",
     "wallet.issue(500, 'TIN'); wallet.issue(7); wallet.issue(0); wallet.issue(5, 'M')",
+    "wallet.keep().stop(); len(app.history(1)); len(app.history(since=app.history()))",
     "wallet.retry(); wallet.give_up(); wallet.move(); wallet.earlier('payment'); wallet.merge('USD')",
     "wallet.pay(900, bob, once='k'); wallet.earlier('payment', once='k'); wallet.earlier('payment', once='j')",
     "wallet.use((w := net.app('W')).hide(wallet.note(app, 0))); (carl := net.wallet('carl')).use(w.unhide(wallet.note(w, 0))); carl.use(w.unhide(wallet.note(app, 0))); w.history()",
