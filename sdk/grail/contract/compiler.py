@@ -20,6 +20,7 @@ from pathlib import Path
 
 from grail import codec, native
 from grail.contract.circuits.circuit_bytes import CircuitBytes, TracedBytes
+from grail.contract.circuits.simulator import SharingSimulator
 from grail.contract.key_cache import Cache
 from grail.contract.keys.key_file import DEVNET_SETUP as DEVNET_SETUP  # noqa: PLC0414 -- exports it
 from grail.contract.keys.key_file import KeyFile, ZkeyProver, seed_setup
@@ -73,7 +74,7 @@ class Files:
 
     def _hash(self, r1cs: bytes) -> bytes:
         """Return the SHA-256 of a constraint system. That of this circuit is computed once."""
-        is_own = "raw" in vars(self) and r1cs is self.raw.r1cs
+        is_own = "raw" in vars(self) and r1cs is vars(self.raw).get("r1cs")
         return self.raw.sha256 if is_own else hashlib.sha256(r1cs).digest()
 
     def circuit(self, digest: bytes) -> tuple[bytes, bytes]:
@@ -121,17 +122,29 @@ class Files:
 
     def pk(self, r1cs: bytes, *, anew: bool = False) -> bytes:
         """Return the proving key. If the cache lacks the key, making it takes a second."""
-        seed = self.circuit_seed(r1cs)
+        return self._pk(r1cs, self._hash(r1cs), anew=anew)
+
+    def _pk(self, r1cs: bytes, sha256: bytes, *, anew: bool = False) -> bytes:
+        seed = self._seed(sha256)
         name = f"{tagged_hash('grail/keys', _crate() + seed).hex()}.pk"
         pk = None if anew else self._cache.load(name)
         if pk is None:
-            pk, _ = groth16.setup(r1cs, seed, sha256=self._hash(r1cs))
+            pk, _ = groth16.setup(r1cs, seed, sha256=sha256)
             self._cache.store(name, pk)
         return pk
 
     def vk(self, r1cs: bytes) -> bytes:
         """Return the circuit's verifying key."""
-        return groth16.verifying_key(r1cs, self.circuit_seed(r1cs), sha256=self._hash(r1cs))
+        sha256 = self._hash(r1cs)
+        return groth16.verifying_key(r1cs, self._seed(sha256), sha256=sha256)
+
+    def prover(self) -> groth16.Prover:
+        """Load the circuit with its proving key. A cached key that is damaged is made anew."""
+        (r1cs, program), sha256 = self.made, self.raw.sha256
+        try:
+            return groth16.Prover(r1cs, self._pk(r1cs, sha256), program)
+        except DecodeError:
+            return groth16.Prover(r1cs, self._pk(r1cs, sha256, anew=True), program)
 
     def simulator(self, r1cs: bytes, vk: bytes, program: bytes) -> groth16.Simulator:
         """Return the circuit's simulator, which makes proofs from the secrets of the setup."""
@@ -146,6 +159,13 @@ class KnownFiles(Files):
         self.raw = CircuitBytes(r1cs, program)
         self._setup_seed = DEVNET_SETUP
         self._cache = Cache()
+
+    @staticmethod
+    def of(raw: CircuitBytes) -> KnownFiles:
+        """Return the files of a circuit in any form."""
+        files = KnownFiles(b"", b"")
+        files.raw = raw
+        return files
 
     def explain(self, inputs: Sequence[int]) -> None:  # noqa: ARG002
         """Raise `Unsatisfied` without a line, because the source is not available."""
@@ -202,27 +222,31 @@ class CompiledCircuit(Immutable):
     @property
     def is_loaded(self) -> bool:
         """Whether the proving key is in memory."""
-        return "prover" in vars(self)
+        return "prover" in self.raw.forms if self.key_file is None else "_zkey" in vars(self)
 
     def load(self, zkey: bytes) -> None:
         """Check and load the key of a ceremony. Raises `Incorrect` or `DecodeError`."""
         assert self.key_file is not None  # keys from a seed have no file
-        vars(self)["prover"] = self.key_file.prover(zkey, self.r1cs, self.program)
+        vars(self)["_zkey"] = self.key_file.prover(zkey, self.r1cs, self.program)
 
     @cached_property
+    def _zkey(self) -> ZkeyProver:
+        """A ceremony's key stays loaded, because this machine may have no other copy."""
+        assert self.key_file is not None
+        return self.key_file.prover(self.pk, self.r1cs, self.program)
+
+    @property
     def prover(self) -> groth16.Prover | ZkeyProver:
         """The circuit loaded for proving. A seed's cached key that is damaged is made anew."""
         if self.key_file is not None:
-            return self.key_file.prover(self.pk, self.r1cs, self.program)
-        try:
-            return groth16.Prover(self.r1cs, self.pk, self.program)
-        except DecodeError:
-            return groth16.Prover(self.r1cs, self._files.pk(self.r1cs, anew=True), self.program)
+            return self._zkey
+        r1cs, program = self.raw.sizes
+        return self.raw.forms.get("prover", self._files.prover, r1cs + program * 5 // 4)
 
     @cached_property
     def simulator(self) -> groth16.Simulator:
         """The circuit loaded for tests, which forge proofs quickly with the setup's secrets."""
-        return self._files.simulator(self.r1cs, self.vk, self.program)
+        return SharingSimulator(self.raw, self.vk, self._files._seed(self.raw.sha256))  # noqa: SLF001 -- of this module
 
     def inputs(self, digest: bytes, facts: Sequence[int], private: Private) -> list[int]:
         """Return the witness program's inputs in order. Raises: InvalidInput for wrong inputs."""

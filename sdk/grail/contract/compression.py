@@ -12,7 +12,7 @@ import hashlib
 import io
 import lzma
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import cbor2
@@ -38,45 +38,44 @@ _PIECE = 1 << 20
 _WINDOW_BITS = 25
 """Both compressors look 2^25 bytes back for repetitions: an app's circuits have much in common."""
 
-_MAX_ZSTD = 12 * MAX_PACKED
-"""Maximum size of a description for which Zstandard is tried. It packs circuits to a twelfth."""
-
 _ZSTD = bytes.fromhex("28b52ffd")
 """The first bytes of a Zstandard frame (RFC 8878)."""
 
 
-def pack(raw: bytes) -> bytes:
-    """Compress a description. Raises `TooLarge`."""
-    _check_size("description", raw, MAX_UNPACKED)
-    if len(raw) <= _MAX_ZSTD:
-        option = zstd.CompressionParameter
-        packed: bytes = zstd.compress(
-            raw,
-            options={
-                option.compression_level: 5,
-                option.window_log: _WINDOW_BITS,
-                option.checksum_flag: 1,
-            },
-        )
-        if len(packed) <= MAX_PACKED:
-            return packed
-    lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << _WINDOW_BITS}
-    packed = lzma.compress(raw, format=lzma.FORMAT_XZ, filters=[lzma2])
-    _check_size("compressed description", packed, MAX_PACKED)
+def pack(raw: bytes | Sequence[bytes]) -> bytes:
+    """Compress a description, whole or in parts. Raises `TooLarge`."""
+    parts = [raw] if isinstance(raw, bytes) else raw
+    _check_size("description", size := sum(map(len, parts)), MAX_UNPACKED)
+    option = zstd.CompressionParameter
+    options = {
+        option.compression_level: 5,
+        option.window_log: _WINDOW_BITS,
+        option.checksum_flag: 1,
+    }
+    writer: Any = zstd.ZstdCompressor(options={**options})
+    writer.set_pledged_input_size(size)
+    packed = b"".join([*filter(None, map(writer.compress, parts)), writer.flush()])
+    if len(packed) > MAX_PACKED:
+        lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << _WINDOW_BITS}
+        writer = lzma.LZMACompressor(format=lzma.FORMAT_XZ, filters=[lzma2])
+        packed = b"".join([*filter(None, map(writer.compress, parts)), writer.flush()])
+    _check_size("compressed description", len(packed), MAX_PACKED)
     return packed
 
 
-def _check_size(what: str, raw: bytes, most: int) -> None:
-    if len(raw) > most:
+def _check_size(what: str, size: int, most: int) -> None:
+    if size > most:
         raise TooLarge(
-            f"the app's {what} has {len(raw):,} bytes, expected at most {most:,}",
+            f"the app's {what} has {size:,} bytes, expected at most {most:,}",
             hint="reduce the execution paths: use where(condition, a, b) in place of an `if`",
         )
 
 
 def unpack(packed: bytes) -> bytes:
     """Decompress a description. Raises `DecodeError`."""
-    return b"".join(_pieces(packed))
+    whole = io.BytesIO()
+    whole.writelines(_pieces(packed))
+    return whole.getvalue()
 
 
 def decode_own(packed: bytes) -> Any:

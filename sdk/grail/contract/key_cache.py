@@ -2,18 +2,33 @@
 
 Each file begins with the SHA-256 of its content. A file with a wrong hash is treated as missing, so
 a damaged cache does no harm. The cache may be deleted at any time. Proving keys are not secret.
+
+Past its share of `GRAIL_CACHE_MB`, the user's cache loses the files that were used least recently.
+The keys of ceremonies and the descriptions of deployed apps are stored elsewhere, and stay.
 """
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
+import os
+import re
 from pathlib import Path
 
+from grail.contract.circuits import memory
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.private_files import cache_root, check_private, private_folder, write_private
 
 _DIGEST = 32
+
+_COMPUTED = re.compile(r"[0-9a-f]{64}\.(about|app|files|gwp|path|pk|r1cs|same)")
+"""The names of the files that the compiler can make again."""
+
+_BLOCK = 4_096
+"""The least room that a file takes."""
+
+_room: dict[Path, float] = {}
+"""How many bytes this process may write to a folder, before it measures the folder again."""
 
 
 class Cache:
@@ -24,6 +39,7 @@ class Cache:
 
     def __init__(self, folder: Path | None = None) -> None:
         self.folder = folder if folder is not None else cache_root() / "circuits"
+        self._is_bounded = folder is None
         if self.folder.is_dir() or self.folder.is_symlink():
             check_private(self.folder)
 
@@ -36,6 +52,8 @@ class Cache:
         content = raw[_DIGEST:]
         if hashlib.sha256(content).digest() != raw[:_DIGEST]:
             return None
+        with contextlib.suppress(OSError):
+            os.utime(self._path(name))
         return content
 
     def store(self, name: str, content: bytes) -> None:
@@ -44,6 +62,22 @@ class Cache:
         with contextlib.suppress(OSError, Unavailable):
             private_folder(self.folder)
             write_private(path, hashlib.sha256(content).digest() + content)
+            if self._is_bounded:
+                _room[self.folder] = _room.get(self.folder, 8 * _BLOCK) - _BLOCK - len(content)
+                if _room[self.folder] < 0:
+                    self._prune()
+
+    def _prune(self) -> None:
+        files, most = [], memory.room(memory.DISK)
+        for entry in os.scandir(self.folder):
+            if _COMPUTED.fullmatch(entry.name):
+                with contextlib.suppress(OSError):  # another process has deleted it
+                    state = entry.stat()
+                    files.append((state.st_mtime_ns, state.st_size + _BLOCK, entry.name))
+        _room[self.folder], room = most / 16, most * 15 / 16
+        for _, size, name in sorted(files, reverse=True):
+            if (room := room - size) < 0:
+                (self.folder / name).unlink(missing_ok=True)
 
     def _path(self, name: str) -> Path:
         if not name or any(not (c.isalnum() or c in "-.") for c in name) or name[0] == ".":

@@ -7,12 +7,14 @@ takes one second.
 from __future__ import annotations
 
 from contextlib import suppress
-from functools import lru_cache
+from threading import Lock
+from weakref import WeakValueDictionary
 
 from grail import codec
-from grail.contract import app_bytes, compression
+from grail.contract import app_bytes, app_cache, compression
+from grail.contract.circuits import memory
 from grail.contract.compiler import manifest_name
-from grail.contract.description import Description, ExecutionPath
+from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
 from grail.contract.key_cache import Cache
 from grail.errors import DecodeError, SpellIncorrect
@@ -33,22 +35,33 @@ def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     return bundle, about
 
 
-MAX_KEPT = 1_000_000_000
-"""Maximum number of bytes in the descriptions that `read` keeps. The page reads strangers' apps."""
+_parsed: dict[tuple[bytes, bytes], tuple[Description, int]] = {}
+"""What `read` has returned, with its size. The last one was used last."""
 
-_sizes: list[int] = []
+_in_use: WeakValueDictionary[tuple[bytes, bytes], Description] = WeakValueDictionary()
+
+_lock = Lock()
 
 
-@lru_cache(maxsize=32)
 def read(about: bytes, bundle: bytes) -> Description:
     """Parse an app's compressed description and its serialized bundle. Raises `DecodeError`."""
-    raw = compression.unpack(about)
-    found = app_bytes.parse(raw, Bundle.parse(bundle))
-    ways = (way for method in found.methods.values() for way in method.ways)
-    queries = [way.r1cs for way in ways if isinstance(way, ExecutionPath) and not way.action]
-    actions = [circuit.r1cs for circuit in found.compiled.circuits.values()]
-    _sizes.append(sum(map(len, (raw, *actions, *queries))))
-    if sum(_sizes) > MAX_KEPT:
-        read.cache_clear()
-        del _sizes[:-1]
-    return found
+    if (entry := _parsed.get(key := (about, bundle))) is None:
+        described = _in_use.get(key) or app_bytes.parse(
+            compression.unpack(about), Bundle.parse(bundle)
+        )
+        entry = _in_use.setdefault(key, described), len(about) + app_cache.size_of(described)
+    with _lock:
+        _parsed.pop(key, None)
+        room = memory.room(memory.PARSED)
+        for other, (_, size) in reversed([*_parsed.items()]):
+            if (room := room - size) < 0:
+                del _parsed[other]
+        _parsed[key] = entry
+    return entry[0]
+
+
+def forget() -> None:
+    """Let `read` parse each description again."""
+    with _lock:
+        _parsed.clear()
+        _in_use.clear()

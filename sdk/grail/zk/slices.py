@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import struct
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import cast
 
 from grail import native
@@ -27,13 +27,13 @@ _COUNT = struct.Struct("<I")
 class Slice:
     """Computes some wires of a circuit, and checks some of its constraints.
 
-    `whole` is the circuit of `r1cs` and `program`, which has checked their format. Wires and
-    constraints that the circuit does not have are ignored.
+    `r1cs` and `program` are well-formed, but `r1cs` may break off after the chosen constraints.
+    `whole` returns their circuit. Wires and constraints that it does not have are ignored.
     """
 
     def __init__(
         self,
-        whole: native.Circuit,
+        whole: Callable[[], native.Circuit],
         r1cs: bytes,
         program: bytes,
         wires: Iterable[int],
@@ -52,7 +52,7 @@ class Slice:
     def run(self, inputs: Sequence[int]) -> tuple[Sequence[int], int | None]:
         """As `native.Circuit.run`, for the chosen constraints. Other wires read as 0."""
         if self._program is None:
-            computed: Sequence[int] = [*map(self._whole.run(inputs)[0].__getitem__, self._wires)]
+            computed: Sequence[int] = [*map(self._whole().run(inputs)[0].__getitem__, self._wires)]
         else:
             witness = native.program_run(self._program, [inputs[at] for at in self._inputs])
             computed = native.wtns_wires(witness)[:]

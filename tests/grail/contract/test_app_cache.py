@@ -62,13 +62,13 @@ def _empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
 def compiled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The execution paths that are compiled from here on."""
     names = list[str]()
-    real = pooled_compiler._Compiling._with_keys
+    real = pooled_compiler._Compiling._new_path
 
-    def with_keys(compiling, variant, files):
+    def with_keys(compiling, variant, *more):
         names.append(variant)
-        return real(compiling, variant, files)
+        return real(compiling, variant, *more)
 
-    monkeypatch.setattr(pooled_compiler._Compiling, "_with_keys", with_keys)
+    monkeypatch.setattr(pooled_compiler._Compiling, "_new_path", with_keys)
     return names
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
-from grail.contract import shipped_cache
+from grail.contract import compression, shipped_cache
 from grail.contract.compiler import compile_app
 from grail.contract.key_cache import Cache
 from grail.contract.pooled_compiler import describe
@@ -44,6 +44,7 @@ def test_a_cached_key_that_cannot_be_loaded_is_made_anew(tmp_path: Path) -> None
 def test_descriptions_that_are_too_large_together_do_not_all_stay_in_memory(monkeypatch) -> None:
     bundle, about = shipped_cache.compiled(Pool)
     shipped_cache.read(about, bundle.serialize())
-    monkeypatch.setattr(shipped_cache, "MAX_KEPT", 1)
-    shipped_cache.read(about=about, bundle=bundle.serialize())  # keywords make another entry
-    assert shipped_cache.read.cache_info().currsize == 1
+    monkeypatch.setenv("GRAIL_CACHE_MB", "0")
+    other = compression.zstd.compress(compression.unpack(about), 1)
+    assert shipped_cache.read(other, bundle.serialize()).name == "Pool"
+    assert [*shipped_cache._parsed] == [(other, bundle.serialize())]

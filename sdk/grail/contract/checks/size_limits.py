@@ -23,6 +23,9 @@ from grail.errors import TooLarge
 from grail.zk import location
 from grail.zk.circuit import Circuit, size_check
 
+MERGE_BYTES, MERGE_CONSTRAINTS = 512_000_000, 1_000_000
+"""Beyond these sizes, all methods of a class merge. Ids depend on them, so they never change."""
+
 SHOWN_LINES = 3
 """Most lines that the error names. It leaves out those below a hundredth of the first."""
 
@@ -52,11 +55,14 @@ class Sizes:
     """Adds up the circuits of an app.
 
     `is_short` says that its description may have them in the short form, as with a journal.
+    `can_merge` tells whether a refusal only makes the compiler merge the class's branches.
     """
 
-    def __init__(self, app: type[Pooled], *, is_short: bool) -> None:
+    def __init__(
+        self, app: type[Pooled], *, is_short: bool, can_merge: Callable[[], bool] = bool
+    ) -> None:
         self._app, self._is_short = app, is_short
-        self._bytes = self._constraints = 0
+        self._bytes, self._constraints, self._can_merge = (0, 0), 0, can_merge
         self._circuits: list[tuple[str, Callable[[], Circuit]]] = []
 
     @cached_property
@@ -99,7 +105,7 @@ class Sizes:
         self._circuits.append((method, traced))
         if excess := self._excess(constraints, sizes):
             raise self.refusal(excess)
-        self._bytes += sizes[0] if self._is_short else sum(sizes)
+        self._bytes = self._bytes[0] + sizes[0], self._bytes[1] + sizes[1]
         self._constraints += constraints
 
     def check_items(self, description: Iterable[bytes]) -> None:
@@ -117,15 +123,18 @@ class Sizes:
 
     def _excess(self, constraints: int, sizes: tuple[int, int]) -> str:
         """Return which limit one more circuit would pass, or an empty text."""
-        most = compact.MAX_EXPANDED if self._is_short else compression.MAX_UNPACKED
-        if self._bytes + (sizes[0] if self._is_short else sum(sizes)) > most:
-            return f"its circuits take more than {most // 10**6:,} MB"
-        if 3 * (self._constraints + constraints) > compact.MAX_SUMS:
-            return f"its circuits have more than {compact.MAX_SUMS // 3:,} constraints"
-        return ""
+        together = self._bytes[0] + sizes[0], self._bytes[1] + sizes[1]
+        constraints += self._constraints
+        if not self._is_short and sum(together) > compression.MAX_UNPACKED:
+            return f"its circuits take more than {compression.MAX_UNPACKED // 10**6:,} MB"
+        if (together[0] > MERGE_BYTES or constraints > MERGE_CONSTRAINTS) and self._can_merge():
+            return "its branches must merge"
+        return compact.excess(sizes, together, 3 * constraints)
 
     def refusal(self, excess: str) -> TooLarge:
         """Return the error that says what is too large, with the lines that take most bytes."""
+        if self._can_merge():  # nobody reads this error, and finding the lines takes long
+            return TooLarge(excess)
         files = code_of(self._app).files
         counts, sizes = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
         place = cache(location.place)

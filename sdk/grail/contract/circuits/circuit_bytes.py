@@ -1,20 +1,27 @@
 """The bytes of a circuit: its constraint system (`.r1cs`) and its witness program.
 
 An action that writes to maps has a hundred megabytes of them. The app's id needs only their hashes
-and their short form, so the whole bytes are made when the action is first called.
+and their short form. So the whole bytes exist only while the crate loads them.
 """
 
 from __future__ import annotations
 
 import hashlib
+import sys
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 from itertools import chain
 
 from grail import native
 from grail.contract.circuits import compact
+from grail.contract.circuits.memory import Forms
 from grail.runtime.copying import Immutable
 from grail.zk.circuit import Circuit
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 _TAG = hashlib.sha256(b"grail/circuit").digest() * 2
 """The start of a tagged hash, as in BIP 340."""
@@ -23,8 +30,11 @@ _TAG = hashlib.sha256(b"grail/circuit").digest() * 2
 class CircuitBytes(Immutable):
     """A circuit whose whole bytes are known. Subclasses make them when they are needed."""
 
+    is_own = False
+    """Whether this user's compiler wrote the circuit, so that it is well-formed."""
+
     def __init__(self, r1cs: bytes, program: bytes) -> None:
-        self.r1cs, self.program = r1cs, program
+        self.r1cs, self.program, self._sizes = r1cs, program, (len(r1cs), len(program))
 
     @cached_property
     def short(self) -> compact.Short:
@@ -44,12 +54,33 @@ class CircuitBytes(Immutable):
     @property
     def sizes(self) -> tuple[int, int]:
         """The numbers of bytes of the constraint system and of the program."""
-        return len(self.r1cs), len(self.program)
+        return self._sizes
+
+    @property
+    def kept_size(self) -> int:
+        """The number of bytes that stay in memory, without the loaded `forms`."""
+        return sum(self.sizes)
 
     @cached_property
+    def folded(self) -> compact.Folded:
+        """The program of `short`, with each repeated piece only once."""
+        return compact.Folded.of(b"".join(self.short[1]))
+
+    def r1cs_until(self, constraints: int) -> bytes:  # noqa: ARG002 -- a subclass saves the rest
+        """Return the constraint system, which may break off after so many constraints."""
+        return self.r1cs
+
+    @cached_property
+    def forms(self) -> Forms:
+        """What has been loaded of this circuit."""
+        return Forms()
+
+    @property
     def loaded(self) -> native.Circuit:
-        """The circuit, parsed once for all calls."""
-        return native.Circuit(self.r1cs, self.program)
+        """The circuit, parsed for calls. The crate keeps a repeated sum only once."""
+        r1cs, program = self.sizes
+        size = r1cs // 2 + program * 5 // 4
+        return self.forms.get("circuit", lambda: native.Circuit(self.r1cs, self.program), size)
 
     def __eq__(self, other: object) -> bool:
         return self is other or (isinstance(other, CircuitBytes) and self.digest == other.digest)
@@ -60,6 +91,8 @@ class CircuitBytes(Immutable):
 
 class TracedBytes(CircuitBytes):
     """The bytes of a finished `Circuit`."""
+
+    is_own = True
 
     def __init__(self, circuit: Circuit) -> None:
         self._circuit = circuit
@@ -103,32 +136,72 @@ class TracedBytes(CircuitBytes):
         """Return a small constraint system that, given `sha256`, has the same verifying key."""
         return self._files[0].public_part()
 
+    def without_trace(self, *, is_short: bool) -> CircuitBytes:
+        """Return the same bytes without the traced circuit, which takes far more memory."""
+        if is_short:
+            raw: CircuitBytes = ShortBytes(self.short[0], self.folded, self.sizes)
+        else:
+            raw = PackedBytes(self.r1cs, self.program)
+        raw.is_own = True
+        vars(raw).update({n: vars(self)[n] for n in vars(self).keys() & {"sha256", "digest"}})
+        return raw
 
-class ShortBytes(CircuitBytes):
-    """A circuit in its short form, from the user's own cache."""
 
-    def __init__(self, short: compact.Short, sizes: Sequence[int], digest: bytes) -> None:
-        self.short, self._sizes, self.digest = short, (sizes[0], sizes[1]), digest
+class PackedBytes(CircuitBytes):
+    """A compressed circuit, of an app without a journal. That is quicker than the short form."""
 
-    @cached_property
-    def _whole(self) -> tuple[bytes, bytes]:
-        parts, program = self.short
-        return compact.expand(parts, b"".join(program), compact.Budget())
+    def __init__(self, r1cs: bytes, program: bytes) -> None:
+        self._sizes = len(r1cs), len(program)
+        self._packed: list[bytes] = [zstd.compress(each, 1) for each in (r1cs, program)]
 
     @property
     def r1cs(self) -> bytes:  # type: ignore[override]
         """The constraint system."""
-        return self._whole[0]
+        return bytes(zstd.decompress(self._packed[0]))
 
     @property
     def program(self) -> bytes:  # type: ignore[override]
         """The witness program."""
-        return self._whole[1]
+        return bytes(zstd.decompress(self._packed[1]))
 
     @property
-    def sizes(self) -> tuple[int, int]:
-        """The numbers of bytes of the constraint system and of the program."""
-        return self._sizes
+    def kept_size(self) -> int:
+        """The number of bytes that stay in memory, without the loaded `forms`."""
+        return sum(map(len, self._packed))
+
+
+class ShortBytes(CircuitBytes):
+    """A circuit in its short form. Each use of `r1cs` or `program` expands it anew."""
+
+    def __init__(
+        self, parts: list[bytes], program: bytes | compact.Folded, sizes: Sequence[int]
+    ) -> None:
+        self._parts, self._sizes = parts, (sizes[0], sizes[1])
+        self.folded = compact.Folded.of(program) if isinstance(program, bytes) else program
+
+    @property
+    def short(self) -> compact.Short:  # type: ignore[override]
+        """The form in which the description of an app with a journal has the circuit."""
+        return self._parts, self.folded.pieces()
+
+    @property
+    def r1cs(self) -> bytes:  # type: ignore[override]
+        """The constraint system."""
+        return compact.expand(self._parts)
+
+    def r1cs_until(self, constraints: int) -> bytes:
+        """Return the constraint system, which breaks off after so many constraints."""
+        return compact.expand(self._parts, constraints)
+
+    @property
+    def program(self) -> bytes:  # type: ignore[override]
+        """The witness program."""
+        return compact.expand_program(self.folded)
+
+    @property
+    def kept_size(self) -> int:
+        """The number of bytes that stay in memory, without the loaded `forms`."""
+        return sum(map(len, (*self._parts, *self.folded)))
 
 
 def sha256_of(pieces: Iterable[bytes]) -> bytes:

@@ -9,20 +9,28 @@ from __future__ import annotations
 import io
 import struct
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import lru_cache
-from itertools import accumulate, chain
+from itertools import accumulate, chain, islice
 from operator import sub
+from typing import NamedTuple
 
 from grail.errors import DecodeError, TooLarge
 from grail.zk.blocks import Block, R1csFile, Template
-from grail.zk.program import OPERATION, ORIGIN, ProgramFile, Routine, operations
+from grail.zk.program import OPERATION, ORIGIN, Op, ProgramFile, Routine, operations
 from grail.zk.r1cs import TERM
 
-MAX_EXPANDED = 512_000_000
+MAX_EXPANDED = 1_280_000_000
 """Maximum number of bytes in all constraint systems of an app."""
 
-MAX_SUMS = 3_000_000
+MAX_SUMS = 4_500_000
 """Maximum number of sums in all constraint systems of an app. A constraint has three."""
+
+MAX_PROGRAMS = 320_000_000
+"""Maximum number of bytes in all witness programs of an app."""
+
+MAX_SYSTEM, MAX_PROGRAM = 512_000_000, 128_000_000
+"""Maximum numbers of bytes in one circuit. Circuits are expanded one at a time."""
 
 Short = tuple[list[bytes], list[bytes]]
 """A constraint system as head, distinct sums, their uses and tail; and the program in pieces."""
@@ -40,20 +48,92 @@ _RELATIVE = 3 << 30
 """An operation `i` reads the result in register `a` as `_RELATIVE + i - a`, which is above 2^31."""
 
 
+_SQUARE = OPERATION.pack(Op.MUL, _RELATIVE + 1, _RELATIVE + 1, 0)
+"""The operation that squares the result before it, as each fifth power of a hash does."""
+
+
+def excess(one: tuple[int, int], together: tuple[int, int], sums: int) -> str:
+    """Return which limit these sizes of one circuit, and of all so far, pass; or an empty text."""
+    for what, size, most in (
+        ("its circuits take", together[0], MAX_EXPANDED),
+        ("its witness programs take", together[1], MAX_PROGRAMS),
+        ("one circuit takes", one[0], MAX_SYSTEM),
+        ("one witness program takes", one[1], MAX_PROGRAM),
+    ):
+        if size > most:
+            return f"{what} more than {most // 10**6:,} MB"
+    return f"its circuits have more than {MAX_SUMS // 3:,} constraints" if sums > MAX_SUMS else ""
+
+
+class Folded(NamedTuple):
+    """A program in short form, cut at each `_SQUARE`: the distinct pieces, and a u32 for each use.
+
+    All hashes of one width have the same pieces. `distinct` has a `_SQUARE` between two pieces.
+    """
+
+    distinct: bytes
+    uses: bytes
+
+    @classmethod
+    def of(cls, program: bytes) -> Folded:
+        """Fold a program in short form."""
+        pieces = program.split(_SQUARE)
+        numbers = {piece: number for number, piece in enumerate(dict.fromkeys(pieces))}
+        return cls(_SQUARE.join(numbers), _packed([*map(numbers.__getitem__, pieces)]))
+
+    def pieces(self) -> list[bytes]:
+        """Return the parts of the program. Equal parts share their memory."""
+        distinct = [piece + _SQUARE for piece in self.distinct.split(_SQUARE)]
+        pieces = [distinct[number] for (number,) in struct.iter_unpack("<I", self.uses)]
+        pieces[-1] = pieces[-1].removesuffix(_SQUARE)
+        return pieces
+
+
 class Budget:
-    """Counts the bytes and sums of an app's constraint systems, before they are made."""
+    """Counts the bytes and sums of a stranger's circuits, before they are expanded."""
 
     def __init__(self) -> None:
-        self._bytes = self._sums = 0
+        self._bytes, self._sums = (0, 0), 0
 
-    def spend(self, size: int, sums: int) -> None:
-        """Raise `TooLarge` if the total is beyond `MAX_EXPANDED` or `MAX_SUMS`."""
-        self._bytes, self._sums = self._bytes + size, self._sums + sums
-        if self._bytes > MAX_EXPANDED or self._sums > MAX_SUMS:
-            raise TooLarge(
-                f"the app's circuits have more than {MAX_EXPANDED:,} bytes, or more than "
-                f"{MAX_SUMS // 3:,} constraints"
-            )
+    def measure(self, parts: Sequence[bytes], program: bytes | Folded) -> tuple[int, int]:
+        """Return the sizes of a circuit when expanded. Raises `TooLarge` and `DecodeError`."""
+        head, raw, uses, tail = parts
+        self._spend((0, 0), count := len(uses) // 8)
+        distinct, used = program if isinstance(program, Folded) else (program, b"")
+        if max(distinct.count(_SQUARE), len(used) // 4 - 1) > count:
+            raise DecodeError("a circuit's program has more squares than the circuit has sums")
+        with _reading():
+            sizes = [*map(len, _distinct(raw, count))]
+            body = sum(sizes[number] for (number,) in struct.iter_unpack("<I4x", uses))
+            pieces = program.pieces() if isinstance(program, Folded) else [program]
+        whole = len(head) + body + len(tail), sum(map(len, pieces))
+        self._spend(whole, 0)
+        return whole
+
+    def _spend(self, sizes: tuple[int, int], sums: int) -> None:
+        self._bytes = self._bytes[0] + sizes[0], self._bytes[1] + sizes[1]
+        self._sums += sums
+        if passed := excess(sizes, self._bytes, self._sums):
+            raise TooLarge(f"the app is too large: {passed}")
+
+
+@contextmanager
+def _reading() -> Iterator[None]:
+    try:
+        yield
+    except (struct.error, OverflowError, IndexError) as exc:
+        raise DecodeError(f"a circuit is malformed: {exc}") from exc
+
+
+def _distinct(raw: bytes, most: int) -> Iterator[bytes]:
+    """Yield the distinct sums of a short form that has `most` uses."""
+    at = 0
+    while at < len(raw):
+        end = at + 4 + TERM * int.from_bytes(raw[at : at + 4], "little")
+        if end > len(raw) or (most := most - 1) < 0:
+            raise DecodeError("a circuit's sums are cut short, or not all used")
+        yield raw[at:end]
+        at = end
 
 
 def _ones(count: int, has_constant: bool) -> int:
@@ -194,38 +274,54 @@ def _mirror(routine: Routine) -> tuple[int, int]:
     return mask, _each_operand(range(own, own + routine.length)) & mask
 
 
-def expand(parts: Sequence[bytes], program: bytes, budget: Budget) -> tuple[bytes, bytes]:
-    """The reverse of `shorten`, for the whole program. Raises `DecodeError` and `TooLarge`."""
+def expand(parts: Sequence[bytes], constraints: int | None = None) -> bytes:
+    """Return the `.r1cs` file of a short form that `Budget` has measured. Raises `DecodeError`.
+
+    With `constraints`, the file breaks off after so many.
+    """
     head, raw, uses, tail = parts
-    budget.spend(0, len(uses) // 8)
-    sums: list[tuple[int, int, int]] = []
-    at = base = 0
-    try:
-        while at < len(raw):
-            count = int.from_bytes(raw[at : at + 4], "little")
-            size = 4 + TERM * count
-            if at + size > len(raw) or len(sums) == len(uses) // 8:
-                raise DecodeError("a circuit's sums are cut short, or not all used")
-            ones = _ones(count, count > 0 and raw[at + 4 : at + 8] == bytes(4))
-            sums.append((int.from_bytes(raw[at : at + size], "little"), ones, size))
-            at += size
-        budget.spend(sum(sums[number][2] for number, _ in struct.iter_unpack("<Ii", uses)), 0)
-        whole = io.BytesIO()
-        whole.write(head)
-        last = -1, 0, b""  # a fifth power has a long sum three times, with short ones between
+    if constraints is not None:
+        uses, tail = uses[: 24 * constraints], b""
+    unread, sums = _distinct(raw, len(raw)), list[tuple[int, int, int, bytearray | None]]()
+    whole, base, last = io.BytesIO(), 0, None
+    write = whole.write
+    write(head)
+    with _reading():
         for number, step in struct.iter_unpack("<Ii", uses):
             base += step
-            if number == last[0] and base == last[1]:
-                whole.write(last[2])
+            if number >= len(sums):
+                sums += map(_movable, islice(unread, number + 1 - len(sums)))
+            wires, ones, size, long = sums[number]
+            if long is None:
+                write((wires + base * ones).to_bytes(size, "little"))
                 continue
-            moved, ones, size = sums[number]
-            whole.write(written := (moved + base * ones).to_bytes(size, "little"))
-            if size > 3 * TERM:
-                last = number, base, written
-        whole.write(tail)
-        return whole.getvalue(), _turned(program, back=True)
-    except (struct.error, OverflowError, IndexError) as exc:
-        raise DecodeError(f"a circuit is malformed: {exc}") from exc
+            if last != (number, base):  # a fifth power has a long sum three times
+                last, column = (number, base), (wires + base * ones).to_bytes(size, "little")
+                for i in range(4):
+                    long[4 + i :: TERM] = column[i::4]
+            write(long)
+    write(tail)
+    return whole.getvalue()
+
+
+def _movable(raw: bytes) -> tuple[int, int, int, bytearray | None]:
+    """Return a sum as a number, the number that moves its wires by one, and their size in bytes.
+
+    For a long sum, these numbers have only the wires, and a buffer for the whole sum follows.
+    """
+    count = len(raw) // TERM
+    has_constant = count > 0 and raw[4:8] == bytes(4)
+    if count < 16:
+        return int.from_bytes(raw, "little"), _kept_ones(count, has_constant), len(raw), None
+    wires = int.from_bytes(memoryview(raw).cast("I")[1 :: TERM // 4].tobytes(), "little")
+    ones = int.from_bytes(_STEP[:4] * count, "little") - has_constant
+    return wires, ones, 4 * count, bytearray(raw)
+
+
+def expand_program(program: Folded) -> bytes:
+    """Return the witness program of a short form. Raises `DecodeError`."""
+    with _reading():
+        return _turned(b"".join(program.pieces()), back=True)
 
 
 def _turned(program: bytes, *, back: bool) -> bytes:

@@ -35,4 +35,7 @@ class SlicedBytes(CircuitBytes):
     def loaded(self) -> Slice:  # type: ignore[override]
         """The slice, made when it first runs."""
         whole = self._whole
-        return Slice(whole.loaded, whole.r1cs, whole.program, self._wires, self._constraints)
+        if not whole.is_own:
+            _ = whole.loaded  # checks the format
+        r1cs = whole.r1cs_until(max(self._constraints, default=-1) + 1)
+        return Slice(lambda: whole.loaded, r1cs, whole.program, self._wires, self._constraints)

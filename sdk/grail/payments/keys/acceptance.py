@@ -48,7 +48,7 @@ def hides_public_seed(app: CompiledApp) -> bool:
 def seed_vk(circuit: CompiledCircuit) -> bytes:
     """Return the verifying key that the public seed gives for a circuit."""
     if (vk := _seed_vks.get(circuit.digest)) is None:
-        vk = KnownFiles(circuit.r1cs, circuit.program).vk(circuit.r1cs)
+        vk = KnownFiles.of(circuit.raw).vk(circuit.r1cs)
         _seed_vks.put(circuit.digest, vk)
     return vk
 

@@ -78,7 +78,7 @@ async def _fetch(session: SendContext, app: CompiledApp, action: str, *, shown: 
     assert circuit.key_file is not None
     # A key has 320 bytes for each wire, 64 for each row of a domain that is less than twice the
     # constraints, 44 for each term (36 in the constraint system), and its list of contributions.
-    most = 320 * circuit.wires + 128 * circuit.constraints + 2 * len(circuit.r1cs) + MAX_LIST
+    most = 320 * circuit.wires + 128 * circuit.constraints + 2 * circuit.raw.sizes[0] + MAX_LIST
     hosts = session.ranked(session.context().roster.keys)
     what = f"the proving key of {app.name}.{action}"
     try:

@@ -72,7 +72,7 @@ def net(deployed, monkeypatch):
 def as_a_stranger(home):
     """Forget the keys, as on a machine that has never used the app."""
     shutil.rmtree(home / "cache", ignore_errors=True)
-    shipped_cache.read.cache_clear()
+    shipped_cache.forget()
 
 
 @contextmanager

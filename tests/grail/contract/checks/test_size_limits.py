@@ -25,7 +25,14 @@ def line_of(method, text: str) -> str:
 
 @pytest.fixture
 def no_keys(monkeypatch):
-    monkeypatch.setattr(Files, "compiled", lambda _: pytest.fail("made a key before it refused"))
+    """Only the deploy, which is within the limits, may get its key."""
+    real = Files.compiled
+
+    def compiled(files):
+        assert files.traced.spec.name == "deploy"
+        return real(files)
+
+    monkeypatch.setattr(Files, "compiled", compiled)
 
 
 @pytest.mark.usefixtures("no_keys")

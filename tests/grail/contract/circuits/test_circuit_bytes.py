@@ -4,7 +4,8 @@ from random import Random
 
 import pytest
 
-from grail.contract.circuits.circuit_bytes import CircuitBytes, ShortBytes, TracedBytes
+from grail.contract.circuits import compact
+from grail.contract.circuits.circuit_bytes import CircuitBytes, TracedBytes
 from grail.crypto.schnorr import tagged_hash
 from grail.zk import groth16
 from grail.zk.circuit import Circuit, Field
@@ -55,7 +56,10 @@ def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
     assert traced.digest == tagged_hash("grail/circuit", plain.sha256 + plain.program)
     assert traced.sizes == plain.sizes
     assert (traced.short[0], [b"".join(traced.short[1])]) == plain.short
-    back = ShortBytes(traced.short, traced.sizes, traced.digest)
+    back, packed = traced.without_trace(is_short=True), traced.without_trace(is_short=False)
+    assert (packed.r1cs, packed.program) == (plain.r1cs, plain.program)
+    assert compact.Budget().measure(back.short[0], back.folded) == plain.sizes
+    assert plain.r1cs.startswith(back.r1cs_until(9))
     assert (back.r1cs, back.program) == (traced.r1cs, traced.program) == (plain.r1cs, plain.program)
     vk = groth16.verifying_key(traced.public_part(), bytes(32), sha256=traced.sha256)
     assert vk == groth16.verifying_key(plain.r1cs, bytes(32))

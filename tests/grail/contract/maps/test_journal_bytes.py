@@ -59,6 +59,26 @@ def test_paths_cannot_share_a_circuit_to_multiply_its_memory():
         parsed(codec.encode(value))
 
 
+def test_a_description_past_its_budget_is_refused_before_any_circuit_is_expanded(monkeypatch):
+    raw, described = serialized(), describe(Small)
+    total = sum(way.raw.sizes[0] for way in app_bytes.paths_of(described))
+    monkeypatch.setattr(compact, "MAX_EXPANDED", total - 1)
+    monkeypatch.setattr(compact, "expand", lambda *_: pytest.fail("expanded"))
+    with pytest.raises(DecodeError) as refused:
+        app_bytes.parse(raw, described.compiled.bundle)
+    assert isinstance(refused.value.__cause__, TooLarge)
+
+
+@pytest.mark.parametrize(
+    "uses", [bytes(4 * 200), bytes(4 * 10**6), b"", b"\0", b"\1\0\0\0"], ids=len
+)
+def test_a_folded_program_that_is_huge_or_malformed_is_refused(uses):
+    parts = [b"", bytes(4), bytes(8 * 300), b""]
+    assert compact.Budget().measure(parts, compact.Folded(bytes(10**6), bytes(4)))[1] == 10**6
+    with pytest.raises(DecodeError):
+        compact.Budget().measure(parts, compact.Folded(bytes(10**6), uses))
+
+
 def places(value):
     for at, part in enumerate(value):
         yield value, at
@@ -90,7 +110,7 @@ def test_a_small_file_that_expands_to_a_huge_circuit_is_refused_before_it_grows(
     tracemalloc.start()
     try:
         with pytest.raises(TooLarge):
-            compact.expand(parts, b"", compact.Budget())
+            compact.Budget().measure(parts, b"")
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()
@@ -101,7 +121,7 @@ def test_a_short_program_that_reads_before_its_first_register_is_refused(at):
     def expanded(operand: int) -> bytes:
         operands = [operand if i == at else 0 for i in range(3)]
         program = b"GWP1" + struct.pack("<IIIB3II", 2, 0, 1, 0, *operands, 0)
-        return compact.expand([b""] * 4, program, compact.Budget())[1]
+        return compact.expand_program(compact.Folded.of(program))
 
     own = (3 << 30) + 2
     assert struct.unpack_from("<3I", expanded(own - 1), 17)[at] == 1
@@ -120,7 +140,9 @@ def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
         del part[random.choice((len(part), random.randrange(len(part)))) :]
         sums, uses, turned = map(bytes, changed)
         try:
-            compact.expand([parts[0], sums, uses, parts[3]], turned, compact.Budget())
+            short, folded = [parts[0], sums, uses, parts[3]], compact.Folded.of(turned)
+            sizes = compact.Budget().measure(short, folded)
+            assert sizes == (len(compact.expand(short)), len(compact.expand_program(folded)))
         except DecodeError:
             refused += 1
     assert 50 < refused < 300

@@ -14,6 +14,7 @@ from IPython.extensions.autoreload import AutoreloadMagics, superreload
 import grail
 from grail import U64, PooledApp, action
 from grail.contract import app_bytes, branches, pooled_compiler
+from grail.contract.circuits import memory
 from grail.contract.compiler import Files
 from grail.contract.pooled_compiler import describe, packed_description
 from grail.errors import InvalidInput, Unsatisfied
@@ -231,7 +232,7 @@ def test_a_long_sweep_keeps_a_bounded_number_of_apps(edited, monkeypatch):
     app = edited(TILL)
     describe(app)
     [first] = pooled_compiler._apps.values()
-    monkeypatch.setattr(pooled_compiler, "MAX_KEPT", 1.5 * first.size)
+    monkeypatch.setenv("GRAIL_CACHE_MB", str(1.5 * first.size / memory.EDITED / 10**6))
     for app.FEE in range(1, 4):
         describe(app)
     assert len(pooled_compiler._apps) == 2
