@@ -157,6 +157,8 @@ def test_lending(shown: Callable[[str], Run]) -> None:
     assert "too little collateral for this loan: " in text
     assert "Bob borrowed 70,000 and owes 70,003" in text
     assert "this loan is healthy" in text
+    assert "bad debt: 0 USD" in text
+    assert re.search(r"liquidate +each block +100 +8 +0", text)  # calls, transactions, errors
     assert "12 of 16 operators" in text
 
 

@@ -22,7 +22,7 @@ TREES = {
         ],
         "Write and test apps": [
             *("apps", "types", "limits", "calls", "maps", "privacy", "together", "other-apps"),
-            *("exchanges", "batch"),
+            *("exchanges", "batch", "keepers"),
             *("debugging", "testing", "simulation", "audit", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
             *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),
