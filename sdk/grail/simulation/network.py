@@ -10,6 +10,7 @@ from typing import Any, Self
 from grail.calls.block_hooks import BlockHooks
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
+from grail.contract.interfaces.signatures import check_offers, interface_in
 from grail.display import Cell, Listed, Renderable, amount
 from grail.display.user_input import nearest, whole
 from grail.errors import InvalidInput, Unavailable
@@ -188,7 +189,10 @@ class Simulation(MarketViews, Renderable):
         state = self.world.apps.get(self.contract(which).identity)
         if state is None:
             raise InvalidInput(f"{which!s:.60} is no app of this simulation", hint="deploy it here")
-        if written_as is not None and is_edited(state.app, written_as):
+        if interface := interface_in(written_as):
+            offers = [each.text for each in state.app.plain.layout.offers.values()]
+            check_offers("app", interface, self.world.app_name(state.app), offers)
+        elif written_as is not None and is_edited(state.app, written_as):
             raise InvalidInput(
                 f"{written_as.__name__} is not the class that {which!s:.60} was made of",
                 hint="give the unchanged class, or deploy the changed one",

@@ -33,11 +33,14 @@ from grail.contract.held import (
 from grail.contract.list_fields import annotations_of
 from grail.contract.reflection.instructions import summary
 from grail.contract.values import misused
+from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import MAX_CHILDREN
 
 MAX_VALUES = 14
 """Maximum number of field elements in the arguments and results of one call: one Poseidon hash."""
+
+_WRITTEN = {"Number": "U64", "Condition": "bool", "Text": "str"}
 
 _RESERVED = frozenset({"assigned", "element", "field", "number", "own_token", "ref", "token"})
 
@@ -58,6 +61,15 @@ class Signature(NamedTuple):
             for types in (self.parameters.values(), self.results)
         )
         return f"{self.name}({given}){results}"
+
+    @property
+    def written(self) -> str:
+        """The action with the types that authors write, such as `on_swap(U64) -> U64`."""
+        given, results = (
+            ", ".join(_WRITTEN.get(each.__name__, each.__name__) for each in types)
+            for types in (self.parameters.values(), self.results)
+        )
+        return f"{self.name}({given})" + f" -> {results}" * bool(results)
 
     def values(self, result: object) -> Sequence[Any]:
         """Return the single values of what a method has returned. Raises `InvalidInput`."""
@@ -145,7 +157,7 @@ def _check_implements(app: Any, interface: type, wanted: Signature) -> None:
         own = own._replace(results=wanted.results)
     if own.text != wanted.text:
         raise InvalidInput(
-            f"{place(method)}: {app.__name__} has {own.text}, but {what} is {wanted.text}",
+            f"{place(method)}: {app.__name__} has {own.written}, but {what} is {wanted.written}",
             hint="give both the same types, in the same order",
         )
 
@@ -181,6 +193,18 @@ def app_fields_of(app: type[Pooled]) -> dict[str, type]:
     return {name: type_.OF for name, type_ in fields_of(app).items() if issubclass(type_, AppId)}
 
 
+def interface_in(written_as: object) -> type | None:
+    """Return the second argument of `net.app` if it is an interface. Raises `InvalidInput`."""
+    if written_as is None or (isinstance(written_as, type) and issubclass(written_as, Pooled)):
+        return None
+    if not (isinstance(written_as, type) and has_interface(written_as)):
+        raise InvalidInput(
+            f"got {as_given(written_as, 60)}, expected a class of an app, or an interface",
+            hint='give the class itself: net.app("FUND", Fund)',
+        )
+    return written_as
+
+
 def check_offers(what: str, declared: type, name: str, offers: Collection[str] | None) -> None:
     """Raise `InvalidInput` unless an app has a type's actions. `offers` is None for a token."""
     if offers is None:
@@ -188,7 +212,7 @@ def check_offers(what: str, declared: type, name: str, offers: Collection[str] |
             f"{what}: got the token {name}, expected an app",
             hint=f"deploy an app of {declared.__name__} first, and give the result",
         )
-    if lacks := [each.text for each in offered_by(declared).values() if each.text not in offers]:
+    if lacks := [each.written for each in offered_by(declared).values() if each.text not in offers]:
         raise InvalidInput(
             f"{what}: {name} does not offer {', '.join(lacks)}",
             hint=f"give an app whose class derives from {declared.__name__}",
