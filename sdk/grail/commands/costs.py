@@ -81,6 +81,12 @@ def costs(
             if not saved_costs.changes(saved, as_then, key, tolerance):
                 changes = []
                 said.append("it is from 0.4.0, which counted fewer vbytes: --save renews it")
+        if changes and saved_costs.lacks_children(saved, found, key):
+            with prints_apart():
+                as_then = measured(app, timed=False, children=False)
+            if not saved_costs.changes(saved, as_then, key, tolerance):
+                changes = []
+                said.append("it is from 0.6.0, which did not count children: --save renews it")
         if changes:
             said = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
             said.append("if you meant this, run the command with --save, and commit the file")

@@ -116,6 +116,35 @@ def test_a_file_of_0_4_0_is_checked_by_the_vbytes_of_that_version(vbytes, source
     assert shell.grail("app", "costs", "two_tokens.py:Swap", "--check").returncode == code
 
 
+POTTER = """\
+import grail
+
+
+class Jar(grail.PooledApp):
+    @grail.action
+    def put(self, tx):
+        tx.mint(1)
+
+
+class Potter(grail.PooledApp):
+    @grail.action
+    def make(self, tx):
+        tx.deploy(Jar())
+"""
+
+
+@pytest.mark.parametrize(
+    ("other", "code"), [({}, 0), ({"vbytes": [480, 480]}, 1), ({"children": 1}, 1)]
+)
+def test_a_file_of_0_6_0_is_checked_without_children(other, code):
+    Path("potter.py").write_text(POTTER)
+    deploy = {"constraints": [589, 589], "vbytes": [439, 439], "source": "potter.py:Potter"}
+    make = {"constraints": [1201, 1201], "vbytes": [513, 513]} | other
+    FILE.write_text(json.dumps({"Potter": {"deploy": deploy, "make": make}}))
+    done = shell.grail("app", "costs", "potter.py:Potter", "--check")
+    assert (done.returncode, "0.6.0" in done.stdout) == (code, not code)
+
+
 def test_a_new_or_a_removed_action_fails(saved):
     FILE.write_text(saved.replace('"vote"', '"elect"'))
     assert check() == (1, [["elect:", "is"], ["vote:", "is"]])

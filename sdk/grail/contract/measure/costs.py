@@ -10,12 +10,14 @@ from itertools import pairwise
 from textwrap import shorten
 from typing import Any
 
+from grail.contract.call import DEPLOY
 from grail.contract.description import ExecutionPath
 from grail.contract.guarded import PooledApp
 from grail.contract.measure.other_apps import proofs_of, used_by
 from grail.contract.measure.proof_time import proof_seconds
 from grail.contract.measure.sizes import ASSUMED, Sizer
 from grail.contract.measure.traces import Tracer
+from grail.contract.other_apps.links import Child, Invoke
 from grail.contract.pooled_compiler import describe
 from grail.display import Cell, Html, Table, frame, html_table, tag, text_table
 from grail.display.progress import showing
@@ -41,11 +43,13 @@ class LineCost:
 
 @dataclass(frozen=True)
 class ActionCost:
-    """The costs of one action, with those of the apps that it calls or reads.
+    """The costs of one action, with those of the apps that it calls, reads or deploys.
 
     - `constraints`, `vbytes`: the lowest and the highest value among its execution paths.
     - `escrows`: the most escrows, such as orders, that `vbytes` includes.
     - `proof_seconds`, `lines`: of the path with the most constraints. The dearest line is first.
+    - `children`: the most apps that it deploys.
+    - `unknown_callees`: its most calls through an interface. No figure includes those apps.
     """
 
     paths: int
@@ -54,6 +58,14 @@ class ActionCost:
     escrows: int
     proof_seconds: float | None
     lines: tuple[LineCost, ...]
+    children: int = 0
+    unknown_callees: int = 0
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON. The last two are left out if they are 0."""
+        return {
+            k: v for k, v in asdict(self).items() if v or k not in {"children", "unknown_callees"}
+        }
 
 
 @dataclass(frozen=True, repr=False)
@@ -65,7 +77,7 @@ class Costs(Table):
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
-        actions = {name: asdict(cost) for name, cost in self.actions.items()}
+        actions = {name: cost.as_dict() for name, cost in self.actions.items()}
         return {"app": self.app, "assumed": ASSUMED.replace("\n", " "), "actions": actions}
 
     def to_frame(self) -> Any:
@@ -81,6 +93,11 @@ class Costs(Table):
             f"{name} is sized for up to {c.escrows} escrows"
             for name, c in self.actions.items()
             if c.escrows > 1
+        ]
+        many += [
+            f"{name} calls through an interface: add the costs of that app's action"
+            for name, cost in self.actions.items()
+            if cost.unknown_callees
         ]
         return "\n".join([f"costs of {self.app}", ASSUMED, *many])
 
@@ -136,7 +153,8 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
     their keys take. The vbytes are an upper bound for a sender who pays from one coin of sats and
     one coin of each token, without other tokens in them. Each number counts with its longest
     encoding, and a list of escrows as full. Each further coin adds 58 vB. Other tokens in a coin
-    add 43 vB, and up to 90 vB each. A private call that pays its own fee saves 58 vB.
+    add 43 vB, and up to 90 vB each. A private call that pays its own fee saves 58 vB. Fixed callees
+    and children count. An app behind an interface is unknown, and the report says that it does not.
 
     A proof's time is the shortest of three, with its key loaded. Raises `InvalidInput` if the class
     does not compile.
@@ -150,22 +168,33 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
 
 
 def measured(
-    app: type[PooledApp], *, timed: bool, progress: bool = True, one_token_output: bool = False
+    app: type[PooledApp],
+    *,
+    timed: bool,
+    progress: bool = True,
+    one_token_output: bool = False,
+    children: bool = True,
 ) -> Costs:
-    """Compute `costs`. With `one_token_output`, the vbytes are those that version 0.4.0 saved."""
+    """Compute `costs`. With `one_token_output` as 0.4.0 did, and without `children` as 0.6.0."""
     description = describe(app)
     tracer, circuits = Tracer(app, description), description.compiled.circuits
     methods = {name: each for name, each in description.methods.items() if each.is_action}
     runs = {name: [*tracer.traces(name).values()] for name in methods}
     sizer = Sizer(description, [call for calls in runs.values() for call in calls])
-    sizer.one_token_output = one_token_output
+    sizer.one_token_output, sizer.children = one_token_output, children
     actions = {}
     with showing(f"costs of {app.__name__}", len(methods), shown=progress and timed) as step:
         for name, method in methods.items():
             step(name)
             paths = [way for way in method.ways if isinstance(way, ExecutionPath)]
             sizes = [sizer.vbytes(c, p.action) for c, p in zip(runs[name], paths, strict=True)]
-            callees = [{each.field: [*proofs_of(each)] for each in used_by(c)} for c in runs[name]]
+            callees = [
+                {
+                    each.field: [*proofs_of(each, children=children)]
+                    for each in used_by(c, children=children)
+                }
+                for c in runs[name]
+            ]
             counts = [
                 circuits[path.action].constraints + sum(n for each in of.values() for _, n in each)
                 for path, of in zip(paths, callees, strict=True)
@@ -180,8 +209,14 @@ def measured(
                 max(len(call.answered) for call in runs[name]),
                 sum(proof_seconds(each.r1cs, each.program) for each in proofs) if timed else None,
                 _lines(largest, tracer.files, called),
+                _most_requests(paths, Child),
+                _most_requests(paths, Invoke),
             )
     return Costs(app.__name__, actions)
+
+
+def _most_requests(paths: Sequence[ExecutionPath], kind: type) -> int:
+    return max(sum(isinstance(each, kind) for each in path.links.requests) for path in paths)
 
 
 def _lines(
@@ -200,6 +235,7 @@ def _lines(
             found[of.file, of.line] += end - first
         if spans and first == min(spans):
             field, _, method = claim.message.partition(".")
+            method = DEPLOY if method == "start" else method
             if (proofs := called.get(field)) and proofs[0][0].action.partition(".")[0] == method:
                 found[of.file, of.line] += sum(count for _, count in proofs)
     return tuple(LineCost(*at, linecache.getline(*at).strip(), n) for at, n in found.most_common())

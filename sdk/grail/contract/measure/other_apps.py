@@ -17,9 +17,10 @@ from grail.protocol.charms.fact_list import FieldRef
 
 
 class Used(NamedTuple):
-    """An app that a run calls or reads. `path` is the callee's, and None for a read.
+    """An app that a run calls, deploys or reads. `path` is the callee's, and None for a read.
 
     `moved` has those of its tokens that may reach or leave the caller, so that names them too.
+    A child's `field` is the name of its class.
     """
 
     field: str
@@ -29,28 +30,33 @@ class Used(NamedTuple):
     moved: Sequence[FieldRef] = ()
 
 
-def used_by(call: TracedCall) -> Iterator[Used]:
-    """Yield the apps in the fields that a run calls or reads."""
+def used_by(call: TracedCall, *, children: bool = True) -> Iterator[Used]:
+    """Yield the apps in the fields that a run calls or reads, and its `children`."""
     others: Any = call.others
     for of in others._fields.values() if others else ():
         description = of.other.description
         if of.called is not None:
             _, run, use = of.called
-            ways = description.method(use.method).ways
-            [path] = [way for way in ways if way.answers == tuple(run.went)]
-            assert isinstance(path, ExecutionPath)
-            moved = [ref for ref in description.tokens if released(run, ref).terms]
-            yield Used(of.name, description, run, path, moved)
+            yield _acting(of.name, description, run, use.method)
         elif of.read is not None:
             yield Used(of.name, description, of.read[1], None)
+    for child in others.created.values() if others and children else ():
+        yield _acting(child.of.description.name, child.of.description, child.run, DEPLOY)
 
 
-def proofs_of(used: Used) -> Iterator[tuple[ExecutionPath, int]]:
+def _acting(field: str, description: Description, run: TracedCall, method: str) -> Used:
+    [path] = [way for way in description.method(method).ways if way.answers == tuple(run.went)]
+    assert isinstance(path, ExecutionPath)
+    moved = [ref for ref in description.tokens if released(run, ref).terms]
+    return Used(field, description, run, path, moved)
+
+
+def proofs_of(used: Used, *, children: bool = True) -> Iterator[tuple[ExecutionPath, int]]:
     """Yield the path and the constraints of a callee's proof, and of its own callees' proofs."""
     if used.path is not None:
         yield used.path, used.description.compiled.circuits[used.path.action].constraints
-        for each in used_by(used.run):
-            yield from proofs_of(each)
+        for each in used_by(used.run, children=children):
+            yield from proofs_of(each, children=children)
 
 
 def refused_by_callees(app: Any, endings: Iterable[Ending]) -> Iterator[Ending]:

@@ -19,11 +19,12 @@ from grail.errors import InvalidInput
 
 
 class Figures(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """The saved costs of one action. Files of version 0.4.0 have no `source`."""
+    """The saved costs of one action. Files of 0.4.0 lack `source`, and of 0.6.0 `children`."""
 
     constraints: tuple[int, int]
     vbytes: tuple[int, int]
     source: str = ""
+    children: int = 0
 
 
 Saved = dict[str, dict[str, Figures]]
@@ -56,10 +57,18 @@ def is_of_0_4(saved: Saved, key: str) -> bool:
     return DEPLOY in saved.get(key, {}) and not saved[key][DEPLOY].source
 
 
+def lacks_children(saved: Saved, costs: Costs, key: str) -> bool:
+    """Return whether an app deploys children, and its saved costs count none, as those of 0.6.0."""
+    are_saved = any(each.children for each in saved.get(key, {}).values())
+    return not are_saved and any(each.children for each in costs.actions.values())
+
+
 def with_app(saved: Saved, costs: Costs, key: str, source: str) -> str:
     """Return the file's text with this app's costs. Each action has one line, for short diffs."""
     own = {
-        name: Figures(cost.constraints, cost.vbytes, source if name == DEPLOY else "")
+        name: Figures(
+            cost.constraints, cost.vbytes, source if name == DEPLOY else "", cost.children
+        )
         for name, cost in costs.actions.items()
     }
     apps = []

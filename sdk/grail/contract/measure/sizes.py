@@ -14,6 +14,7 @@ from typing import Any
 from grail.bitcoin import sizes
 from grail.bitcoin.addresses import MAX_RECOVERY
 from grail.bitcoin.tx import Tx, TxIn
+from grail.contract.call import DEPLOY
 from grail.contract.description import Description
 from grail.contract.held import Held, units_of
 from grail.contract.measure.other_apps import used_by
@@ -55,6 +56,8 @@ class Sizer:
         self._description, self._contract = description, contract
         self.one_token_output = False
         """Whether the sender gets all his tokens in one output, as version 0.4.0 assumed."""
+        self.children = True
+        """Whether the apps that a call deploys count. Version 0.6.0 left them out."""
         self._kinds = {coin.name: kind for kind, coin in enumerate(description.coins)}
         self._tokens: dict[AppRef, App] = {OWN: contract.token}
         for i, ref in enumerate(description.tokens, 1):
@@ -117,13 +120,16 @@ class Sizer:
         x: dict[Contract, Inputs],
         proofs: list[tuple[Contract, int]],
     ) -> int:
-        """Add the apps that a run calls or reads. Returns their inputs and the collected ones."""
+        """Add the apps that a run uses or deploys. Returns their inputs and the collected ones."""
         names = [name for name, _ in self._description.coins[0].fields]
         refs: Any = self._description.tokens
         fields = {names[ref.field]: self._tokens[ref] for ref in refs}
         count = MAX_COLLECTED * sum(fact.number == Name.RECEIVED for fact in call._known)  # noqa: SLF001
-        for field, description, run, path, moved in used_by(call):
-            other = Sizer(description, [run], fields[field].contract)
+        for field, description, run, path, moved in used_by(call, children=self.children):
+            is_child = run.method_name == DEPLOY
+            new = Contract(sha256(bytes(self._contract) + field.encode()).digest(), bytes(32))
+            other = Sizer(description, [run], new if is_child else fields[field].contract)
+            other.children = self.children
             mine = (token for name, token in fields.items() if name not in self._description.apps)
             other._tokens |= zip(moved, mine, strict=False)
             other._held |= {*product(other._kinds.values(), description.tokens)}
