@@ -2,12 +2,13 @@
 
 import warnings
 from contextvars import ContextVar
+from itertools import combinations
 
 import pytest
 
 import grail
 from grail import SATS, U64, Interface, Owner, PooledApp, Token, action
-from grail.client.apps.old_payments import OpenPaymentWarning
+from grail.client.apps.old_payments import OpenPaymentWarning, _is_open
 from grail.contract.language import edition
 from grail.contract.language.edition import Edition
 from grail.contract.pooled_compiler import describe, describe_as_released
@@ -121,13 +122,36 @@ def test_G24_wallets_warn_of_a_callee_of_0_6_0_which_still_works(net, callee, mo
     assert fund.state.holds(shares) == 1  # the warning is true
 
 
-def test_G24_an_external_action_leaves_no_fact_of_an_output_free():
+PAYMENTS = {
+    "chosen": "tx.pay_out(token, fee, to=to)",
+    "fixed": "tx.pay_out(self.usd, fee, to=to)",
+    "sats": "tx.pay_out(SATS, fee, to=to)",
+    "shares": "tx.mint(fee, to=to)",
+    "kept shares": "tx.pay_out(self.token, fee, to=to)",
+    "callee's shares": "tx.pay_out(self.successor.token, fee, to=to)",
+}
+
+PAIR = """
+class Pays(Lender):
+    @action
+    def deposit(self, tx, token: Token, fee: U64, to: Owner):
+        tx.pay_in(token, 5)
+        {}
+        {}
+"""
+
+
+@pytest.mark.parametrize("pair", [*combinations(PAYMENTS, 2)], ids=" and ".join)
+def test_G24_exactly_the_actions_with_a_free_amount_get_a_warning_and_another_id(pair, tmp_path):
     def free(described):
         names = (name for name, _ in described.compiled.circuits["deposit"].free)
         return [name for name in names if name.startswith("pay(") or "(out," in name]
 
-    assert len(free(describe(Plain))) == 4
-    assert free(describe(Lender)) == []
+    (file := tmp_path / "pays.py").write_text(PAIR.format(*map(PAYMENTS.get, pair)))
+    exec(compile(file.read_text(), file, "exec"), scope := {**globals()})
+    now, then = describe(scope["Pays"]), describe_as_released(scope["Pays"], Edition.FIFTH)
+    assert free(now) == []
+    assert bool(free(then)) == _is_open(then, "deposit") == (now.compiled.vk != then.compiled.vk)
 
 
 def test_a_class_without_an_interface_keeps_its_id():
