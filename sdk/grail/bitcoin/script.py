@@ -10,9 +10,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum, IntEnum
 
+from grail import native
 from grail.codec import compact_size
 from grail.errors import InvalidInput, Truncated
-from grail.types import Sats, XOnlyKey
+from grail.types import Sats, TxOut, XOnlyKey
 
 MAX_ELEMENT = 520
 """Maximum number of bytes in a stack element of a witness script (MAX_SCRIPT_ELEMENT_SIZE)."""
@@ -189,3 +190,27 @@ def p2wpkh(key_hash: bytes) -> bytes:
     if len(key_hash) != 20:
         raise InvalidInput(f"key hash: got {len(key_hash)} bytes, expected 20")
     return bytes([Op.OP_0]) + push(key_hash)
+
+
+def check_payable(output: TxOut) -> None:
+    """Raise `InvalidInput` unless nodes relay the output and somebody can spend it (threat S25)."""
+    kind = classify(output.script)
+    if kind not in PAYABLE:
+        raise InvalidInput(
+            f"script {output.script[:8].hex()}.. of {len(output.script)} bytes, expected P2PKH, "
+            "P2SH, P2WPKH, P2WSH or P2TR"
+        )
+    least = dust_limit(output.script)
+    if output.sats < least:
+        raise InvalidInput(f"{kind.name} output of {output.sats} sats, expected at least {least}")
+    if kind is ScriptType.P2TR:
+        native.xonly_check(output.script[2:])
+
+
+def is_payable(output: TxOut) -> bool:
+    """Whether an output passes `check_payable`, as operators require of each one that they sign."""
+    try:
+        check_payable(output)
+    except InvalidInput:
+        return False
+    return True

@@ -9,7 +9,7 @@ terms, so the next output of the transaction publishes them. Anybody who wants t
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from grail import codec
@@ -24,7 +24,7 @@ from grail.draft.fee_limit import at_rate
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import Row, read_inputs
-from grail.types import XOnlyKey
+from grail.types import TxOut, XOnlyKey
 from grail.wallet import watch
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
@@ -156,16 +156,30 @@ def draft_escrow(
 
 
 def open_escrows(
-    context: Context, contract: Contract, tokens: set[App], count: int, ledger: Ledger
+    context: Context,
+    contract: Contract,
+    tokens: set[App],
+    count: int,
+    ledger: Ledger,
+    *,
+    others: Iterable[Contract] = (),
 ) -> Iterator[OpenEscrow]:
-    """Yield an app's open escrows that hold only `tokens`, and whose terms have `count` numbers."""
+    """Yield an app's open escrows that hold only `tokens`, and whose terms have `count` numbers.
+
+    An escrow that the operators would not pay out is left out, since it would stop each action that
+    takes it. They pay no guarded address of a contract in the transaction, such as the `others`.
+    """
+    present = {contract, context.record.zkbtc, *(token.contract for token in tokens), *others}
+    guarded = {at for each in present for at in context.record.guarded(each, context.network)}
     coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
     for outpoint, coin in sorted(coins.items()):
         tx = ledger.ever_seen(outpoint.txid)
         terms = None if tx is None else _told_beside(tx, outpoint.vout)
         if terms is None or len(terms.numbers) != count or not coin.charms.keys() <= tokens:
             continue
-        if terms.numbers[0] != mark(terms.owner_script):
+        if terms.numbers[0] != mark(terms.owner_script) or terms.owner_script in guarded:
+            continue
+        if coin.sats < CARRIER or not script.is_payable(TxOut(CARRIER, terms.owner_script)):
             continue
         for roster in context.record.rosters:
             try:

@@ -44,6 +44,13 @@ def app_values(session: Session, description: Description, fields: Sequence[int]
     return [token.contract for token in tokens if token is not None]
 
 
+def contracts_of(app: AppOnChain) -> Iterator[Contract]:
+    """Yield the contracts of the tokens and apps that an app's fields name, at all depths."""
+    yield from (token.contract for token in map(app.tokens.get, app.pool_fields) if token)
+    for other in app.peers.values():
+        yield from contracts_of(other)
+
+
 def stored(session: Session, contract: Contract) -> Description | None:
     """Return an app's description, if this machine has it."""
     return described(session, contract.vk)

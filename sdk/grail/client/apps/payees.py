@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from grail import native
-from grail.bitcoin.script import PAYABLE, ScriptType, classify
+from grail.bitcoin.script import is_payable
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
 from grail.contract.own_tokens import identity
@@ -22,6 +21,7 @@ from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef, Name
 from grail.protocol.charms.state import kind_of
+from grail.types import TxOut
 from grail.wallet.app_addresses import receiving_apps
 from grail.wallet.ledger import Ledger
 from grail.wallet.payee import owner_here
@@ -51,7 +51,7 @@ def check_payees(built: Assembled) -> None:
     """Raise `InvalidInput` for an unpayable script, and `SpellIncorrect` for a guarded one."""
     scripts = [built.tx.outputs[at].script for act in built.acts for at in act.pays]
     for script in scripts:
-        if not _is_payable(script):
+        if not is_payable(TxOut(CARRIER, script)):
             raise InvalidInput(
                 f"the action would pay the script {script[:8].hex()}.., which is no address that "
                 "the operators pay",
@@ -59,15 +59,6 @@ def check_payees(built: Assembled) -> None:
             )
     if scripts:
         built.check_unproven()
-
-
-def _is_payable(script: bytes) -> bool:
-    if (kind := classify(script)) is ScriptType.P2TR:
-        try:
-            native.xonly_check(script[2:])
-        except InvalidInput:
-            return False
-    return kind in PAYABLE
 
 
 def check_collected(session: Session, planned: Planned, what: str, given: Collection[int]) -> None:
