@@ -57,6 +57,7 @@ class BigIntDtype(_EXTENSIONS.ExtensionDtype):  # type: ignore[misc,name-defined
     name = "BigInt"
     type = _Value
     kind = "i"
+    itemsize = 8  # at least; `pd.to_numeric(downcast=)` asks
     na_value = pd.NA
     _is_numeric = True
 

@@ -12,8 +12,24 @@ import numpy as np
 
 from grail.display.plain_data import PlainScalar, builtin
 
+_WRAPPING = np.add, np.subtract, np.multiply, np.power
+
+
+class _ClassDtype:
+    """Answers `np.dtype(Integer)`, which `frame.eval` asks.
+
+    A number itself has no `dtype`: `np.mean` would round the mean of such numbers to it.
+    """
+
+    def __get__(self, instance: object, owner: type) -> np.dtype[Any]:
+        if instance is not None:
+            raise AttributeError("dtype")
+        return np.dtype(np.int64 if issubclass(owner, int) else np.float64)
+
 
 class _Number(PlainScalar):
+    dtype = _ClassDtype()
+
     def item(self) -> Any:
         """The number as an `int` or a `float`."""
         return builtin(self)
@@ -36,6 +52,30 @@ class Integer(int, _Number):
     def __new__(cls, value: int) -> Self:
         """Wrap an integer."""
         return int.__new__(cls, value)
+
+    def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **how: Any) -> Any:
+        """NumPy takes a subclass of `int` for `int64`, and so would round beside `uint64`."""
+        dtypes = [each.dtype for each in inputs if hasattr(each, "dtype")]
+        operands = (_operand(each, dtypes) if type(each) is Integer else each for each in inputs)
+        result = getattr(ufunc, method)(*operands, **how)
+        is_unsigned = getattr(result, "dtype", None) == np.uint64
+        if is_unsigned and ufunc in _WRAPPING and method == "__call__" and not how:
+            floats = ufunc(*(each * 1.0 for each in inputs))
+            if np.any(abs(floats - result) > 2.0**63):  # rounding is better than wrapping
+                return floats
+        return result
+
+
+def _operand(value: Integer, dtypes: list[Any]) -> Any:
+    """A plain `int`, which takes the other operands' type; or an array, if that is too narrow."""
+
+    def is_wide(dtype: Any) -> bool:
+        if not isinstance(dtype, np.dtype):
+            return dtype.name == "BigInt"
+        fits = dtype.kind not in "iu" or np.iinfo(dtype).min <= value <= np.iinfo(dtype).max
+        return fits and dtype.itemsize >= 8
+
+    return builtin(value) if any(map(is_wide, dtypes)) else np.asarray(value)
 
 
 class Float(float, _Number):

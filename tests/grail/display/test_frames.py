@@ -203,3 +203,30 @@ def test_numbers_of_128_bits_can_be_plotted(pyplot) -> None:
         with pytest.raises(InvalidInput) as caught:
             plot(table, names)
         assert "sum" in caught.value.hint
+
+
+WITH_A_NUMBER = """
+f.eval("x / @n"); f.eval("x * @n"); f.query("x > @n / 2").x; f.eval("x * @third"); f.assign(c=n).c
+np.array([0.5]) * n; pd.Series([0.5]) + n; np.maximum(f.x, n); np.mean(np.array([n, n + 1], object))
+pd.to_numeric(f.x * n, downcast="integer")
+"""
+
+
+@pytest.mark.parametrize("value", [7, -7, 2**60 + 1, 2**70 + 1])
+def test_a_frames_number_computes_as_an_int_does(value):
+    f = frame_of_columns({"x": [value, 3]})
+    for text in WITH_A_NUMBER.strip().replace("\n", "; ").split("; "):
+        own, plain = (
+            pd.Series(eval(text, {"np": np, "pd": pd, "f": f, "n": n, "third": n / 3}))
+            for n in (f.x[0], value)
+        )
+        assert (own.tolist(), own.dtype) == (plain.tolist(), plain.dtype), text
+
+
+@pytest.mark.parametrize("make", [np.array, pd.Series])
+@pytest.mark.parametrize(("dtype", "first"), [("uint64", 2**60 + 1), ("int8", 100)])
+def test_a_frames_number_neither_rounds_nor_wraps_an_array(make, dtype, first):
+    number, column = frame_of_columns({"x": [100]}).x[0], make([first], dtype=dtype)
+    assert (column + number).tolist() == (number + column).tolist() == [first + 100]
+    assert (column * number).tolist() == pytest.approx([first * 100])
+    assert (number - column).tolist() == pytest.approx([100 - first])
