@@ -9,7 +9,7 @@ import io
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -37,6 +37,9 @@ from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
 _TOTAL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
+
+_WHOLE = re.compile(r"-?[0-9]{1,15}\.0")
+"""A whole float as pandas writes it. One with more digits may have been rounded."""
 
 
 @dataclass(frozen=True)
@@ -90,7 +93,10 @@ def read_entries(shape: MapShape, given: object, read: Read) -> Entries:
     """
     with about(shape.name, file_name(given)):
         found = _read(shape, given, read)
-        _check_distinct(found)
+        if shape.is_set:
+            found = _without_repeats(found)
+        else:
+            _check_distinct(found)
         if len(found.entries) > shape.capacity:
             raise InvalidInput(
                 f"got {len(found.entries):,} entries, but its capacity is {shape.capacity:,}",
@@ -245,7 +251,8 @@ def _entry(shape: MapShape, read: Read, row: Row, *, is_text: bool, is_first: bo
         for at, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
             if is_text:
                 _check_text(column, cell, is_needed=at < keys and not any(row.cells[:keys]))
-            cells.append(column.abi.from_cell(cell))
+            is_whole = is_text and isinstance(column.abi, Integer) and _WHOLE.fullmatch(cell)
+            cells.append(column.abi.from_cell(cell.removesuffix(".0") if is_whole else cell))
             numbers.append(read("", column, cells[-1]))
     except InvalidInput as exc:
         part = "" if at is None or len(columns) == 1 else f"{names_of(shape)[at]}: "
@@ -279,6 +286,15 @@ def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
         )
 
 
+def _without_repeats(members: Entries) -> Entries:
+    first: dict[Numbers, Entry] = {}
+    repeats = [each for each in members.entries if first.setdefault(each.key, each) is not each]
+    if not repeats:
+        return members
+    note = f"repeats are left out: {len(repeats):,}, first {repeats[0].place}"
+    return replace(members, entries=[*first.values()], notes=[*members.notes, note])
+
+
 def _check_distinct(found: Entries) -> None:
     first: dict[Numbers, Entry] = {}
     for entry in found.entries:
@@ -287,7 +303,7 @@ def _check_distinct(found: Entries) -> None:
             told = (c.abi.expected if c.abi.is_secret else as_given(key, 70) for c, key in keys)
             raise InvalidInput(
                 f"{entry.place}: {', '.join(told)} is given twice, first in {other.place}",
-                hint="delete one of the two" + ", or add them up" * (not found.shape.is_set),
+                hint="delete one of the two, or add them up",
             )
 
 

@@ -29,9 +29,11 @@ _VALUES |= {"qty", "count", "vote", "token", "reward", "cost", "fee", "score", "
 _VALUES |= {"prize", "payout"}
 """Words that headers use for owners, for other keys, and for values; without a plural's s."""
 
-_NO_AMOUNTS = _KEYS | {"row", "line", "rank", "place", "position", "date", "year", "phone"}
-_NO_AMOUNTS |= {"percent", "percentage", "pct", "block", "time", "timestamp", "decimal"}
-"""Words that headers use for numbers that are seldom amounts."""
+_COUNTERS = _KEYS | {"row", "line", "rank", "place", "position", "date", "year", "phone"}
+"""Words for which a guess of amounts is refused. A further word would refuse users' files."""
+
+_NO_AMOUNTS = _COUNTERS | {"percent", "percentage", "pct", "block", "time", "timestamp", "decimal"}
+"""Words that headers use for numbers that are seldom amounts. They choose among columns."""
 
 _FLAG_OR_LIST = re.compile(r"(?i)yes|no|true|false|\[.*\]")
 
@@ -174,6 +176,8 @@ def _has_names(shape: MapShape, cells: Sequence[str], reads: Reads) -> bool:
     is_known = all(_is_known(cell, shape) for _, cell in typed)
     if any(reads(column, cell) for column, cell in typed):  # a wallet may be called "owner"
         return is_known and not all(reads(column, cell) for column, cell in typed)
+    if all(re.fullmatch(r"(?i)column ?\d+", cell) for cell in cells):  # a spreadsheet's own names
+        return True
     if all(column.abi is OWNER for column, _ in typed):
         return any(_is_known(cell, shape) and not re.search(r"\d", cell) for cell in cells)
     # "USD 100" may be an amount. "amount 2027" is none.
@@ -307,9 +311,10 @@ def _chosen(
     lacking = [part for part in range(len(columns)) if part not in chosen]
     by_type = _by_type([columns[part] for part in lacking], names, free, rows, reads)
     if by_type is None and len(free) != len(lacking):
+        cause = _rivals({parts[part]: columns[part] for part in lacking}, names, free, rows, reads)
         raise InvalidInput(
             f"{head.place} has the columns {as_given(', '.join(names), 200)}, expected "
-            f"{len(columns)}: {', '.join(parts)}",
+            f"{len(columns)}: {', '.join(parts)}{cause}",
             hint=f"give only these columns, or call them {', '.join(parts)}",
         )
     chosen |= zip(lacking, by_type or free, strict=False)
@@ -338,6 +343,23 @@ def _chosen(
     return [chosen[part] for part in range(len(columns))], doubts
 
 
+def _rivals(
+    parts: Mapping[str, Column],
+    names: Sequence[str],
+    free: Sequence[int],
+    rows: Sequence[Row],
+    reads: Reads,
+) -> str:
+    """A further sentence for an error, if too many columns fit one of these parts."""
+    kinds = [*map(_kind, parts.values())]
+    cells = {at: [_cell(row.cells, at) for row in rows] for at in free}
+    for part, kind in zip(parts, kinds, strict=True):
+        fitting = [names[at] for at in free if _could_be(kind, names[at], cells[at], reads)]
+        if len(fitting) > kinds.count(kind) and not isinstance(kind.abi, TextType):
+            return f". The {part} could be {' or '.join(as_given(n, 40) for n in fitting[:10])}"
+    return ""
+
+
 def _is_amounts(name: str) -> bool:
     """Whether a column's name suggests amounts, and nothing else. `token_id` does not."""
     words = _words(name)
@@ -347,10 +369,10 @@ def _is_amounts(name: str) -> bool:
 def _check_amounts(shape: MapShape, head: Row, name: str, part: str) -> list[str]:
     """Refuse to guess that a column has the amounts, if its name suggests row numbers or dates.
 
-    Returns a doubt if its name suggests both, as `token_id` does.
+    Returns a doubt if its name may mean something else, as `token_id` and `time` do.
     """
     words = _words(name)
-    is_other = name in {"", "Unnamed: 0", "#"} or (words & _NO_AMOUNTS and not words & _VALUES)
+    is_other = name in {"", "Unnamed: 0", "#"} or (words & _COUNTERS and not words & _VALUES)
     if is_other and not _names_field(name, shape):
         raise InvalidInput(
             f"{head.place}: {part} would come from the column {as_given(name, 40)}, which does not "
@@ -402,6 +424,9 @@ def _by_type(
         if len(places) > len(parts) == 1:
             cells = {at: [str(_cell(row.cells, at)) for row in rows] for at in places}
             places = _likely(kind, names, cells)
+            if len(free) == len(columns):  # the order reads this table if the names mislead
+                part = columns[parts[0]]
+                places = [n for n in places if any(reads(part, _cell(c, n)) for _, c in rows)]
         if len(places) != len(parts):
             return None
         chosen |= zip(parts, places, strict=True)

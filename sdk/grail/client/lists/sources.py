@@ -190,6 +190,10 @@ def _csv_rows(text: str, wanted: Wanted) -> Iterator[Row]:
     delimiter = _delimiter(text, wanted)
     lines = [line for line in text[: 1 << 16].splitlines()[:SAMPLE] if line.strip()]
     if wanted.values and not any(delimiter in line for line in lines[1:] or lines):
+        whole = [line for line in lines if wanted.fits([line])]  # prices, such as 1 012.5
+        lines = [line for line in lines if line not in whole]
+        if len(whole) > 1:  # words around one column are titles, such as S&P 500
+            lines = [line for line in lines if not any(map(str.isalpha, line))]
         for loose in _LOOSE_DELIMITERS:
             rows = ([cell.strip() for cell in line.split(loose) if cell] for line in lines)
             if any(len(cells) > 1 and wanted.fits(cells) for cells in rows):

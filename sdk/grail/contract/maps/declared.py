@@ -100,8 +100,9 @@ else:
           above a header. It is UTF-8 or UTF-16; in another encoding, only the header and unused
           columns may have characters beyond ASCII. Save a workbook as CSV first.
         - JSON may have its table inside an API's answer, or one object in each line.
-        - Numbers are digits, also as texts. `1,000`, `1.000` and `100.0` are refused. A bool is
-          `yes` or `no`, `true` or `false`, 1 or 0.
+        - Numbers are digits, also as texts. CSV may have `100.0`, as pandas writes it. `1,000`,
+          `1.000` and floats are refused. A bool is `yes` or `no`, `true` or `false`, 1 or 0.
+        - A set leaves out a repeated member, and says so. A map refuses a repeated key.
         - Without a header, the keys come first, then the values, and there are no other columns.
         - With a header, a column is found by its name: `key` (or `key 0`, `key 1`), `value`, or a
           part of a `NamedTuple`. Else it is found by its type, and else by its order. Other columns

@@ -6,7 +6,8 @@ import json
 import pytest
 
 import grail
-from grail import U64, Map, Owner
+from grail import U64, Map, Owner, Set
+from grail.client.name_clashes import AppWarning
 from grail.errors import InvalidInput
 
 
@@ -28,6 +29,8 @@ CLEAN = {
     "ranks and labels": "Rank,Address,Name Tag,Quantity,Percent|1,@a,Fund,1250,93%|2,@b,,100,7%",
     "index": "index,address,amount|0,@a,1250|1,@b,100",
     "query": "block_number,holder,balance,block_time|9,@a,1250,2025-03-14|9,@b,100,2025-03-14",
+    "whole floats": "address,amount|@a,1250.0|@b,100.0",
+    "a spreadsheet's names": "Column1,Column2|@a,1250|@b,100",
     "spaces": "@a 1250|@b   100 ",
     "spaces with a header": "address amount|@a 1250|@b 100",
     "equals": "@a=1250|@b = 100",
@@ -43,11 +46,14 @@ CLEAN = {
 
 REFUSED = {
     "thousands": ('address,balance|@a,"1,250"|@b,100', ["line 2", "1250"]),
-    "decimals": ("address,balance|@a,12.5|@b,100", ["line 2", "12.5"]),
+    "decimals": ("address,balance|@a,12.5|@b,100", ["line 2", "12.5", "power of ten"]),
+    "a rounded float": ("@a,9007199254740992.0", ["line 1"]),
+    "cents": ("@a,12.00", ["12.00"]),
+    "a point before thousands": ("@a,12.000", ["12000"]),
     "exponent": ("address,balance|@a,1.25E+3|@b,100", ["line 2", "1250"]),
     "a holder twice": ("@a 1250|@b 100|@a 5", ["line 3", "line 1"]),
     "mixed delimiters": ("@a 1250|@b=100", ["line"]),
-    "two amounts": ("address,amount,balance|@a,1,2", ["amount", "balance"]),
+    "two amounts": ("address,amount,balance|@a,1,2", ["'amount' or 'balance'"]),
     "transfers": ("from,to,amount|@a,@b,5", ["from", "to"]),
     "ranks only": ("rank,address|1,@a", ["rank"]),
     "two tables": (json.dumps({"old": ROWS, "new": ROWS}), ["old", "new"]),
@@ -73,3 +79,35 @@ def test_an_unclear_export_is_refused_with_its_cause(name):
     with pytest.raises(InvalidInput) as refused:
         deployed(text)
     assert [fact for fact in facts if fact not in f"{refused.value} {refused.value.hint}"] == []
+
+
+@pytest.mark.parametrize(
+    "word", ["percent", "pct", "unlock_block", "time", "timestamp", "decimals"]
+)
+@pytest.mark.parametrize("text", ["name,role,{}|@a,ceo,60", ",name,{}|0,@a,60", "{},name|60,@a"])
+def test_the_only_column_of_numbers_is_read_under_an_unusual_name(text, word):
+    with pytest.warns(AppWarning, match=word):
+        assert deployed(text.format(word)) == {"alice": 60}
+
+
+class Club(grail.PooledApp):
+    members: Set[Owner]
+    prizes: Map[str, U64]
+
+    @grail.action
+    def prize(self, tx, name: str):
+        tx.require(tx.sender in self.members, "no member")
+        return self.prizes[name]
+
+
+def test_a_set_leaves_out_repeats_and_says_so(capsys):
+    alice = grail.simulate().wallet("alice")
+    club = alice.deploy(Club, members=io.StringIO("Column1\nalice\nalice\nalice"), prizes={})
+    assert [*club.state.members] == ["alice"]
+    assert "2, first line 3" in "".join(capsys.readouterr())
+
+
+def test_a_name_that_suggests_amounts_does_not_refuse_a_column_of_texts():
+    alice = grail.simulate().wallet("alice")
+    club = alice.deploy(Club, members=[], prizes=io.StringIO("prize,rank\ngold,1"))
+    assert club.state.prizes == {"gold": 1}
