@@ -1,17 +1,23 @@
-"""Where 0.4.0 and 0.5.0 cannot both be served, 0.5.0 stays, and docs/upgrade.md says what helps.
+"""Where two releases cannot both be served, the newer stays, and docs/upgrade.md says what helps.
 
 Each test has the two programs that cannot both pass.
 """
 
 from __future__ import annotations
 
+import pickle
+import statistics
 from contextvars import ContextVar
 
+import joblib
+import msgspec
+import numpy as np
 import pandas as pd
 import pytest
 
 import grail
 from grail import SATS, U64, Map, Token, action
+from grail.comparison.prices import read_prices
 from grail.contract import pooled_compiler
 from grail.contract.language import edition
 from grail.contract.language.edition import Edition
@@ -57,6 +63,56 @@ def test_a_loop_over_a_difference_meets_the_gap_of_0_5_0() -> None:
     with pytest.raises(TypeError):  # 0.4.0 had NaN, which is not `pd.NA`, and can be compared
         [step > 90 for step in steps].count(True)
     assert [step > 90 for step in steps.astype(float)].count(True) == 2
+
+
+def test_a_quotient_keeps_its_item_and_so_is_no_float_for_statistics() -> None:
+    total = frame_of_columns({"total": [3, 6]}).total
+    half = total[0] / 2
+    assert (half.item(), msgspec.json.encode(half)) == (1.5, b"1.5")  # 0.6.0
+    with pytest.raises(TypeError):  # 0.5.0: only `float` and `np.float64` mix with `np.float64`
+        statistics.mean([half, total.mean()])
+    assert statistics.fmean([half, total.mean()]) == 3
+
+
+def test_running_sums_stay_exact_and_so_are_no_array() -> None:
+    total = frame_of_columns({"total": [10**9, 10**9]}).total
+    sums = np.cumsum(total.values)
+    assert (sums * 10**10)[1] == 2 * 10**19  # 0.6.0
+    assert not isinstance(sums, np.ndarray)  # 0.5.0 had `int64`, in which that product wraps
+    assert type(np.cumsum(total.to_numpy())) is np.ndarray
+
+
+def test_the_values_of_several_columns_stay_exact_and_so_are_objects() -> None:
+    bids = frame_of_columns({"serial": [1, 2], "amount": [10**10, 2 * 10**10]})
+    assert (bids.to_numpy() ** 2)[0, 1] == 10**20  # 0.5.0
+    with pytest.raises(AttributeError):  # 0.4.0 had `int64`, in which that square wraps
+        np.corrcoef(bids.to_numpy().T)
+    assert np.corrcoef(bids.to_numpy(float).T) == pytest.approx(1)
+
+
+def test_a_slowly_falling_column_is_taken_for_unix_times() -> None:
+    table = pd.DataFrame({"x": [1_700_000_900, 1_700_000_017], "price": [2.0, 3.0]})
+    with pytest.warns(UserWarning, match="order="):
+        assert read_prices(table).path == [3, 2]  # 0.6.0, where x has the times of trades
+    assert read_prices(table, order="oldest first").path == [2, 3]  # 0.5.0, where x is a reserve
+
+
+def test_a_rate_of_a_quantity_is_no_price_beside_another_column() -> None:
+    table = pd.DataFrame({"day": [1, 2], "supply rate": [4.0, 5.0], "eth": [2.0, 3.0]})
+    with pytest.warns(UserWarning, match="column="):
+        assert read_prices(table).path == [2, 3]  # 0.6.0
+    assert read_prices(table, "supply rate").path == [4, 5]  # 0.5.0 took this column by itself
+
+
+def test_a_walk_remembers_its_kind_and_so_is_no_exact_list() -> None:
+    alice = grail.simulate().wallet("alice")
+    alice.issue(10**12, "A"), alice.issue(10**12, "B")
+    pool = alice.deploy(grail.Pool(asset_a="A", asset_b="B", fee=30), a=10**9, b=10**9)
+    walk = pickle.loads(pickle.dumps(grail.random_walk(1)))
+    with joblib.parallel_config(n_jobs=1):
+        assert grail.compare([pool], walk, runs=2).to_frame().market.nunique() == 2  # 0.6.0
+    assert b"grail" in pickle.dumps(walk)  # the pickle of 0.5.0 loaded without the SDK
+    assert b"grail" not in pickle.dumps(list(walk))
 
 
 @pytest.mark.devnet

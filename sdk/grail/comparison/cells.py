@@ -33,7 +33,7 @@ _NUMBER = {
 }
 """The form of a number, for each decimal mark."""
 
-_HOUR = re.compile(r"(?i)(?:^|[\s,T]+)(\d\d?(?::\d\d|[- ]?[AP]M\b).*)")
+_HOUR = re.compile(r"(?i)(?:^|[\s,T/.-]+)(\d\d?(?::\d\d|[- ]?[AP]M\b).*)")
 """The time of day at the end of a date, with its zone."""
 
 _ZONES = {"EST": -5, "EDT": -4, "CST": -6, "CDT": -5, "PST": -8, "PDT": -7, "CET": 1, "CEST": 2}
@@ -118,8 +118,21 @@ def times(cells: Sequence[object]) -> list[list[datetime]]:
         if parts == "ymd" and any(sorted(each) in (each, each[::-1]) for each in found):
             break  # few files begin a date with two digits of its year
         if (moments := _all(partial(_written, parts), cells)) and moments not in found:
-            found.append(moments)
+            found += [moments] * (parts != "ymd" or _may_begin_with_year(moments, found))
     return found
+
+
+def _may_begin_with_year(moments: list[datetime], others: list[list[datetime]]) -> bool:
+    """Whether `24-01-30` competes with other readings. Days that are read as years span decades."""
+    own, *spans = (max(each) - min(each) for each in (moments, *others))
+    factor = 10 if sorted(moments) in (moments, moments[::-1]) else 0.1
+    return all(own <= factor * span for span in spans)
+
+
+def is_year_assumed(cells: Sequence[object], moments: Sequence[datetime]) -> bool:
+    """Whether these cells also give other times, if their first two digits are the year."""
+    is_short = re.match(r"\d\d\D", str(cells[0]))
+    return bool(is_short) and _all(partial(_written, "ymd"), cells) not in ([], moments)
 
 
 def _all(read: Callable[[Any], datetime], cells: Sequence[object]) -> list[datetime]:
@@ -152,7 +165,8 @@ def _written(parts: str, cell: Any) -> datetime:
     """Read a date as people write it. Days and hours repeat, so each is parsed only once."""
     if not isinstance(cell, str) or len(cell) > 100 or is_number(cell):  # 1012.5 is no month
         raise ValueError(cell)
-    day, *hour = _HOUR.split(normalize("NFKC", cell).strip(" '"), maxsplit=1)
+    text = normalize("NFKC", cell).strip(" '").removesuffix(" UTC")
+    day, *hour = _HOUR.split(text, maxsplit=1)
     return datetime.combine(_day(day, parts), _hour(hour[0]) if hour else time())
 
 
@@ -162,14 +176,14 @@ def _day(text: str, parts: str) -> date:
     browser.load("dateutil", "reading a date")
     from dateutil import parser
 
-    text = re.sub(r"\s*[年月년월]\s*|\. (?=\d)", "-", text).strip("日일.- ")
+    text = re.sub(r"[\s/.,年月년월-]+", " ", text).strip("日일 ")
     digits = re.findall(r"\d+", text)
     has_year_first = bool(digits) and len(digits[0]) > 2
     day_first, year_first = parts == "dmy" and not has_year_first, parts == "ymd"
     found = parser.parse(text, default=_NO_DAY, dayfirst=day_first, yearfirst=year_first)
     # dateutil tries another order where this one gives no date, and fills in what is missing.
     is_swapped = len(digits) == 3 and found.month != int(digits[has_year_first or parts.index("m")])
-    if is_swapped or found.year < 1800 or not re.search(r"\w\W+\w|\d{8}|\d[a-zA-Z]{3}\d", text):
+    if is_swapped or found.year < 1000 or not re.search(r"\w\W+\w|\d{8}|\d[a-zA-Z]{3}\d", text):
         raise ValueError(text)
     if len(digits) == 3 and not has_year_first and found.day != int(digits[parts.index("d")]):
         raise ValueError(text)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from itertools import pairwise
+from statistics import median_low
 from typing import Any, NamedTuple
 
 from grail.comparison import cells
-from grail.comparison.price_table import TIME_NAME, Table, words
+from grail.comparison.price_table import QUANTITIES, TIME_NAME, Table, words
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
@@ -67,10 +68,12 @@ def ordered(table: Table, price: int, prices: Mapping[int, float], order: object
         return Order([rows[n] for n in _sorted([*zip(*counters, strict=True)])])
     for at in others:
         when = _when(table, at, rows)
-        if cells.are_stamps(when) and _is_strict(times := cells.times(when)[0]):
+        if not cells.are_stamps(when) or QUANTITIES.intersection(words(table.name(at))):
+            continue
+        if _is_strict(times := cells.times(when)[0]) and _are_spaced_as_times(times):
             said = f"the times are a guess: {table.called(at)}; order= decides"
             return _by_time(table, times, [], prices)._replace(guess=said)
-    is_bare = all(not table.sample(at) or _counts_rows(table.columns[at]) for at in others)
+    is_bare = all(not table.sample(at) or counts_rows(table.columns[at]) for at in others)
     said = f"no column has times, so the first row is taken as the oldest; {_SAY_ORDER} decides"
     return Order(rows, guess="" if is_bare else said)
 
@@ -95,7 +98,8 @@ def _counters(table: Table, others: Sequence[int], rows: Sequence[int]) -> list[
     return found
 
 
-def _counts_rows(column: Sequence[Any]) -> bool:
+def counts_rows(column: Sequence[Any]) -> bool:
+    """Whether a column counts from 0 or 1."""
     first = cells.count(column[0])
     return first in {0, 1} and all(cells.count(c) == n for n, c in enumerate(column, first or 0))
 
@@ -110,6 +114,9 @@ def _time_column(table: Table, others: Sequence[int], row: int) -> int | None:
         if ((at in named or not table.name(at)) and cells.times([first[at]]))
         or (_STAMP_NAME.fullmatch(table.name(at)) and cells.are_stamps([first[at]]))
     ]
+    for at in [at for at in stamped if table.labels[at] and not table.name(at)]:  # pandas' 0, 1, ..
+        if not all(map(_are_spaced_as_times, cells.times(table.columns[at][:1_000]))):
+            stamped.remove(at)
     return next(iter(dated or stamped or named), None)
 
 
@@ -167,7 +174,14 @@ def _by_time(
             "first",
             hint=f"write the dates as 2024-01-31, or write {_SAY_ORDER}",
         )
-    return Order([rows[n] for n in order], None if others else [readings[0][n] for n in order])
+    guess = ""
+    if sorted(order) not in (order, order[::-1]) and cells.is_year_assumed(when, readings[0]):
+        guess = (
+            f"{as_given(when[0], 40)} is read as {readings[0][0].date()}, and the rows are sorted"
+        )
+        guess += "; a year of four digits, or order=, decides"
+    times = None if others else [readings[0][n] for n in order]
+    return Order([rows[n] for n in order], times, guess)
 
 
 def _sorted(keys: Sequence[Any]) -> list[int]:
@@ -177,3 +191,13 @@ def _sorted(keys: Sequence[Any]) -> list[int]:
 
 def _is_strict(times: Sequence[datetime]) -> bool:
     return all(a < b for a, b in pairwise(times)) or all(a > b for a, b in pairwise(times))
+
+
+def _are_spaced_as_times(times: Sequence[datetime]) -> bool:
+    """Whether numbers that could be Unix times are whole hours, or mostly under a month, apart.
+
+    A reserve of 2 * 10**9 units that moves by 1 % would jump by 231 days.
+    """
+    steps = [later - earlier for earlier, later in pairwise(sorted(times))]
+    is_on_grid = not any(step % timedelta(hours=1) for step in steps)
+    return is_on_grid or median_low(steps) <= timedelta(days=32)

@@ -22,6 +22,10 @@ _PRICE_NAMES += ["schlusskurs", "schluss", "zuletzt", "kurs", "dernier", "últim
 _PRICE_NAMES += ["收盘", "收盘价", "終値", "종가"]
 """Words in the name of a column of prices. An earlier one wins."""
 
+QUANTITIES = {"amount", "volume", "vol", "size", "qty", "quantity", "supply", "cap", "liquidity"}
+QUANTITIES |= {"tick", "hash"}
+"""Words in the names of numbers that are neither prices nor times."""
+
 TIME_NAME = re.compile(r"(?i)date|datum|time|zeit|unix|^(day|ts)$|_at$")
 
 
@@ -122,15 +126,18 @@ def _of_pandas(given: Any) -> Table:
         found = index.get_level_values(level)
         is_numbers = found.dtype.kind in "iuf"
         if name is not None or not is_numbers or cells.are_stamps(found[:SAMPLE].tolist()):
-            labels.append(("time",) if name is None else (str(name),))
+            unnamed = ("time",) if index.nlevels == 1 else ()  # a level may have tickers
+            labels.append(unnamed if name is None else (str(name),))
             columns.append(_listed(found))
     start = len(columns)
     for at, name in enumerate(frame.columns):
         labels.append(tuple(map(str, name if isinstance(name, tuple) else (name,))))
         columns.append(_listed(frame.iloc[:, at]))
-    return Table(
-        labels, columns, lambda row: f"row {row + 1} (index {as_given(index[row], 70)})", start
-    )
+
+    def place(row: int) -> str:
+        return f"row {row + 1} (index {as_given(index.take([row]).tolist()[0], 70)})"
+
+    return Table(labels, columns, place, start)
 
 
 def _listed(column: Any) -> list[Any]:
@@ -161,8 +168,7 @@ def _of_rows(given: Any) -> Table:
 
 
 def _is_row(row: Sequence[str]) -> bool:
-    """Whether these are a row's cells, and not the parts of one number, as in `1 012.5`."""
-    return any(map(cells.is_number, row)) and not cells.is_number(" ".join(row))
+    return any(map(cells.is_number, row))
 
 
 def _below_header(rows: list[Row]) -> tuple[list[Label], list[Row]]:
@@ -171,6 +177,8 @@ def _below_header(rows: list[Row]) -> tuple[list[Label], list[Row]]:
         not any(cells.is_number(cell) or cells.is_time(cell) for cell in row)
         for _, row in rows[:SAMPLE]
     ]
+    if len(rows) > 1 and len(rows[0].cells) == 1 and cells.is_time(rows[0].cells[0]):
+        is_text[0] = not cells.is_time(rows[1].cells[0])  # a date as the title
     data = next((at for at in range(len(is_text)) if not any(is_text[at : at + 2])), len(is_text))
     if not (above := [at for at in range(data) if is_text[at]]):
         is_numbered = rows and _is_numbering(rows[0].cells)

@@ -7,23 +7,22 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, time
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from pathlib import Path
 from typing import Any
 
 from grail.calls.user_warnings import warn
 from grail.client.lists.sources import file_name
 from grail.comparison import cells
-from grail.comparison.price_order import is_ordering, ordered
-from grail.comparison.price_table import Table, by_name, price_word, table_of, words
+from grail.comparison.price_order import counts_rows, is_ordering, ordered
+from grail.comparison.price_table import QUANTITIES, Table, by_name, price_word, table_of, words
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
 MAX_MOVE = 10**9
 """Maximum ratio of the highest price to the lowest. Amounts of 64 bits cannot follow more."""
 
-_NO_PRICES = {"sqrt", "log", "tick", "change", "chg", "impact", "return", "funding", "amount"}
-_NO_PRICES |= {"volume", "vol", "size", "qty", "quantity", "supply", "cap", "liquidity", "hash"}
+_DERIVED = {"sqrt", "log", "change", "chg", "impact", "return", "funding"}
 """Words in the names of numbers that are no prices, even beside the word price or rate."""
 
 _BESIDE_PRICE = {"close", "closing", "price", "last", "adj", "adjusted", "in", "usd", "usdt", "eur"}
@@ -145,11 +144,16 @@ def _price_column(table: Table) -> tuple[int, str]:
             f"no column has prices; {table.place(0)} is {first}",
             hint="give a column of numbers, such as 1234.5",
         )
-    likely = [at for at in numeric if _NO_PRICES.isdisjoint(words(table.name(at)))]
+    likely = [at for at in numeric if (_DERIVED | QUANTITIES).isdisjoint(words(table.name(at)))]
     letters = {table.name(at): at for at in numeric}
     if {"o", "h", "l", "c"} <= letters.keys():
         return letters["c"], ""
-    found = by_name(table, likely) or likely or by_name(table, numeric) or numeric
+    kinds = [at for at in numeric if _is_kind_of_price(table.name(at))]
+    found = by_name(table, likely) or by_name(table, kinds)
+    orders = (counts_rows(table.columns[at]) or cells.are_stamps(table.sample(at)) for at in likely)
+    if not found and all(orders):
+        found = by_name(table, numeric)
+    found = found or likely or numeric
     plain = [at for at in found if any(map(_is_plain, table.labels[at]))]
     if len(found := plain or found) > 1:
         raise InvalidInput(
@@ -160,6 +164,14 @@ def _price_column(table: Table) -> tuple[int, str]:
     if at in likely and (len(numeric) == 1 or plain):
         return at, ""
     return at, f"the column {as_given(table.called(at), 42)} is a guess; column= decides"
+
+
+def _is_kind_of_price(name: str) -> bool:
+    """Whether a quantity only says which price it is: in `tick price`, but not in `last size`."""
+    word, parts = price_word(name).rpartition(" ")[2], words(name)
+    if word in {"", "rate"} or _DERIVED.intersection(parts):
+        return False
+    return QUANTITIES.isdisjoint(takewhile("per".__ne__, parts[parts.index(word) :]))
 
 
 def _is_plain(name: str) -> bool:

@@ -114,7 +114,13 @@ ORDER_ONLY = {
     "events of a block": (lines("evt_block_number,evt_index,price", "9,{n},{c}"), {}),
     "unknown dates": (lines("date,close", "{n} mars 2025,{c}"), {"order": "newest first"}),
     "one time": (lines("date,close", "2025-03-14,{c}", 1), {"order": "oldest first"}),
+    **{
+        title: (lines(title, "{c}", 1), {})
+        for title in ("S&P 500", "# prices of 2024", "n = 3", "Monday 1 Jan 2024")
+    },
 }
+
+RESERVES = [2_000_000_000, 1_990_000_000, 1_970_000_000]
 
 GUESSED = {
     "open, high, low, close": (lines("", "{s}000,{o},{h},{l},{c},5,{s}999,0"), "column="),
@@ -122,6 +128,23 @@ GUESSED = {
     "open, close, high, low": (lines("", "{s},{o},{c},{h},{l},5"), "column="),
     "candles that pandas saved": (lines("0,1,2,3,4", "{s},{o},{h},{l},{c}"), "column="),
     "a square root": (lines("time,sqrtPriceX96,eth_usd", "{t:%F},396{n},{c}"), "column="),
+    "a kind of price": (lines("date,trades,tick price", "{t:%F},7,{c}"), "column="),
+    "beside row numbers": (lines("id,last tick", "{n},{c}", 1), "column="),
+    "a falling reserve": (pd.DataFrame({"price": PRICES, "reserve": RESERVES}), "order="),
+    "a falling reserve without a name": (pd.DataFrame({"price": PRICES, 1: RESERVES}), "order="),
+    "a slowly falling supply": (
+        pd.DataFrame({"price": PRICES, "supply": [2 * 10**9 - n for n in range(3)]}),
+        "order=",
+    ),
+    "tickers in the index": (pd.concat({"ETH": pd.Series(PRICES)}), "order="),
+    "unsorted short years": (
+        "date,close\n30.01.24,2200\n15.02.24,3000\n20.01.24,2000",
+        "2024-01-30",
+    ),
+    "dates sorted as texts": (
+        "date,close\n15.02.24,3000\n20.01.24,2000\n30.01.24,2200",
+        "2024-02-15",
+    ),
     "a rate": (lines("date,rate,n", "{t:%F},{c},7"), "column="),
     "unknown name of times": (lines("x,close", "{s},{c}"), "order="),
     "no times": (lines("jour,close", "{n} mars 2025,{c}", 1), "order="),
@@ -211,3 +234,24 @@ def test_any_text_gives_prices_or_a_refusal(text, column, order):
         return
     assert len(found.path) > 1
     assert min(found.path) > 0
+
+
+@settings(max_examples=150, derandomize=True, deadline=None)
+@given(
+    day=st.sampled_from(["%Y %m %d", "%d %m %Y", "%m %d %y", "%b %d %Y", "%d %B %Y", "%d %b %y"]),
+    hour=st.sampled_from(["", " %H:%M", " %H:%M:%S.%f", " %I:%M%p"]),
+    marks=st.lists(st.sampled_from([*" /.,-", ", ", ". "]), min_size=3, max_size=3),
+    zone=st.sampled_from(["", " UTC"]),
+)
+def test_any_marks_may_separate_the_parts_of_a_date(day, hour, marks, zone):
+    form = (day + hour).replace(" ", "{}").format(*marks) + zone
+    assert read(lines("date;close", f"{{t:{form}}};{{c}}")).times == DAYS
+
+
+def test_a_count_and_a_price_are_not_joined_into_one_number():
+    assert read("1;100,5\n2;101,5\n3;103,5", column=1).path == [100.5, 101.5, 103.5]
+
+
+def test_a_frames_row_is_named_by_its_plain_index():
+    with pytest.raises(InvalidInput, match=r"index 2065\)"):
+        read(pd.Series([1, -1, 2], [7, 2065, 9]))
