@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from array import array
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -114,11 +115,12 @@ def compare(
             "all runs would be the same: the prices are fixed, and there are no traders",
             hint="give prices=grail.random_walk(..), or a function that makes prices from a seed",
         )
-    paths = found.path if maker is None else partial(_path, maker, column, order)
+    path = found.path if maker is None else partial(_path, maker, column, order)
+    paths = _drawn(path, runs, progress) if callable(prices) else [path] * runs
     many = []
     with showing("compare", runs, shown=progress) as advance:
         advance("runs")
-        for each in in_parallel(partial(game.run, paths), runs):
+        for each in in_parallel(game.run, paths):
             many.append(each)
             if len(many) < runs:
                 advance("runs")
@@ -152,6 +154,24 @@ def _path(maker: Callable[[int], Any], column: Any, order: Any, run: int) -> Seq
     return read_prices(maker(run), column, order).path
 
 
+def _drawn(path_of: Any, runs: int, progress: bool) -> list[Any]:
+    """Call a user's function for each run here, in order. A worker would copy its generator."""
+    paths = []
+    with showing("compare", runs, shown=progress) as advance:
+        for run in range(runs):
+            advance("prices")
+            paths.append(array("d", path_of(run)))
+    if (distinct := len({hash(path.tobytes()) for path in paths})) < runs:
+        warn(
+            UserWarning(
+                f"{runs - distinct:,} of {runs:,} runs have the same prices as an earlier one, so "
+                "the intervals may be too narrow: make the prices from the seed that your "
+                "function gets"
+            )
+        )
+    return paths
+
+
 @dataclass(frozen=True)
 class _Game:
     """All that a worker needs to play a run."""
@@ -161,7 +181,7 @@ class _Game:
     seed: Any
     sampled: Sequence[int]
 
-    def run(self, paths: Sequence[float] | Callable[[int], Any], run: int) -> dict[str, Played]:
+    def run(self, run: int, paths: Sequence[float] | Callable[[int], Any]) -> dict[str, Played]:
         """Play one of many runs, and keep only its sampled steps."""
         path = paths(run) if callable(paths) else paths
         if len(path) != self.sampled[-1] + 1:

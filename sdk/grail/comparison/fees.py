@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import math
 from collections.abc import Callable
+from itertools import product
 from typing import Any
 
 from grail.client.exchanges.market import Fill, Market
@@ -23,7 +24,7 @@ Units = tuple[float, float]
 """A fee in units of the token that is paid, and of the token that is bought."""
 
 FINE = 10**7
-"""A curve that is no constant product shows its fee only with reserves of so many units."""
+"""A curve that is no constant product shows its exact fee only with reserves of so many units."""
 
 HINT = 'state it in Trades(..): fee=0.003, fee=("FIELD", 10_000) or fee="METHOD"'
 
@@ -61,7 +62,7 @@ class StatedFee:
 
     def __init__(self, venue: Venue, trades: Trades) -> None:
         """Raises `InvalidInput` if the class lacks the field or the method."""
-        self._fee, self._on_output = trades.fee, trades.fee_on == "output"
+        self._fee, self.on_output = trades.fee, trades.fee_on == "output"
         app, fee = venue.state.app.plain, trades.fee
         pool, self._name = app.kinds[0], venue.name
         if isinstance(fee, str):
@@ -103,8 +104,8 @@ class StatedFee:
         fee = self._fee
         if isinstance(fee, str):
             units = self._asked(venue, fee, side, fill.paid)
-            if isinstance(units, int | float) and (self._on_output or units <= fill.paid):
-                return (0, units) if self._on_output else (units, 0)
+            if isinstance(units, int | float) and (self.on_output or units <= fill.paid):
+                return (0, units) if self.on_output else (units, 0)
             got, expected = repr(units), f"at most the {fill.paid:,} units that are paid"
         else:
             if isinstance(fee, tuple | list):
@@ -112,7 +113,7 @@ class StatedFee:
                 fee = pool.fields[self._at] / fee[1]
             assert fee is not None
             if fee < 1:
-                return _as_share(float(fee), fill.paid, fill.taken, on_output=self._on_output)
+                return _as_share(float(fee), fill.paid, fill.taken, on_output=self.on_output)
             got, expected = f"{fee:g}", "a share below 1"
         raise InvalidInput(f"{self._name} states a fee of {got:.40}, expected {expected}")
 
@@ -156,7 +157,7 @@ def doubt_about(stated: StatedFee, venue: Venue, side: int, units: int) -> str:
     venue = venue.copy()
     if (there := venue.market.tried(side, units)) is None:
         return ""
-    kept = _kept(stated.of(venue, side, there), there)
+    kept, before = _kept(stated.of(venue, side, there), there), venue.market.rate(side)
     venue.make(side, there)
     if (back := venue.market.tried(1 - side, there.taken)) is None or back.paid != there.taken:
         return ""
@@ -164,9 +165,25 @@ def doubt_about(stated: StatedFee, venue: Venue, side: int, units: int) -> str:
         1 - kept * _kept(stated.of(venue, 1 - side, back), back),
         1 - back.taken / there.paid,
     )
-    if abs(said - lost) <= lost / 5 + 2 * _rounding(there):
+    # A fee is worth more or less on the way back, by as much as the trade has moved the price.
+    least, most = sorted((before, venue.market.rate(side)))
+    move = most / least - 1 if least else 1
+    if abs(said - lost) <= lost * (0.02 + move) + 2 * _rounding(there):
         return ""
     return f"states fees of {said:.3%} for a trade and its reversal, which lose {lost:.3%}"
+
+
+def doubt_about_product(stated: StatedFee, venue: Venue) -> str:
+    """Say if a constant product, which shows its fee in each direction, takes another; else ""."""
+    market = venue.market
+    for side, share in enumerate(_product_fees(market, on_output=stated.on_output) or ()):
+        if (fill := market.tried(side, market.reserves[side] >> 3)) is not None:
+            claimed = 1 - _kept(stated.of(venue, side, fill), fill)
+            if abs(claimed - share) > share / 100 + 2 * _rounding(fill):
+                return (
+                    f"states a fee of {claimed:.3%} for {market.names[side]}, and takes {share:.3%}"
+                )
+    return ""
 
 
 def _kept(fee: Units, fill: Fill) -> float:
@@ -198,11 +215,14 @@ class MeasuredFee:
         self._is_balanced = bool(a and b) and math.isclose(price or 0, b / a, rel_tol=1e-4)
         self.trouble = ""
         """Why the fees are unknown, once they are."""
+        self.estimate: tuple[float, float] | None = None
+        """The fee and its error, where few units blur it. Of several, the least certain one."""
+        self._sizes, self._error = sizes, 0.0
         if self._product is None:
-            if min(sizes) < FINE:
-                self.trouble = "its reserves have too few units to show the fee"
-            elif _differs_by_direction(venue.market):
+            if _differs_by_direction(venue.market, min(sizes)):
                 self.trouble = "its fee depends on the direction"
+            elif min(sizes) < FINE:
+                self._share = self._estimated(venue)
             else:
                 self._try(venue, sizes)
 
@@ -221,6 +241,25 @@ class MeasuredFee:
                     self._confirmed(trial, trial.make(side, fill), rate)
                 if self._share is not None or self.trouble:
                     return
+
+    def _estimated(self, venue: Venue) -> float | None:
+        """The fee that fits reversals of growing sizes, where tiny trades show only roundings."""
+        low, high = -1.0, 1.0
+        for shift, side in product(range(13, 1, -1), (0, 1)):
+            if limits := _reversal_limits(venue.copy(), side, int(self._sizes[side]) >> shift):
+                low, high = max(low, limits[0]), min(high, limits[1])
+            if high - low < high / 50:
+                break
+        if low > high:
+            self.trouble = "its fee changes with the trades"
+        elif high == 1:
+            self.trouble = "its reserves have too few units to show the fee"
+        else:
+            share, self._error = (low + high) / 2, (high - low) / 2
+            if self.estimate is None or self._error > self.estimate[1]:
+                self.estimate = share, self._error
+            return share
+        return None
 
     def of(self, venue: Venue, trade: Trade, rate: float) -> Units | None:
         """The fee of the last trade, before which a tiny one had this `rate`."""
@@ -261,13 +300,33 @@ class MeasuredFee:
         def fits(share: float | None) -> bool:
             if share is None:
                 return False
-            return abs(lost - share) <= abs(share) * (0.01 + 2 * move) + 1e-5 + _rounding(fill)
+            blur = 1e-5 + _rounding(fill) + self._error
+            return abs(lost - share) <= abs(share) * (0.01 + 2 * move) + blur
 
         if not fits(self._share):
-            self._has_changed, self._share = self._share is not None, after.fee
+            self._has_changed = self._share is not None
+            self._share = self._estimated(venue) if self.estimate else after.fee
             if not fits(self._share):
                 self.trouble, self._share = "its fee changes with the trades", None
         return self._share
+
+
+def _reversal_limits(venue: Venue, side: int, units: int) -> tuple[float, float] | None:
+    """Make a trade, and return the least and the most fee that its reversal allows."""
+    if (there := venue.market.tried(side, units)) is None:
+        return None
+    opposite = venue.market.tried(1 - side, there.taken)
+    venue.make(side, there)
+    back, further = venue.market.tried(1 - side, there.taken), venue.market.tried(side, units)
+    if back is None or further is None or back.paid != there.taken:
+        return None
+    lost = 1 - math.sqrt(back.taken / there.paid)
+    move = abs(there.taken / there.paid * further.paid / further.taken - 1)
+    rounding = _rounding(there)
+    most = lost + abs(lost) * move  # a price's move refunds some of the fee
+    if opposite is not None and opposite.paid == there.taken:  # before the trade could raise a fee
+        most = min(most, 1 - math.sqrt(opposite.taken / there.paid))
+    return lost - rounding, most + rounding
 
 
 def _share(
@@ -309,10 +368,13 @@ def _product_fees(market: Market, *, on_output: bool) -> tuple[float, float] | N
     return found[0], found[1]
 
 
-def _differs_by_direction(market: Market) -> bool:
+def _differs_by_direction(market: Market, size: float) -> bool:
     """Whether the two rates are the reserves' ratio less two different round fees."""
     a, b = market.reserves
     if not (a and b):
         return False
     kept: list[Any] = [market.rate(0) * a / b * 10_000, market.rate(1) * b / a * 10_000]
-    return kept[0] != kept[1] and all(0 < n <= 10_000 and n.denominator == 1 for n in kept)
+    blur = 40_000 / math.sqrt(size) if size < FINE else 0  # rounding and price impact of a rate
+    return abs(kept[0] - kept[1]) > blur and all(
+        0 < n <= 10_000 and n.denominator == 1 for n in kept
+    )

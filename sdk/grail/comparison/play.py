@@ -6,6 +6,7 @@ import math
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ from grail.comparison.arbitrage import tight
 from grail.comparison.arbitrageur import MAX_TRADES, Arbitrageur
 from grail.comparison.market import Order
 from grail.comparison.venue import Venue, without_history
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.world import World
 
@@ -68,6 +70,7 @@ class Play:
         self.rounding = self.turnover = 0.0  # both as shares of the value
         self.refused: Counter[str] = Counter()
         self.warnings: dict[str, str] = {}
+        self._largest = 0.0, 0, 0  # the value, the side and the units of the largest trade
         self._reasons: dict[str, str] = {}
         sizes = self.arbitrageur.size(0), self.arbitrageur.size(1)
         self.fee: fees.StatedFee | fees.MeasuredFee
@@ -77,12 +80,20 @@ class Play:
             self.fee = fees.MeasuredFee(venue, sizes)
 
     def check_fee(self) -> None:
-        """Hold a stated fee against a trade and its reversal, in the present state."""
+        """Hold a stated fee against trial trades in the present state."""
+        if isinstance(self.fee, fees.StatedFee) and "stated" not in self.warnings:  # noqa: SIM102
+            if doubt := next(filter(None, self._doubts(self.fee)), ""):
+                self.warnings["stated"] = f"{doubt}: check fee= in its Trades(..)"
+
+    def _doubts(self, fee: fees.StatedFee) -> Iterator[str]:
         for part in (1_000, 10_000):
-            if isinstance(self.fee, fees.StatedFee) and "stated" not in self.warnings:
-                units = int(self.arbitrageur.size(0) / part)
-                if doubt := fees.doubt_about(self.fee, self.venue, 0, units):
-                    self.warnings["stated"] = f"{doubt}: check fee= in its Trades(..)"
+            yield fees.doubt_about(fee, self.venue, 0, int(self.arbitrageur.size(0) / part))
+        with suppress(InvalidInput):  # a class need not state the fee of a trade that is never made
+            _, side, units = self._largest
+            if units:
+                yield fees.doubt_about(fee, self.venue, side, units)
+            else:
+                yield fees.doubt_about_product(fee, self.venue)
 
     def _turned(self, price: float) -> float:
         """Convert between the price of `base`, and that of the exchange's first token."""
@@ -156,6 +167,7 @@ class Play:
         venue = self.venue
         if isinstance(self.fee, fees.StatedFee):
             fee: fees.Units | None = self.fee.of(venue, side, fill)
+            self._largest = max(self._largest, (self.worth(side, fill.paid), side, fill.paid))
             trade = venue.make(side, fill, shows=True)
         else:
             rate = self.arbitrageur.rate(side).units
@@ -194,6 +206,13 @@ class Play:
             columns |= {key: [math.nan] * len(columns[key]) for key in PARTS}
             self.warnings["fee"] = (
                 f"has no figures for fees, IL and LVR, because {self.fee.trouble}: {fees.HINT}"
+            )
+        elif isinstance(self.fee, fees.MeasuredFee) and self.fee.estimate:
+            share, error = self.fee.estimate
+            self.warnings["estimate"] = (
+                "has too few units to show its fee exactly. Its fees, IL and LVR assume a fixed "
+                f"fee for both directions, which is then {share:z.4%} ± {error:.4%}, and no "
+                f"roundings: {fees.HINT}"
             )
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.is_assumed:
             self.warnings["fee"] = f"is taken to have one fee for both directions: {fees.HINT}"
@@ -236,6 +255,7 @@ def played(  # noqa: PLR0917 -- one caller
             play.step(price, next(orders), unit)
         if step in is_checked:
             play.arbitrageur.check_probes()
+        if step in is_checked or step == sampled[-1]:
             play.check_fee()
         depth = None
         if step in is_sampled:

@@ -18,15 +18,19 @@ from grail.errors import InvalidInput, Unavailable
 
 _SHARES = {"fees": "fees", "IL": "impermanent loss", "result": "result", "LVR": "LVR"}
 
+ENOUGH_RUNS = 100
+"""Losses are skewed, so with fewer runs an interval by Student's t misses the mean too often."""
 
-def in_parallel(play: Callable[[int], Any], runs: int) -> Iterator[Any]:
-    """Yield `play(0)`, `play(1)`, .. from all cores, or as `joblib.parallel_config` says."""
+
+def in_parallel(play: Callable[[int, Any], Any], paths: Sequence[Any]) -> Iterator[Any]:
+    """Yield `play(0, paths[0])`, .. from all cores, or as `joblib.parallel_config` says."""
     browser.load("joblib", "a comparison of several runs")
     import joblib
 
-    jobs = joblib.parallel.get_active_backend()[1]
-    with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as="generator") as parallel:
-        yield from parallel(map(joblib.delayed(play), range(runs)))
+    backend, jobs = joblib.parallel.get_active_backend()
+    form = "generator" if backend.supports_return_generator else "list"
+    with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as=form) as parallel:
+        yield from parallel(joblib.delayed(play)(*each) for each in enumerate(paths))
 
 
 @dataclass(frozen=True, repr=False)
@@ -96,6 +100,8 @@ class Comparisons(Table):
         runs = len(next(iter(self.measured.values())))
         lines = [
             f"{runs:,} runs of {self.steps[-1]:,} steps: means in %, ± their 95 % intervals",
+            *[f"few runs: the intervals of losses are too narrow below {ENOUGH_RUNS} runs"]
+            * (runs < ENOUGH_RUNS),
             *[f"prices: {self.about}"] * bool(self.about),
             "result: fees and impermanent loss (IL) together, against holding the tokens",
             "LVR: loss-versus-rebalancing"

@@ -213,3 +213,53 @@ def test_a_flat_fee_does_not_hide_a_profit(alice):
 
     found = last(alice.deploy(stating("_fee", Flat)(a="A", b="B")), [1, 1.02], traders=None)
     assert found["arbitrage"] == pytest.approx(X * (1.02**0.5 - 1), rel=0.01)
+
+
+class Priced(Heated):
+    """Its action sets the fee, and then takes it. `extra` makes it no constant product."""
+
+    extra: U64
+
+    def before(self, tx: Call) -> None:
+        pass
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+        other = self.b if token == self.a else self.a
+        self.fee = self._rate(token, amount)
+        x, y = self.holds(token) + self.extra, self.holds(other) + self.extra
+        net = amount - self._fee(tx, amount)
+        tx.pay_out(other, net * y // (x + net))
+        tx.pay_in(token, amount)
+
+
+MISSTATED = {
+    "a sixth too low": (0.0025, X, lambda *_: 30),
+    "a stale field": (("fee", 10_000), 0, lambda _app, _token, n: 30 + n * 5_000 // X),
+    "dearer large trades": (0.003, X, lambda _app, _token, n: 60 if n > X // 100 else 30),
+    "the mean of two directions": (0.003, 0, lambda app, token, _: 10 if token == app.a else 50),
+}
+
+
+@pytest.mark.parametrize("name", MISSTATED)
+def test_a_stated_fee_that_the_trades_contradict_gets_a_warning(alice, name):
+    fee, extra, rate = MISSTATED[name]
+    app = stating(fee, type("Rated", (Priced,), {"_rate": rate}))(a="A", b="B", extra=extra)
+    with pytest.warns(UserWarning, match="fee="):
+        last(alice.deploy(app), [1, 1.05], traders=None)
+
+
+def test_a_small_exchange_has_the_figures_of_a_large_one(alice):
+    class Sized(Priced):
+        def start(self, tx: Call) -> None:
+            tx.pay_in(self.a, self.extra // 4)
+            tx.pay_in(self.b, self.extra // 4)
+
+        def _rate(self, _token: Token, _amount: U64) -> U64:
+            return 30
+
+    large = last(alice.deploy(Sized(a="A", b="B", extra=X)), [1, 1.02, 0.97])
+    with pytest.warns(UserWarning, match="±"):
+        small = last(alice.deploy(Sized(a="A", b="B", extra=4 * 10**6)), [1, 1.02, 0.97])
+    for key in ("fees", "impermanent loss", "LVR"):
+        assert small[key] == pytest.approx(large[key], rel=0.03)

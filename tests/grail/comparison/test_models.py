@@ -2,6 +2,7 @@
 
 import math
 import random
+import re
 import warnings
 from fractions import Fraction
 from typing import NamedTuple
@@ -157,7 +158,7 @@ def check(kind, seeds, stated):
     for seed in seeds:
         verdict = judged(kind, seed, stated=stated)
         assert verdict.missed <= 0.005, seed
-        assert not (stated and verdict.is_nan), seed
+        assert not (stated and (verdict.is_nan or "check fee=" in verdict.warned)), seed
         assert verdict.error <= 0.02 + verdict.rounding or "few units" in verdict.warned, seed
 
 
@@ -172,3 +173,12 @@ def test_the_figures_are_the_models_or_nan_and_no_better_trade_is_left(kind, sta
 @pytest.mark.parametrize("kind", KINDS)
 def test_many_more_exchanges_and_markets(kind, stated):
     check(kind, range(4 if kind == "ranges" else 2, 100), stated)
+
+
+@pytest.mark.parametrize("seed", [2, 4, 12, 45, 64])
+def test_a_fixed_fee_of_few_units_lies_within_the_error_that_is_given(seed):
+    _, model = deployed("fixed", random.Random(f"fixed {seed}"), stated=False)
+    verdict = judged("fixed", seed, stated=False, steps=2)
+    share, error = map(float, re.search(r"(\S+)% ± (\S+)%", verdict.warned).groups())
+    assert not verdict.is_nan
+    assert abs(share - model.base[0] / 100) <= error

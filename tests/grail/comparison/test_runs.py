@@ -6,6 +6,7 @@ import statistics
 import subprocess
 import sys
 
+import cloudpickle
 import joblib
 import matplotlib as mpl
 import numpy as np
@@ -112,6 +113,8 @@ if __name__ == "__main__":
     with joblib.parallel_config(n_jobs=1):
         here = play()
     assert play() == here
+    with joblib.parallel_config("multiprocessing", n_jobs=2):
+        assert play() == here
     cluster = distributed.LocalCluster(1, host="127.0.0.1", dashboard_address=None)
     with cluster, distributed.Client(cluster) as client, joblib.parallel_config("dask"):
         assert play() == here
@@ -144,3 +147,28 @@ def test_none_is_fresh_and_a_generator_is_drawn_from(make):
     assert next(traders.orders()) == next(traders.orders())
     with pytest.raises(InvalidInput, match="seed"):
         grail.random_walk(seed=object())
+
+
+def test_prices_from_an_own_generator_do_not_depend_on_the_workers(pools, monkeypatch):
+    def study():
+        chance = random.Random(1)
+        return grail.compare(pools, lambda _: [1, chance.uniform(1, 2)], runs=3, traders=None)
+
+    def as_a_worker_gets_it(play):
+        return lambda *given: pickle.loads(cloudpickle.dumps((play, given, {})))
+
+    here = study()
+    monkeypatch.setattr(joblib, "delayed", as_a_worker_gets_it)
+    assert study() == here
+    assert here.to_frame().market.nunique() == 3
+
+
+def test_runs_with_equal_prices_get_a_warning(pools):
+    with pytest.warns(UserWarning, match="2 of 3 runs"):
+        grail.compare(pools, lambda _: [1, 1.1], runs=3)
+
+
+def test_the_table_doubts_the_intervals_of_few_runs(pools):
+    few = grail.compare(pools, grail.random_walk(1), runs=2)
+    many = grail.Comparisons({"low": few.measured["low"] * 50}, few.steps, few.tokens)
+    assert ["few runs" in str(each) for each in (few, many)] == [True, False]
