@@ -22,7 +22,7 @@ from functools import partial, wraps
 from typing import TypeVar
 from weakref import WeakSet
 
-from grail.contract.call import DEPLOY
+from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
@@ -227,7 +227,7 @@ def _for_all_lengths(layout: Layout, name: str, *, trial: bool) -> Found:
 
     Raises `InvalidInput` with the line that cannot work.
     """
-    method = getattr(layout.app, name, None) if name != DEPLOY else layout.app.start
+    method = None if name == STATE else _method(layout, name)
     hints = [] if method is None else [hint for _, hint in parameters(method, layout.app)]
     lengths = math.prod(len(each.lengths) for each in hints if isinstance(each, ListType))
     if lengths > MAX_ACTIONS:
@@ -373,7 +373,7 @@ def _too_many_tried(method: str, last: TracedCall) -> None:
 
 
 def _method(layout: Layout, name: str) -> Callable[..., object]:
-    return getattr(layout.app, name, layout.app.start)
+    return layout.app.start if name in {DEPLOY, STATE} else getattr(layout.app, name)
 
 
 def _dead_end(exc: Exception, went: tuple[bool, ...]) -> FailingPath:

@@ -18,7 +18,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from grail.contract.held import CARRIER, SATS, Guarded, Pooled, action, code_of, invariant
+from grail.contract.declarations.type_hints import type_hints
+from grail.contract.held import CARRIER, KEPT, SATS, Guarded, Pooled, action, code_of, invariant
+from grail.contract.interfaces.constructors import given_to
 from grail.contract.reflection import source_text
 
 if TYPE_CHECKING:
@@ -49,6 +51,13 @@ class PooledApp(Pooled):
             """Choose the first values of fields, for `wallet.deploy(Lockers(token=gold))`."""
             vars(self)["_given"] = values
 
+        def __setattr__(self, name: str, value: object) -> None:
+            """Before a deploy, as in an own `__init__`, this chooses a field's first value."""
+            if "_units" in vars(self) or name in KEPT or name not in type_hints(type(self)):
+                super().__setattr__(name, value)
+            else:
+                vars(self).setdefault("_assigned", {})[name] = vars(self)[name] = value
+
         # A hook. Never edit its docstring: it is hashed into the id of apps that lack a `start`.
         def start(self, tx: Call) -> None:
             """Runs when the app is deployed. Its further parameters are given to `deploy`."""
@@ -67,9 +76,3 @@ class PooledApp(Pooled):
         from grail.contract.audit.report import audit
 
         return audit(cls, seed=seed, effort=effort, progress=progress)
-
-
-def given_to(app: PooledApp) -> dict[str, object]:
-    """Return the values that the user gave to an app's class, by name."""
-    given: dict[str, object] = vars(app).get("_given", {})
-    return given

@@ -137,9 +137,6 @@ def is_outside_sdk(function: FunctionType) -> bool:
     return not library_of(function)
 
 
-_is_own = is_outside_sdk
-
-
 def is_foreign(module: str, file: str) -> bool:
     """Return whether code of this module and file belongs to the SDK or the standard library."""
     if module == "grail" or module.startswith("grail."):

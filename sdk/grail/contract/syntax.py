@@ -18,6 +18,7 @@ from typing import NoReturn
 
 from grail.contract import source
 from grail.contract.debug import printing
+from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, Sats, code_of, is_action
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
@@ -135,20 +136,35 @@ def check(app: type[Pooled]) -> list[Doubt]:
     This also guards the app's prints and breakpoints, which may use any form. Returns a doubt for
     each function that has no source, and for which that matters, and for misleading forms.
     """
-    doubts: list[Doubt] = []
-    functions = code_of(app).named
-    printing.guard(functions)
-    printed = printing.only_printed(functions) if Correction.GUARDED_PRINTS.applies else set()
-    for function in (each for each in functions if each not in printed):
-        _check_breakpoints(function)
+    code, doubts = code_of(app), list[Doubt]()
+    for _, error in mistakes(code):
+        raise error
+    for function in _compiled_functions(code):
         tree = source.tree_of(function)
-        if tree is None:
-            _check_code(function)
-            doubts += _unread(function)
-        else:
-            _Checked(function, tree, app).all()
-            doubts += _chained_bits(function, tree)
+        doubts += _unread(function) if tree is None else _chained_bits(function, tree)
     return doubts
+
+
+def mistakes(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
+    """Yield an error for each line with a form that an app may not use, and its function."""
+    printing.guard(code.named)
+    for function in _compiled_functions(code):
+        tree = source.tree_of(function)
+        try:
+            _check_breakpoints(function)
+            if tree is None:
+                _check_code(function)
+        except InvalidInput as error:
+            yield function, error
+        if tree is not None:
+            yield from ((function, each) for each in _Checked(function, tree, code.app).mistakes())
+
+
+def _compiled_functions(code: AppCode) -> list[FunctionType]:
+    """Return the functions that the compiler runs, in the order of their lines."""
+    printed = printing.only_printed(code.named) if Correction.GUARDED_PRINTS.applies else set()
+    functions = (each for each in code.named if each not in printed)
+    return sorted(functions, key=lambda f: (f.__code__.co_filename, f.__code__.co_firstlineno))
 
 
 def _chained_bits(function: FunctionType, tree: source.Function) -> Iterator[Doubt]:
@@ -216,12 +232,17 @@ class _Checked:
         self._said = {part for node in ast.walk(tree) for part in message_in(node)}
         self._said |= printing.skipped_in(function, tree)
 
-    def all(self) -> None:
-        """Check each node in the order of the source. Raises `InvalidInput`."""
+    def mistakes(self) -> list[InvalidInput]:
+        """Return the first mistake of each line, in the order of the source."""
         body = self._tree.body if isinstance(self._tree.body, list) else [self._tree.body]
-        for statement in body:
-            for node in _in_order(statement):
+        errors: dict[int, InvalidInput] = {}
+        for node in (node for statement in body for node in _in_order(statement)):
+            try:
                 self._one(node)
+            except InvalidInput as error:
+                if not isinstance(node, ast.ExceptHandler | ast.withitem):  # a statement's parts
+                    errors.setdefault(getattr(node, "lineno", 0), error)
+        return [*errors.values()]
 
     def _refuse(self, node: ast.AST, what: str, instead: str) -> NoReturn:
         line = getattr(node, "lineno", self._function.__code__.co_firstlineno)
@@ -303,7 +324,7 @@ class _Checked:
             self._refuse(node, f"nobody reads `{names[0]}`, so the condition has no effect", text)
 
     def check_return(self, node: ast.Return) -> None:
-        name = self._function.__name__
+        name = self._function.__code__.co_name  # a decorator may return what its hook returns
         if name in source.OWN and node.value is not None and ast.unparse(node.value) != "None":
             self._refuse(node, f"nobody reads what `{name}` returns", "assign the value to a field")
 

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from contextvars import Context
 from types import FrameType
 from typing import Any
 
 from grail.calls import user_warnings
+from grail.contract.checks import ignored_code
 from grail.contract.held import code_of
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
-from grail.contract.pooled_compiler import check_without_keys, describe
+from grail.contract.pooled_compiler import add_mistakes, check_without_keys, describe
 from grail.contract.reflection import debuggers
 from grail.contract.reflection.instructions import summary
 from grail.contract.watching.stand_ins import chance_kept
@@ -59,20 +60,35 @@ def warn_if_undeployable(app: Deployed) -> None:
         return
     _checked.add(version)
     if (fault := Context().run(_quick_fault, rules.app)) is not None:
-        hint = f". Hint: {fault.hint}" if fault.hint else ""
+        hint = f". Hint: {fault.hint}" if fault.hint not in str(fault) else ""
         said = f"{rules.app.__name__} runs here, but could not be deployed: {fault}{hint}"
         user_warnings.warn(DeployWarning(said))
+    ignored_code.warn(app.plain.layout.code)
+
+
+@contextmanager
+def with_all_mistakes(app: Any) -> Iterator[None]:
+    """Let an `InvalidInput` of this block go on with the mistakes that `BUDGET` can find."""
+    try:
+        yield
+    except InvalidInput as first:
+        with suppress(_OutOfBudget), chance_kept(), debuggers.paused(), _within_budget(app):
+            add_mistakes(first, app, compiles_others=False)
+        raise
 
 
 def _quick_fault(app: Any) -> GrailError | None:
     try:
         with warnings.catch_warnings(action="ignore"), chance_kept(), debuggers.paused():  # noqa: SIM117
-            with _within_budget(app):
+            with with_all_mistakes(app), _within_budget(app):
                 check_without_keys(app)
     except GrailError as fault:
         return fault
-    except (_OutOfBudget, Exception):  # noqa: BLE001 -- it still runs; `check` raises that error
+    except _OutOfBudget:
         return None
+    except Exception as crash:  # noqa: BLE001 -- the class still runs here
+        what = f"the compiler fails with {type(crash).__name__}: {crash}"
+        return GrailError(what, hint="sim.check() shows its traceback")
     return None
 
 

@@ -22,8 +22,9 @@ from grail.client.together.block import limits_of
 from grail.client.trade_limits import FASTER
 from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
-from grail.contract.guarded import PooledApp, given_to
+from grail.contract.guarded import PooledApp
 from grail.contract.held import CARRIER, Sats
+from grail.contract.interfaces.constructors import first_values
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.own_tokens.fields import own_tokens_in, token_names
 from grail.contract.plain.coins import ESCROW, Coin, mark_of
@@ -48,7 +49,7 @@ from grail.simulation.apps import (
 from grail.simulation.arguments import Parameters, SimulatedReader
 from grail.simulation.call_warnings import warn_of_leaks, warn_of_order, warn_of_size
 from grail.simulation.changes import Effect, Flow, balances_after, commit
-from grail.simulation.compiling import warn_if_undeployable
+from grail.simulation.compiling import warn_if_undeployable, with_all_mistakes
 from grail.simulation.keeping.backend import InSimulation
 from grail.simulation.lacking import lacks, missing
 from grail.simulation.log import Row
@@ -323,14 +324,15 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
         """
-        world, given = self._world, given_to(app) if isinstance(app, PooledApp) else {}
+        world, given = self._world, first_values(app) or {}
         app = type(app) if isinstance(app, PooledApp) else app
         if not (isinstance(app, type) and issubclass(app, PooledApp)):
             raise InvalidInput(
                 f"got {as_given(app, 60)}, expected a class of an app",
                 hint="give the class itself: wallet.deploy(Lending)",
             )
-        deployed = Deployed(app, new_contract(), world.directory)
+        with with_all_mistakes(app):
+            deployed = Deployed(app, new_contract(), world.directory)
         lacking = deployed.outline.method(DEPLOY).parameters.keys() - given.keys()
         options, parameters = split(parameters, OF_DEPLOY, lacking)
         if twice := given.keys() & parameters.keys():

@@ -21,7 +21,8 @@ from grail.contract.plain.around import Waiting
 from grail.contract.plain.brought import Preimages
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Stored
-from grail.contract.pooled_compiler import note_removing, outline, with_other_apps
+from grail.contract.plain.outline import outline
+from grail.contract.pooled_compiler import trace_if_needed, with_other_apps
 from grail.display import user_input
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
@@ -101,7 +102,7 @@ class Deployed(Immutable):
         self.key = contract.identity
         self.script = script_of(f"app {self.key.hex()}")
         self.owner = script_fe(self.script)
-        note_removing(app.app if isinstance(app, Rules) else app)
+        trace_if_needed(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
         self.plain.own_token, self.plain.own_address = contract.token.fe, self.owner
         self.plain.preimages = directory.preimages

@@ -11,6 +11,7 @@ import ast
 from collections.abc import Collection, Iterator, Sequence
 from copy import copy, deepcopy
 from dataclasses import dataclass
+from functools import partial
 from pathlib import PurePath
 from types import CodeType, FunctionType
 from typing import Any, TypeVar
@@ -20,6 +21,7 @@ from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, actions_of, code_of, maps_of
 from grail.contract.reflection.traced_code import Codes
+from grail.contract.watching import endless_loops
 from grail.errors import InvalidInput
 
 T = TypeVar("T")
@@ -266,9 +268,19 @@ class _WithoutLooks(ast.NodeTransformer):
 def _compiled(
     tree: ast.FunctionDef, old: ast.AST, new: ast.AST, function: FunctionType
 ) -> CodeType:
-    """Return a function's code with one node replaced. It needs the same closure."""
+    """Return a function's code with one node replaced. Without a rule, a loop may never end."""
     own = function.__code__
-    _Put(old, new).visit(tree)
+    ast.fix_missing_locations(_Put(old, new).visit(tree))
+    if endless_loops.open_loops([function]):
+        code = endless_loops.counted(tree, own, partial(_in_place_of, own))
+    else:
+        code = _in_place_of(own, tree)
+    _Put(new, old).visit(tree)
+    return code
+
+
+def _in_place_of(own: CodeType, tree: ast.FunctionDef) -> CodeType:
+    """Compile a function so that it takes the same closure as its own code."""
     free = [ast.Expr(ast.Name(name, ast.Load())) for name in own.co_freevars]
     changed = copy(tree)
     changed.body = [*tree.body, ast.Return(), *free]
@@ -277,5 +289,4 @@ def _compiled(
     inside = ast.ClassDef("".join(filter(str.isidentifier, owner)) or "_", [], [], [changed], [])
     module = ast.Module([ast.FunctionDef("_", around, [inside], [])], [])
     code = compile(ast.fix_missing_locations(module), own.co_filename, "exec")
-    _Put(new, old).visit(tree)
     return [*source.codes(code)][3]  # after the module, the function and the class around it

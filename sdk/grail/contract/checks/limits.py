@@ -46,10 +46,11 @@ def check_classes(app: type[Pooled]) -> None:
             hint="join similar classes, with a field that tells their coins apart",
         )
     for held in (app, *coins):
-        _check_fields(held)
+        check_fields(held)
 
 
-def _check_fields(held: type[Held]) -> None:
+def check_fields(held: type[Held]) -> None:
+    """As `check_classes`, for the fields of one class."""
     lists = {name: len(several.start) for name, several in several_of(held).items()}
     longest = max(lists.values(), default=0)
     # a list of millions of items is refused before each item gets a name

@@ -73,7 +73,7 @@ def recompiled(
         return None
     if new is None or new.co_freevars != code.co_freevars:
         return None
-    return _with_target(new, target)
+    return with_target(new, target)
 
 
 def _first_line(node: ast.FunctionDef) -> int:
@@ -115,10 +115,12 @@ def _code_at(node: ast.FunctionDef, module: ast.Module, like: CodeType) -> CodeT
     return next((c for c in source.codes(whole) if (c.co_name, c.co_firstlineno) == place), None)
 
 
-def _with_target(code: CodeType, target: object) -> CodeType:
+def with_target(code: CodeType, target: object) -> CodeType:
+    """Return compiled code in which each `hook` calls this target."""
+
     def constant(value: object) -> object:
         if isinstance(value, CodeType):
-            return _with_target(value, target)
+            return with_target(value, target)
         return target if isinstance(value, str) and value == _PLACEHOLDER else value
 
     return code.replace(co_consts=tuple(map(constant, code.co_consts)))

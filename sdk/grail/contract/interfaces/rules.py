@@ -18,6 +18,7 @@ from grail.contract.held import (
     parameters,
     several_of,
 )
+from grail.contract.interfaces.constructors import given_to
 from grail.contract.interfaces.signatures import Signature, check_child, signature_of
 from grail.contract.language.public_names import described
 from grail.contract.other_apps.rules import Pending, bound, unknown_child
@@ -92,7 +93,7 @@ def deploy_arguments(
 ) -> tuple[dict[str, tuple[Any, Any]], dict[str, tuple[Any, Any]]]:
     """Return the type and the value of each open field of a child, and of `start`'s parameters."""
     what, given = f"{DEPLOY} of {app.__name__}", dict(named)
-    for name, value in vars(child).get("_given", {}).items():  # see `guarded.given_to`
+    for name, value in given_to(child).items() if isinstance(child, Pooled) else ():
         if given.setdefault(name, value) is not value:
             misused(f"{what}: {name} is given twice", "give it once")
     for name, several in several_of(app).items():

@@ -79,5 +79,8 @@ def _how_to_give(expected: str, value: object) -> str:
         case "Owner", "int" | "NoneType":
             return "for no owner, write grail.NOBODY"
         case "Owner", _ if hasattr(type(value), "holds"):
-            return "a coin is not an owner: to fill it, write tx.pay_in(token, n, to=coin)"
+            return (
+                "a coin is not an owner. With tx.pay_in(token, n, to=coin) the sender fills it; "
+                "add tx.pay_out(token, n), and the pool does"
+            )
     return "pass a value of that type"

@@ -7,12 +7,14 @@ Only a trace shows what an app does. The compiler notes its result here, for run
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextvars import Context
 from types import CodeType
 from weakref import WeakKeyDictionary
 
+from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Layout, Pooled, code_of, maps_of
+from grail.contract.language.doubts import Doubt
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.recorder import Recorder
 from grail.contract.reflection.instructions import summary
@@ -21,6 +23,9 @@ _noted: WeakKeyDictionary[type[Pooled], tuple[list[CodeType], Collection[str]]] 
     WeakKeyDictionary()
 )
 """For each class, its code at its last trace, and the maps that must remove keys."""
+
+_kept: WeakKeyDictionary[type[Pooled], dict[str, tuple[str, int]]] = WeakKeyDictionary()
+"""For each class, the maps in which a deleted key stays, each with a line that deletes."""
 
 _of_layout: WeakKeyDictionary[Layout, dict[str, Declared]] = WeakKeyDictionary()
 
@@ -40,10 +45,19 @@ def maps_in(layout: Layout, removing: Collection[str] | None = None) -> dict[str
     return found
 
 
-def note(app: type[Pooled], removing: Collection[str]) -> None:
+def note(app: type[Pooled], runs: Sequence[Recorder]) -> None:
     """Remember the result of a trace."""
     if maps_of(app):
+        removing = needed(runs)
         _noted[app] = _codes(app) if removing else [], removing
+        _kept[app] = {n: at for run in runs for n, at in run.deletes.items() if n not in removing}
+
+
+def kept_keys(code: AppCode) -> Iterator[Doubt]:
+    """Yield a doubt for each map in which, by the last trace, `del` only empties the value."""
+    for name, line in _kept.get(code.app, {}).items():
+        what = f"this only empties the value: the key stays in app.state.{name}, and keeps its slot"
+        yield Doubt(line, what, "declare the map with Map(removes=True), or assign the empty value")
 
 
 def find_out(app: type[Pooled], trace: Callable[[type[Pooled]], object]) -> None:
@@ -55,12 +69,13 @@ def find_out(app: type[Pooled], trace: Callable[[type[Pooled]], object]) -> None
     codes = _codes(app) if keeping else []
     if not any(map(_may_delete, codes)):
         _noted.pop(app, None)
+        _kept.pop(app, None)
     elif codes != _noted.get(app, ([], ()))[0]:
         try:
             Context().run(trace, app)
             _noted[app] = codes, _noted[app][1]
         except Exception:  # noqa: BLE001 -- the app's own code may raise anything
-            _noted[app] = codes, keeping
+            _noted[app], _kept[app] = (codes, keeping), {}
 
 
 def _codes(app: type[Pooled]) -> list[CodeType]:

@@ -22,6 +22,7 @@ from grail.contract.plain.ids import PlainOwner, PlainToken
 from grail.contract.plain.lists import ListField
 from grail.contract.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.plain.refusal import Refusal
+from grail.contract.reflection.class_lines import line_of
 from grail.contract.values import Owner, Token, in_python, misused
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -80,6 +81,11 @@ class Kind:
     def __init__(self, number: int, held: type[Held], plain: Any, types: FieldTypes) -> None:
         self.number, self.held, self.plain = number, held, plain
         self.classes = fields_of(held)
+        for name in ("_kind", "_places", "_stored"):
+            if name in self.classes or hasattr(held, name):
+                at = f"{location.place(*line)}: " if (line := line_of(held, name)) else ""
+                what = f"{at}{held.__name__}.{name}: a run as plain Python needs this name"
+                raise InvalidInput(what, hint="choose another name")
         self.names = tuple(self.classes)
         self.fields = {n: (at, types[t]) for at, (n, t) in enumerate(self.classes.items())}
         self.lists = {
@@ -170,7 +176,7 @@ class PlainHeld:
 
     height = _Height()
 
-    def __init__(self, **given: object) -> None:
+    def __init__(self, /, **given: object) -> None:
         kind: Kind | None = vars(type(self)).get("_kind")
         if kind is None:
             what = f"{type(self).__name__} is not a coin of this app"

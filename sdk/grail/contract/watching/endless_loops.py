@@ -11,8 +11,9 @@ import ast
 import itertools
 import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
+from copy import deepcopy
 from functools import lru_cache
 from types import CodeType, FrameType, FunctionType
 from typing import Any, NamedTuple
@@ -20,7 +21,7 @@ from typing import Any, NamedTuple
 from grail import browser
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import hook, placed, recompiled, text_of_file
+from grail.contract.debug.recompile import hook, placed, recompiled, text_of_file, with_target
 from grail.contract.reflection import debuggers
 from grail.errors import TooLarge
 from grail.runtime import settings
@@ -149,6 +150,14 @@ def _counting(code: CodeType, _file: str, text: str) -> CodeType:
         _CountRounds().visit(tree)
 
     return recompiled(original, text, change, _Counter(original, effects)) or code
+
+
+def counted(
+    tree: ast.FunctionDef, original: CodeType, compile_: Callable[[ast.FunctionDef], CodeType]
+) -> CodeType:
+    """Compile a changed tree of a function so that its loops count their rounds."""
+    counter = _Counter(original, printing.Effects(frozenset(), frozenset()))
+    return with_target(compile_(_CountRounds().visit(deepcopy(tree))), counter)
 
 
 class _CountRounds(ast.NodeTransformer):

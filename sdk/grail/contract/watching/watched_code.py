@@ -16,7 +16,7 @@ import operator
 import random
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from functools import lru_cache
 from types import CodeType, FrameType, FunctionType, MappingProxyType, MethodType, ModuleType
 from typing import Any, NamedTuple
@@ -35,6 +35,7 @@ from grail.contract.held import (
 )
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.running import answering
+from grail.contract.plain.numbers import PlainNumber
 from grail.contract.reflection import debuggers
 from grail.contract.reflection.instructions import summary
 from grail.contract.reflection.source_text import text_of
@@ -44,6 +45,7 @@ from grail.contract.watching import stand_ins
 from grail.contract.watching.stand_ins import PLAIN, changes
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
+from grail.zk import location
 
 _ASKING = frozenset({"type", "hasattr", "__class__", "is_", "is_not"})
 """Names in an app's own functions that the syntax check cannot judge."""
@@ -125,6 +127,26 @@ def check(layout: Layout, outline: Callable[[], object]) -> list[Doubt]:
         ]
 
 
+def python_types(layout: Layout, asked: Sequence[Doubt]) -> AbstractContextManager[None]:
+    """Return a block for sample calls, in which `type` of an app's number is `int` at these lines.
+
+    Without it, a sample call would take the side that the compiler has taken.
+    """
+    lines = {each.line for each in asked}
+
+    def plain_type(*given: Any) -> Any:
+        return (
+            int
+            if isinstance(given[0], PlainNumber) and location.app_line() in lines
+            else type(*given)
+        )
+
+    files = {file for file, _ in lines}
+    functions = (each for each in layout.code.reachable if each.__code__.co_filename in files)
+    scopes = (each.__globals__ for each in functions if "type" in summary(each.__code__).globals)
+    return stand_ins.replaced((each, "type", plain_type) for each in scopes if "type" not in each)
+
+
 def _unwatched(helper: FunctionType) -> Iterator[Doubt]:
     """Yield a doubt if a helper has no source, and its bytecode may ask something."""
     code = helper.__code__
@@ -149,11 +171,12 @@ def _asked_again(found: Sequence[Finding], traced: Callable[[], object]) -> list
         return []
     rules, python = traced(), stand_ins.AsPython()
     with stand_ins.replaced((each.module, each.asks, python.stand_in(each.asks)) for each in found):
-        if traced() == rules:  # the other answers may have led to further questions
+        if (answered := traced()) == rules:  # the other answers may have led to further questions
             further = _watched(traced)
             return [each.doubt for each in further if not each.asks]
+    # The side for plain numbers may have no circuit. Then only `python_types` can run it.
     for each in found:
-        if each.asks == "type" or not python.only_numbers:  # a sample call shares this mistake
+        if (each.asks == "type" and answered is not InvalidInput) or not python.only_numbers:
             raise each.doubt.refusal()
     return [each.doubt for each in found]
 

@@ -2,6 +2,7 @@
 
 import pickle
 import re
+from contextlib import nullcontext
 from random import Random
 
 import pytest
@@ -71,7 +72,8 @@ def shape_of(app):
 )
 def test_keys_leave_only_the_maps_that_no_release_has_compiled(asks, removes):
     app = app_of(source(f"del self.m[a]; return self.m.{asks}", head=""))
-    assert shape_of(app).removes == removes
+    with nullcontext() if removes else pytest.warns(UserWarning, match="removes=True"):
+        assert shape_of(app).removes == removes
 
 
 class Shelf(PooledApp):

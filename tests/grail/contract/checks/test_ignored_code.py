@@ -1,0 +1,238 @@
+"""All code of an app's class counts, or its author is told that it does not."""
+
+import re
+import runpy
+import textwrap
+
+import pytest
+
+import grail
+from grail.contract.language.edition import Edition
+from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.errors import InvalidInput
+from grail.simulation import compiling
+
+HEAD = """
+import contextlib, dataclasses, functools, math
+import grail
+from grail import U64, Guarded, Map, Owner, PooledApp, action, invariant
+
+class Base(PooledApp):
+    n: U64 = 0
+    @action
+    def add(self, tx, n: U64):
+        self.n += n
+
+class Closing:
+    def before(self, tx):  # closing
+        tx.require(self.n < 3)
+
+def bare(method):
+    return lambda self, tx: method(self, tx)
+"""
+
+
+@pytest.fixture
+def load(tmp_path, monkeypatch):
+    """Return a function that gives the class `App` of a text, and the place of a comment."""
+    monkeypatch.setattr(compiling, "_checked", set())
+
+    def loaded(text):
+        (path := tmp_path / "app.py").write_text(whole := HEAD + textwrap.dedent(text))
+        before = whole.partition("# here" if "# here" in text else "# closing")[0]
+        return runpy.run_path(str(path))["App"], re.escape(f"app.py:{len(before.splitlines())}:")
+
+    return loaded
+
+
+def deploy(app, **given):
+    return grail.simulate().wallet("alice").deploy(app, **given)
+
+
+REFUSED = {
+    "a mixin's hook": "class App(Base, Closing): pass",
+    "a mixin's hook behind super": """
+        class App(Base, Closing):
+            def before(self, tx): super().before(tx)
+    """,
+    "post_init": """
+        class App(Base):
+            def __post_init__(self): self.n = 3  # here
+    """,
+}
+WARNED = {
+    "an override": """
+        class App(Base):
+            def add(self, tx, n: U64): super().add(tx, n)  # here
+    """,
+    "a decorator without wraps": """
+        class App(Base):
+            @bare  # here
+            @action
+            def reset(self, tx): self.n = 0
+    """,
+    "a static action": """
+        class App(Base):
+            @action  # here
+            @staticmethod
+            def ping(tx): pass
+    """,
+    "two mixins": """
+        class Counting:
+            def before(self, tx): self.n += 1
+        class App(Counting, Closing, Base): pass
+    """,
+    "a coin's action": """
+        class App(Base):
+            class Box(Guarded):
+                @action  # here
+                def empty(self, tx): tx.close(self)
+    """,
+    "empty args": """
+        def positive(method):
+            @functools.wraps(method)
+            def checked(self, tx, *args, **kwargs):
+                for each in args: tx.require(each > 0)  # here
+                return method(self, tx, *args, **kwargs)
+            return checked
+        class App(Base):
+            add = positive(Base.add)
+    """,
+    "a handler in a helper": """
+        class Lib:
+            def check(self, tx, n):  # here
+                with contextlib.nullcontext(): tx.require(n < 5)
+        class App(Base):
+            def before(self, tx): Lib().check(tx, self.n)
+    """,
+    "a key that stays": """
+        class App(PooledApp):
+            stock: Map[U64, U64] = Map(capacity=7)
+            @action
+            def drop(self, tx): del self.stock[1]  # here
+    """,
+}
+MEANT = {
+    "the mixin first": "class App(Closing, Base): pass",
+    "a hook by name": """
+        class App(Base, Closing):
+            def before(self, tx): Closing.before(self, tx)
+    """,
+    "an overridden hook": """
+        class App(Closing, Base):
+            def before(self, tx): pass
+    """,
+    "a removed action": "class App(Base): add = None",
+    "a decorated hook": """
+        def same(method):
+            @functools.wraps(method)
+            def wrapper(self, tx, *args, **kwargs): return method(self, tx, *args, **kwargs)
+            return wrapper
+        class App(Base):
+            add, before = same(Base.add), same(Closing.before)
+    """,
+}
+
+
+@pytest.mark.parametrize("text", REFUSED.values(), ids=REFUSED)
+def test_a_hook_that_would_never_run_is_refused_with_its_line(text, load):
+    app, line = load(text)
+    with pytest.raises(InvalidInput, match=line):
+        describe(app)
+    with pytest.warns(compiling.DeployWarning, match=line):
+        deploy(app)
+    assert describe_as_released(app, Edition.FIFTH) is not None
+
+
+@pytest.mark.parametrize("text", WARNED.values(), ids=WARNED)
+def test_code_that_does_less_than_it_seems_gets_a_warning_with_its_line(text, load):
+    app, line = load(text)
+    for use in (deploy, describe):
+        with pytest.warns(UserWarning, match=line):
+            use(app)
+
+
+@pytest.mark.parametrize("text", MEANT.values(), ids=MEANT)
+def test_code_that_counts_gets_no_warning(text, load):
+    assert deploy(load(text)[0]).state.n == 0
+
+
+def test_a_handler_without_source_gets_a_warning():
+    text = "class App(Base):\n  def before(self, tx):\n    with contextlib.nullcontext(): pass"
+    text, names = compile(HEAD + text, "<stdin>", "exec"), {"__name__": "typed"}
+    exec(text, names)
+    with pytest.warns(UserWarning, match="`with`"):
+        describe(names["App"])
+
+
+CONSTRUCTORS = (
+    "class App(Base):\n  fee: U64{}\n  def __init__(self, fee): self.fee = fee",
+    "@dataclasses.dataclass\nclass App(Base):\n  fee: U64{}",
+)
+
+
+@pytest.mark.parametrize("text", CONSTRUCTORS)
+def test_what_a_constructor_assigns_counts_or_is_refused(text, load):
+    assert deploy(load(text.format(""))[0](30)).state.fee == 30
+    fixed, _ = load(text.format(" = 7"))
+    assert deploy(fixed(7)).state.fee == 7
+    with pytest.raises(InvalidInput, match=r"App\.fee"):
+        deploy(fixed(30))
+
+
+def test_a_constructor_that_does_not_run_gets_a_warning(load):
+    with pytest.warns(UserWarning, match=r"App\.__init__"):
+        deploy(load(CONSTRUCTORS[0].format(""))[0], fee=3)
+
+
+FIELD = """
+class App(PooledApp):
+    NAME: U64  # here
+    class Box(Guarded):
+        NAME: U64 = 1
+    @action
+    def go(self, tx):
+        self.NAME += tx.open(self.Box(NAME=2)).NAME
+        return self.NAME
+"""
+
+
+@pytest.mark.parametrize(
+    "name", sorted({"state", "deploy", "self", "audit", "mro", "height", "token", "worth"})
+)
+def test_a_field_may_have_a_name_that_the_sdk_uses(name, load):
+    alice = grail.simulate().wallet("alice")
+    given = load(FIELD.replace("NAME", name))[0](**{name: 3})
+    assert alice.use(alice.deploy(given).go()).returned == 5
+    fixed, _ = load(FIELD.replace("  # here", " = 3").replace("NAME", name))
+    assert alice.use(alice.deploy(fixed).go()).returned == 5
+
+
+@pytest.mark.parametrize(
+    "name", ["start", "before", "holds", "shares", "_units", "_carrier", "_kind", "_stored"]
+)
+def test_another_name_of_the_sdk_is_refused_with_its_line(name, load):
+    app, line = load(FIELD.replace("NAME", name))
+    with pytest.raises(InvalidInput, match=f"^{line}"):
+        deploy(app)
+
+
+def test_a_simulation_reports_a_crash_of_the_compiler(load, monkeypatch):
+    monkeypatch.setattr(compiling, "check_without_keys", lambda _: 1 // 0)
+    with pytest.warns(compiling.DeployWarning, match="ZeroDivisionError"):
+        deploy(load("class App(Base): pass")[0])
+
+
+def test_sample_calls_compare_a_helpers_side_for_plain_numbers(load):
+    text = """
+        class Curve:
+            def root(self, n):
+                return math.isqrt(n) + {} if type(n) is int else grail.isqrt(n)  # here
+        class App(PooledApp):
+            def root(self, n: U64): return Curve().root(n)
+    """
+    same, line = load(text.format(0))
+    with pytest.warns(UserWarning, match=line):
+        describe(same)
+    with pytest.raises(InvalidInput, match=line):
+        describe(load(text.format(10))[0])
