@@ -8,7 +8,6 @@ previous roster has denied having it. Such a quorum includes one of any n - q + 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import time
 from collections.abc import Sequence
@@ -160,9 +159,12 @@ class _Members:
     denials: int
     claim: Claim
     seconds: dict[int, float] = field(default_factory=dict)
+    _full: dict[Room, Refused] = field(default_factory=dict)
 
     async def fetch(self, vk: bytes, room: Room, name: bytes) -> None:
         """Store a file, unless enough members deny having it. Raises `Refused` or `Unavailable`."""
+        if room in self._full:  # further downloads would be wasted
+            raise self._full[room]
         denied = 0
         for host in sorted(self.seconds, key=self.seconds.__getitem__):
             begun, seconds = time.monotonic(), self.seconds.pop(host)
@@ -174,10 +176,14 @@ class _Members:
             if raw is None:
                 denied += host in self.previous
                 continue
-            with contextlib.suppress(InvalidInput, Incorrect):
+            try:
                 return await self._store(vk, room, name, raw)
-            if room is not self.store.descriptions:
-                return None  # the chain names junk: the file has the right hash
+            except Refused as exc:
+                self._full[room] = exc
+                raise
+            except (InvalidInput, Incorrect):
+                if room is not self.store.descriptions:
+                    return None  # the chain names junk: the file has the right hash
             del self.seconds[host]
         if denied < self.denials:
             raise Unavailable(

@@ -58,7 +58,8 @@ class ConfirmedApps:
             for entry in self._store.wanted:
                 self._store.confirm_family(self._store.wanted_vks(entry))
 
-        await asyncio.to_thread(confirm)
+        async with self._one_at_a_time:  # strangers' uploads must not take all threads
+            await asyncio.to_thread(confirm)
 
     async def _next_height(self) -> int:
         """Return the height of the first block of the best chain that has not been read."""

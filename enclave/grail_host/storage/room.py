@@ -21,10 +21,11 @@ from grail.protocol.requests.apps import FULL, on_disk
 from grail.storage.private_files import private_folder, unwritable, write_private
 
 DISK_RESERVE = 500_000_000
-"""Bytes of the disk that uploads leave free, for the enclave's sealed store and the journal."""
+"""Bytes of the disk that uploads leave free, for the enclave's sealed store and the journal. On a
+small disk, the reserve is a quarter."""
 
-URGENT_DISK = 100_000_000
-"""The part of `DISK_RESERVE` that bundles may use if a signing request needs them."""
+URGENT_SHARE = 5
+"""Bundles that a signing request needs may use the disk's reserve divided by this number."""
 
 RESERVED_SECONDS = 3_600.0
 """Seconds for which a room holds space for a file that is still to be uploaded."""
@@ -144,19 +145,21 @@ class Room:
 
     def left(self, claim: Claim = Claim.CONFIRMED, name: bytes = b"") -> int:
         """Return how many bytes a new file may take, with what is reserved for this `name`."""
-        room, disk = self.capacity - self.used, self.free_disk()
+        room, disk = self.capacity - self.used, self.free_disk(claim)
         if claim is Claim.URGENT:
-            return max(0, min(room, disk + URGENT_DISK))
+            return max(0, min(room, disk))
         others = sum(size for each, size in self._reservations().items() if each != name)
         return max(0, min(room - self._reserve, disk) - others)
 
-    def free_disk(self) -> int:
-        """Return the free bytes of the disk beyond `DISK_RESERVE`. This may be negative."""
+    def free_disk(self, claim: Claim = Claim.CONFIRMED) -> int:
+        """Return the free bytes of the disk beyond its reserve. This may be negative."""
         if self.folder is None:
             return self.capacity
         with contextlib.suppress(OSError):
-            return shutil.disk_usage(self.folder).free - DISK_RESERVE
-        return -DISK_RESERVE
+            disk = shutil.disk_usage(self.folder)
+            reserve = min(DISK_RESERVE, disk.total // 4)
+            return disk.free - reserve + (reserve // URGENT_SHARE if claim is Claim.URGENT else 0)
+        return 0
 
     def check(self, size: int, claim: Claim, name: bytes = b"") -> None:
         """Raise `Refused` StorageFull unless a file of this size fits."""

@@ -140,7 +140,7 @@ CLAIMS = st.sampled_from([Claim.WAITING, Claim.CONFIRMED, Claim.URGENT, "keep", 
 
 
 @given(st.lists(st.tuples(CLAIMS, st.integers(0, 11)), max_size=40))
-def test_S33_a_room_stays_within_its_size_and_loses_no_kept_file(steps):
+def test_S36_a_room_stays_within_its_size_and_loses_no_kept_file(steps):
     block, kept = 4_096, set()
     files = Room("bundles", None, 12 * block, share=3 * block, reserve=2 * block)
     for claim, n in steps:
@@ -163,7 +163,7 @@ def test_S33_a_room_stays_within_its_size_and_loses_no_kept_file(steps):
         assert sum(sizes[each] for each in sizes.keys() - kept) <= files.share
 
 
-def test_S33_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch):
+def test_S36_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch):
     store, mine, late = AppStore(None, Sizes(1, 1, 1)), app(), app(kind=1)
     store.take([mine.serialize(), late.serialize()])
     store.reserve(mine)
@@ -177,16 +177,16 @@ def test_S33_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch)
     assert store.left() == left, "a reservation lapses"
 
 
-def test_S33_uploads_leave_disk_space_for_requests_and_these_for_the_sealed_store(
+def test_S36_uploads_leave_disk_space_for_requests_and_these_for_the_sealed_store(
     tmp_path, monkeypatch
 ):
     store, usage, free = AppStore(tmp_path / "apps"), shutil.disk_usage(tmp_path), room.DISK_RESERVE
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free))
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(total=10**12, free=free))
     assert store.left() == (0, 0, 0)
     with full():
         store.put(app(), Claim.CONFIRMED)
     store.put(app(), Claim.URGENT)
-    free -= room.URGENT_DISK
+    free -= free // room.URGENT_SHARE
     with full():
         store.put(app(kind=1), Claim.URGENT)
 

@@ -74,7 +74,7 @@ def test_only_the_key_that_a_known_bundle_names_is_kept(zkey, tmp_path):
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
-def test_S33_a_full_room_refuses_new_keys_and_deletes_none():
+def test_S36_a_full_room_refuses_new_keys_and_deletes_none():
     apps, raws = AppStore(None, Sizes(1, 1, 1)), [bytes([n]) * 240_000 for n in range(5)]
     store, large = FileStore(apps), bytes(250_001)
     apps.take(naming(raw).serialize() for raw in (large, *raws))
@@ -90,7 +90,7 @@ def test_S33_a_full_room_refuses_new_keys_and_deletes_none():
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
-def test_S33_a_twin_that_is_evicted_or_removed_takes_no_key_of_another_app_along(tmp_path):
+def test_S36_a_twin_that_is_evicted_or_removed_takes_no_key_of_another_app_along(tmp_path):
     apps, (key, *flood) = (
         AppStore(tmp_path / "a", Sizes(1, 1, 1)),
         [bytes([n]) * 200_000 for n in range(3)],

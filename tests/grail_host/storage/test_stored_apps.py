@@ -12,10 +12,17 @@ from savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamp
 
 import grail
 from grail.contract import pooled_compiler
-from grail.errors import InsufficientFunds, InvalidInput, Refused, Unavailable, WrongArguments
+from grail.errors import (
+    InsufficientFunds,
+    InvalidInput,
+    Refused,
+    SpellIncorrect,
+    Unavailable,
+    WrongArguments,
+)
 from grail.payments import signing
 from grail.payments.checks import stored_apps
-from grail.protocol.charms import index
+from grail.protocol.charms import index, spell_rules
 from grail.protocol.requests import apps, frames
 from grail.protocol.requests.apps import Sizes
 from grail.protocol.requests.evidence import SigningRequest
@@ -75,7 +82,7 @@ def request_of(call):
     return SigningRequest.parse(sign.call_args.args[1])
 
 
-def test_S33_full_hosts_refuse_a_new_class_and_keep_an_empty_app_of_a_history(net):
+def test_S36_full_hosts_refuse_a_new_class_and_keep_an_empty_app_of_a_history(net):
     stores = own_stores(net, SMALL)
     prize, bob = paid_from_a_deploy(net)
     bob.use(prize.win())
@@ -94,7 +101,7 @@ def test_S33_full_hosts_refuse_a_new_class_and_keep_an_empty_app_of_a_history(ne
             assert other.restore("bob", bob.words()).peg_out(100_000).txid
 
 
-def test_S33_one_transaction_admits_32_bundles_in_any_order(net):
+def test_S36_one_transaction_admits_32_bundles_in_any_order(net):
     store, true = own_stores(net)[0], pooled_compiler.describe(Stamping)
     line = [true.compiled.bundle]
     for _ in range(40):
@@ -119,7 +126,7 @@ def test_S33_one_transaction_admits_32_bundles_in_any_order(net):
     assert {*store.bundles} == {each.vk for each in line[:32]}
 
 
-def test_S33_only_an_unconfirmed_app_makes_way_for_another(monkeypatch):
+def test_S36_only_an_unconfirmed_app_makes_way_for_another(monkeypatch):
     monkeypatch.setattr(app_copier, "PAUSE", 3_600)
     with grail.local(1, 1, proofs=False) as net:
         [store], alice = own_stores(net), net.wallet("alice")
@@ -151,7 +158,7 @@ def test_S33_an_address_has_a_quota_and_a_token_has_none(net):
 
 
 @pytest.mark.parametrize("of_ancestor", [False, True])
-def test_S33_no_request_is_relayed_whose_bundle_only_the_enclave_has(net, of_ancestor):
+def test_S36_no_request_is_relayed_whose_bundle_only_the_enclave_has(net, of_ancestor):
     with no_uploads():
         prize, bob = paid_from_a_deploy(net)
     whole = request_of(lambda: bob.peg_out(100_000) if of_ancestor else bob.use(prize.win()))
@@ -166,7 +173,7 @@ def test_S33_no_request_is_relayed_whose_bundle_only_the_enclave_has(net, of_anc
     assert caught.value.got == prize.contract.vk.hex()
 
 
-def test_S33_a_withdrawal_may_use_the_reserve_and_nothing_is_signed_beyond_it(net):
+def test_S36_a_withdrawal_may_use_the_reserve_and_nothing_is_signed_beyond_it(net):
     prize, bob = paid_from_a_deploy(net)
     fill([store.bundles for store in own_stores(net, SMALL)], Claim.URGENT)
     with refused("StorageFull"):
@@ -180,7 +187,7 @@ def test_S33_a_withdrawal_may_use_the_reserve_and_nothing_is_signed_beyond_it(ne
     assert sum(store.bundles.is_kept(prize.contract.vk) for store in stores) >= 3
 
 
-def test_R14_a_new_host_copies_what_others_have_and_waits_for_nothing_else(net):
+def test_S36_a_new_host_copies_what_others_have_and_waits_for_nothing_else(net):
     old, alice = own_stores(net), net.wallet("alice")
     alice.deploy(Stamping)
     undescribed = alice.deploy(Safe).contract.vk
@@ -198,12 +205,25 @@ def test_R14_a_new_host_copies_what_others_have_and_waits_for_nothing_else(net):
     assert (len([*new.bundles]), host.copier.missing) == (3, {withheld})
 
 
-def test_R14_a_new_host_without_room_has_not_taken_over(net):
+def test_S36_a_new_host_without_room_has_not_taken_over(net):
     net.wallet("alice").deploy(Safe)
     own_stores(net, Sizes(1, 0, 0), slice(1))
     host = hosts_of(net)[0]
     with pytest.raises(Unavailable):
         net.portal.call(host.copier.inherit, net.portal.call(host.service.enclave.status))
+
+
+def test_S36_a_burned_coin_that_names_a_missing_bundle_stays_spendable(net):
+    """Anybody can send a user such a coin, and his wallet counts it as plain sats."""
+    with no_uploads():
+        _, bob = paid_from_a_deploy(net)
+    request = replace(request_of(lambda: bob.peg_out(100_000)), bundles=()).serialize()
+    needed = hosts_of(net)[0].service.needed
+    with refused("BundleMissing"):
+        net.portal.call(needed.of_request, request)
+    too_many = SpellIncorrect("SpellInvalid", "too many apps on the inputs")
+    with patch.object(spell_rules, "check_counts", side_effect=too_many):
+        assert net.portal.call(needed.of_request, request) == []
 
 
 def test_a_wallet_returns_a_bundle_that_all_hosts_miss(net, monkeypatch):
@@ -218,7 +238,7 @@ def test_a_wallet_returns_a_bundle_that_all_hosts_miss(net, monkeypatch):
     assert all(lost in store.bundles and lost not in store.descriptions for store in stores)
 
 
-def test_S33_nothing_is_paid_into_an_app_that_too_few_hosts_store_but_it_pays_out(net):
+def test_S36_nothing_is_paid_into_an_app_that_too_few_hosts_store_but_it_pays_out(net):
     alice = net.wallet("alice")
     counter = alice.deploy(Counter)
     app = alice.deploy(Counted(counter=counter))
@@ -301,7 +321,7 @@ def test_a_folder_brings_the_keys_of_a_factory_and_its_child_back(net, tmp_path,
     assert [{*room} for room in store.rooms] == whole
 
 
-def test_S33_a_missing_bundle_is_named_and_the_full_check_stays_on(net):
+def test_S36_a_missing_bundle_is_named_and_the_full_check_stays_on(net):
     prize, bob = paid_from_a_deploy(net)
     bob.peg_out(100_000)
     own_stores(net)

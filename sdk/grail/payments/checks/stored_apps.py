@@ -6,10 +6,10 @@ takes anything out of the apps is never held back (docs/protocol.md, "Stored app
 
 from __future__ import annotations
 
+import warnings
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from grail.calls.user_warnings import warn
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import Refused, Unavailable
@@ -43,7 +43,7 @@ async def check_room(session: SendContext, apps: Sequence[AppFiles]) -> None:
             FULL,
             f"{len(answers.fine)} hosts have room for {apps[0].name}, expected {enough}: nothing "
             f"was paid. {files.told(hosts, answers.faults)}",
-            hint="ask the operators for more room. A class that they store already needs none",
+            hint="the operators must enlarge their rooms for apps, or free disk space",
         )
 
 
@@ -55,7 +55,8 @@ async def upload(session: SendContext, apps: Sequence[AppFiles], *, is_new: bool
     answers = await session.known_apps.uploader.upload(hosts, apps, enough)
     if len(answers.fine) < enough and (is_new or answers.faults):
         shortfall = _shortfall(apps[0].name, hosts, answers, enough)
-        warn(UserWarning(f"{shortfall}. Keep its class, keys and first entries: {RESTORE}"))
+        advice = f"Keep its class, keys and first entries: {RESTORE}"
+        warnings.warn(f"{shortfall}. {advice}", stacklevel=2)
 
 
 async def check(session: SendContext, built: Assembled) -> None:
