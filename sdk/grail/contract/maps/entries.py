@@ -195,7 +195,8 @@ class Entries:
 
     def _require(self, key: object) -> None:
         state_that(self.has(key), f"the key is not in {self._name}")
-        _note_slot(cast(Open, self._open))
+        if merging.get() is not None:
+            _note_slot(cast(Open, self._open))
 
     def _finds_keys(self) -> None:
         self._recorder.finds.setdefault(self._name, location.app_line())
