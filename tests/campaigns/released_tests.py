@@ -1,4 +1,4 @@
-"""Runs the tests, pages and notebooks of the last two releases on today's code, as Rust's crater does.
+"""Runs the tests, pages and notebooks of the last three releases on today's code, as Rust's crater does.
 
     python tests/campaigns/released_tests.py RELEASE [PYTEST'S OPTIONS]
 
@@ -25,8 +25,8 @@ from public_tests import Reader
 
 ROOT = Path(__file__).resolve().parents[2]
 
-RELEASES = ("7af970e", "cb63ad4")
-"""The newest first. A test that both have unchanged runs only with the first."""
+RELEASES = ("82f2060", "7af970e", "cb63ad4")
+"""The newest first. A test that several have unchanged runs only with the first."""
 
 PACKAGES = ("sdk", "enclave", "devnet")
 

@@ -1,0 +1,204 @@
+"""Checks that the classes of the last release's gallery and compiler tests keep their ids.
+
+    python tests/campaigns/released_ids.py                  all classes
+    python tests/campaigns/released_ids.py --small merging  the small ones whose names match
+    python tests/campaigns/released_ids.py --write          records them; run it on the release
+
+It takes the release's files from git. A class whose rules a fix has corrected gets a `correction`
+in tests/released/differences.toml. In the release's own pytest, this module is a plugin.
+"""
+
+import __future__
+
+import argparse
+import ast
+import inspect
+import json
+import linecache
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import tomllib
+import warnings
+from collections.abc import Iterator
+from contextlib import redirect_stdout, suppress
+from functools import cache
+from pathlib import Path
+from types import ModuleType
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests/support"))
+
+import pytest
+import released_install
+from released_tests import RELEASES
+from tqdm import tqdm
+
+import grail
+from grail.contract.compiler import compile_app
+from grail.contract.pooled_compiler import describe
+from grail.contract.zkapp import ZkApp
+
+FILES = (
+    "examples/**/*.py",
+    "tests/examples/ports/**/*.py",
+    "tests/grail/contract/**/*.py",
+    "tests/support/*.py",
+)
+IMPORTED = ("tests/support", "tests/campaigns", "benchmarks", "examples/apps")
+
+SMALL = 2_000
+"""The most constraints of a small class."""
+
+PER_TEST = 5
+"""The most classes that are taken from one test. Those that write more write random ones."""
+
+PRELUDE = "import grail\nfrom grail import *\nLIMIT = 1_000\ndef twice(value): return 2 * value\n"
+"""The names that `two_meanings.app_of` gives to a class that a test writes as text."""
+
+
+@cache
+def classes_in(text: str, file: str) -> dict[str, type]:
+    """The apps of a module, also those inside its functions.
+
+    Statements run one by one, since a test's imports of internal names may fail today.
+    """
+    linecache.cache[file] = len(text), None, text.splitlines(keepends=True), file
+    module = ModuleType(re.sub(r"\W", "_", file))
+    module.__file__, sys.modules[module.__name__] = file, module
+    flags = __future__.annotations.compiler_flag * ("__future__ import annotations" in text)
+    classes = {}
+
+    def run(statement, names, prefix=""):
+        with suppress(Exception):
+            code = compile(ast.Module([statement], []), file, "exec", flags, dont_inherit=True)
+            exec(code, names)
+            if issubclass(names[statement.name], grail.PooledApp | ZkApp):
+                name = prefix + statement.name
+                classes[name + f"@{statement.lineno}" * (name in classes)] = names[statement.name]
+
+    if not Path(file).is_absolute():
+        exec(PRELUDE, vars(module))
+    body = ast.parse(text).body
+    for statement in body:
+        if not isinstance(statement, ast.With | ast.Expr):  # these would run an example
+            run(statement, vars(module))
+    for function in (each for each in body if isinstance(each, ast.FunctionDef)):
+        names = dict(vars(module))
+        for statement in ast.walk(function):
+            if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.ImportFrom):
+                run(statement, names, f"{function.name}.")
+    return classes
+
+
+def classes_at(folder: Path, place: str, source: str | None) -> dict[str, type]:
+    if source:
+        return classes_in(source, f"{place}.py")
+    return classes_in((folder / place).read_text(), str(folder / place))
+
+
+def identify(app: type) -> dict:
+    compiled = compile_app(app) if issubclass(app, ZkApp) else describe(app).compiled
+    constraints = sum(each.constraints for each in compiled.circuits.values())
+    return {"id": compiled.vk.hex(), "constraints": constraints}
+
+
+@pytest.fixture(autouse=True)
+def _written_classes(request, monkeypatch):
+    """Log the source of the classes that a test writes as text. Skip the rest of the test."""
+    from grail.contract.held import Layout
+
+    original, sources = Layout.__init__, []
+
+    def logged(layout, app, *given, **named):
+        methods = map(inspect.unwrap, filter(inspect.isfunction, vars(app).values()))
+        file = next((each.__code__.co_filename for each in methods), "")
+        source = "".join(linecache.getlines(file))
+        if not source or Path(file).is_relative_to(request.config.rootpath):
+            pytest.skip()
+        if source not in sources:
+            sources.append(source)
+            with Path(os.environ["WRITTEN"]).open("a") as log:
+                print(json.dumps([request.node.nodeid.partition("[")[0], source]), file=log)
+        if len(sources) >= PER_TEST:
+            pytest.skip()
+        original(layout, app, *given, **named)
+
+    monkeypatch.setattr(Layout, "__init__", logged)
+
+
+def written_by_tests(folder: Path) -> dict[str, str]:
+    writes = re.compile(r"two_meanings|exec\(|linecache")
+    files = sorted(folder.glob("tests/grail/contract/**/test_*.py"))
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-preleased_ids"]
+    command += [file for file in files if writes.search(file.read_text())]
+    with tempfile.NamedTemporaryFile("r") as log:
+        env = os.environ | {"WRITTEN": log.name, "PYTHONPATH": str(Path(__file__).parent)}
+        subprocess.run(command, cwd=folder, env=env, check=False)
+        tests = {source: test for test, source in map(json.loads, log)}
+    return {f"{test}#{at}": source for at, (source, test) in enumerate(tests.items())}
+
+
+def places(folder: Path) -> Iterator[tuple[str, str | None]]:
+    for file in sorted(file for pattern in FILES for file in folder.glob(pattern)):
+        if re.search(r"class \w+\(", file.read_text()):
+            yield str(file.relative_to(folder)), None
+    yield from written_by_tests(folder).items()
+
+
+def record(folder: Path) -> Iterator[dict]:
+    for place, source in tqdm(places(folder), disable=None):
+        for name, app in classes_at(folder, place, source).items():
+            with suppress(Exception):  # many tests are about classes that do not compile
+                yield {"place": place, "class": name, **identify(app), "source": source}
+
+
+def changes(folder: Path, rows: list[dict], corrected: dict[str, str]) -> list[str]:
+    """A line for each class whose id is neither the recorded one nor that of its correction."""
+    lines = []
+    for row in tqdm(rows, disable=None):
+        name, detail = f"{row['place']}:{row['class']}", ""
+        try:
+            now = identify(classes_at(folder, row["place"], row["source"])[row["class"]])["id"][:16]
+        except Exception as error:  # noqa: BLE001 -- all changes are listed
+            now, detail = type(error).__name__, f"  # {error}"
+        if now != corrected.get(name, row["id"][:16]):
+            lines.append(f'"{name}" = "{now}"{detail}')
+    return lines
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("pattern", nargs="?", default="", help="a regular expression")
+    parser.add_argument("--small", action="store_true")
+    parser.add_argument("--write", action="store_true")
+    options, release = parser.parse_args(), RELEASES[0]
+    folder = released_install.files_of(release)
+    file = ROOT / "tests/released/records" / release / "all_ids.jsonl"
+    sys.path[1:1] = [str(folder / each) for each in IMPORTED]
+    warnings.simplefilter("ignore")
+    if options.write:
+        released_install.import_path(release)  # its tests need its crate
+        with file.open("w", buffering=1) as lines:
+            lines.writelines(f"{json.dumps(row)}\n" for row in record(folder))
+        return 0
+    rows = [
+        row
+        for row in map(json.loads, file.read_text().splitlines())
+        if re.search(options.pattern, f"{row['place']}:{row['class']}")
+        and not (options.small and row["constraints"] > SMALL)
+    ]
+    listed = tomllib.loads((ROOT / "tests/released/differences.toml").read_text())
+    corrections = (each.get(release, {}) for each in listed.get("correction", ()))
+    with redirect_stdout(None):
+        lines = changes(
+            folder, rows, {name: to for each in corrections for name, to in each.items()}
+        )
+    print(*lines, f"{len(rows)} classes of {release}, {len(lines)} with another id", sep="\n")
+    return int(bool(lines) or not rows)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
