@@ -12,7 +12,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeGuard, cast
+from typing import Any, TypeGuard
 
 from grail.client.app_coins import CoinView, CoinViews, serial_of
 from grail.client.apps.changes import CoinChanges, difference
@@ -69,7 +69,7 @@ class Written:
         """Whether two numbers end with the serials of two writes, and are otherwise the same."""
         if self.serial is None or now.serial is None or not (type(was) is type(number) is int):
             return False
-        rest = cast(int, was) - self.serial
+        rest = was - self.serial
         return number == rest + now.serial and (rest % 256 == 0 or rest % 1_000 == 0)
 
     def has_moved_to(self, now: Written) -> bool:

@@ -73,8 +73,8 @@ def members(ledger: Ledger, app: Contract, described: Described) -> Iterator[Mem
 
 def _below(ledger: Ledger, parent: Member, description: Description) -> Iterator[Member]:
     vks = description.compiled.bundle.children
-    for at, ((name, _), vk) in enumerate(zip(description.children, vks, strict=True)):
-        yield Member(Role.CHILD, (*parent.path, name), vk, None, parent, at)
+    for at, ((name, _), child) in enumerate(zip(description.children, vks, strict=True)):
+        yield Member(Role.CHILD, (*parent.path, name), child, None, parent, at)
     if parent.contract is None:  # a child's callees are fields of its factory too
         return
     nft = parent.contract.nft
@@ -83,8 +83,8 @@ def _below(ledger: Ledger, parent: Member, description: Description) -> Iterator
             if name in description.apps:
                 role = Role.MINTER if description.apps[name] == MINTER else Role.CALLEE
                 token = ledger.token(element(type_, pool.charms[nft][1 + at]))
-                named = (None, None) if token is None else (token.vk, token.contract)
-                yield Member(role, (*parent.path, name), *named, parent, at)
+                vk, contract = (None, None) if token is None else (token.vk, token.contract)
+                yield Member(role, (*parent.path, name), vk, contract, parent, at)
 
 
 def classes(app: type[Pooled]) -> list[type[Pooled]]:

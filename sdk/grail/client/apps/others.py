@@ -134,7 +134,7 @@ async def check_values(session: Session, app: type[Pooled], given: Mapping[str, 
             found = token and await fetch(session, token.contract, or_bundle=True)
             shown = session.labels.show(token) if token else f"{number:064x}"
             check_offers(f"deploy: {name}", declared, shown, found.offers if found else None)
-            warn_of_open_payments(session, cast(App, token).contract, found)
+            warn_of_open_payments(session, cast(App, token).contract)
 
 
 async def _opened(

@@ -13,7 +13,7 @@ from grail.contract.measure.recording import Ending, circuits_of, origin
 from grail.contract.pooled_compiler import describe
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.settling import released
-from grail.protocol.charms.fact_list import FieldRef
+from grail.protocol.charms.fact_list import AppRef
 
 
 class Used(NamedTuple):
@@ -27,7 +27,7 @@ class Used(NamedTuple):
     description: Description
     run: TracedCall
     path: ExecutionPath | None
-    moved: Sequence[FieldRef] = ()
+    moved: Sequence[AppRef] = ()
 
 
 def used_by(call: TracedCall, *, children: bool = True) -> Iterator[Used]:
