@@ -21,10 +21,11 @@ from __future__ import annotations
 import typing
 from typing import NoReturn
 
-from grail.contract.held import Held, Pooled, classes_in, fields_of
+from grail.contract.held import Held, Pooled, classes_in, fields_of, running
 from grail.contract.values import U64, Condition, Number, Owner, as_number, misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.public_inputs import MAX_ROWS, MAX_TERMS
+from grail.zk import location
 from grail.zk.gadgets.bits import equal, from_bits, to_bits
 
 MARK_BITS = 64
@@ -36,17 +37,22 @@ OWNER_BITS = 253
 class Escrow(Held):
     """Tokens and sats that a user leaves for an action, with numbers that the user chose.
 
-    `mark` is the lowest 64 bits of the hash of that user's address. `belongs_to` compares it.
+    `mark` is the lowest 64 bits of the hash of the address that it pays. `belongs_to` compares it.
     """
 
     mark: U64 = 0
 
     def belongs_to(self, owner: Owner) -> bool:
-        """Return whether this owner created the escrow.
+        """Return whether the escrow pays this owner. That does not show who has placed it.
+
+        Anybody can place an escrow that pays somebody else. So it proves no consent of `owner`:
+        to let only him act, write `tx.require(order.belongs_to(tx.sender))`.
 
         Only 64 bits are compared. That is enough, because the operators pay each escrow out to its
         real owner, even if another owner has the same 64 bits.
         """
+        if (call := running.get(None)) is not None:
+            call.payees.append((owner.field, location.app_line()))
         mark = from_bits(to_bits(owner.field, OWNER_BITS)[:MARK_BITS])
         return typing.cast(bool, Condition(equal(mark, as_number(self.mark).element)))
 

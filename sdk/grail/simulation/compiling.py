@@ -10,7 +10,7 @@ from types import FrameType
 from typing import Any
 
 from grail.calls import user_warnings
-from grail.contract.checks import ignored_code
+from grail.contract.checks import ignored_code, pitfalls
 from grail.contract.held import code_of
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
@@ -59,6 +59,8 @@ def warn_if_undeployable(app: Deployed) -> None:
     if version in _checked or rules.app.__module__.startswith("grail.apps."):
         return
     _checked.add(version)
+    for plain in (app.plain, *app.plain.children.values()):
+        pitfalls.report(pitfalls.swapped_names(plain.layout.app))
     if (fault := Context().run(_quick_fault, rules.app)) is not None:
         hint = f". Hint: {fault.hint}" if fault.hint not in str(fault) else ""
         said = f"{rules.app.__name__} runs here, but could not be deployed: {fault}{hint}"

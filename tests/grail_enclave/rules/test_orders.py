@@ -35,6 +35,9 @@ class Desk(PooledApp):
         tx.leave(self.usd, paid, order)
 
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*belongs_to tells")  # the payee sets the rate
+
+
 @pytest.fixture
 def desk():
     with grail.local(proofs=False) as net:

@@ -483,7 +483,8 @@ class Players:
             )
         holds[-1] = random.choice((0, 0, 700))
         wants = (random.choice((0, 1, self._number(owner, state, ()))) for _ in range(numbers))
-        return Left(owner, tuple(holds), (owner, *wants))
+        is_forged = owner != by and self.chain.plain.layout.code.uses("belongs_to")
+        return Left(owner, tuple(holds), (owner, *wants), by if is_forged else None)
 
     def _number(self, by: Named, state: State | None, taken: Sequence[Coin]) -> int:
         """Return an amount: a round number, or a number near one that the app uses."""

@@ -226,11 +226,13 @@ class Left:
     """An escrow that a user leaves for an action, such as an order.
 
     `holds` has amounts in the order of `Coin.holds`. `numbers` are the fields of the escrow.
+    `placed_by` has placed it in the name of its `owner`, if that was not the owner himself.
     """
 
     owner: Named
     holds: tuple[int, ...]
     numbers: tuple[int, ...]
+    placed_by: Named | None = None
 
 
 Value = (

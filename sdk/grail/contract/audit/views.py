@@ -281,6 +281,8 @@ class LeftView:
     def __getattr__(self, name: str) -> int:
         kind = self._chain.plain.escrow
         names = () if kind is None else kind.names
+        if name == "placed_by" and name not in names:
+            return self._left.placed_by or self._left.owner
         if name not in names:
             raise AttributeError(
                 f"an escrow of this app has no {name!r}; it has: {', '.join(names)}"

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import inspect
 import warnings
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 from grail.contract import source
 from grail.contract.checks import branch_advice
-from grail.contract.held import Pooled, code_of
+from grail.contract.held import Pooled, code_of, parameters
+from grail.contract.interfaces.signatures import offered_by
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.instructions import summary
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.payments import cancelled
+from grail.protocol.charms.fact_list import Name
 from grail.zk import location
 
 Finding = tuple[tuple[str, int], str]
@@ -24,7 +28,12 @@ def warn(
     open_ = [
         (d.line, f"{d.what}. No check found a wrong rule. To be sure: {d.instead}") for d in doubts
     ]
-    for (file, line), text in dict.fromkeys([*_where(app), *_payments(runs), *open_]):
+    report([*_where(app), *_payments(runs), *_payees(runs), *swapped_names(app), *open_])
+
+
+def report(findings: Iterable[Finding]) -> None:
+    """Issue one `UserWarning` for each finding, at its line."""
+    for (file, line), text in dict.fromkeys(findings):
         warnings.warn_explicit(f"{location.place(file, line)}: {text}", UserWarning, file, line)
 
 
@@ -45,3 +54,32 @@ def _payments(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
                 "lock it in a guarded coin with tx.open(..), and return it in another action"
             )
             yield paid.line, text
+
+
+def _payees(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
+    for call in (call for calls in runs.values() for call in calls):
+        sender: Any = call.sender if call.payees and Name.SIGNER in call.known else None
+        for owner, line in call.payees:
+            if sender is None or owner.terms != sender.field.terms:
+                text = (
+                    "belongs_to tells whom an order pays, not who has placed it: anybody can place "
+                    "one that pays this owner. To let only him act, compare him with tx.sender"
+                )
+                yield line, text
+
+
+def swapped_names(app: type[Pooled]) -> Iterator[Finding]:
+    """Yield the actions that have a parameter of their interface in another place."""
+    for name, signature in offered_by(app).items():
+        method, declared = getattr(app, name), [*signature.parameters]
+        own = [parameter for parameter, _ in parameters(method, app)]
+        if swapped := [
+            (a, b) for a, b in zip(own, declared, strict=True) if a != b and a in declared
+        ]:
+            code, (gets, sent) = inspect.unwrap(method).__code__, swapped[0]
+            text = (
+                f"{app.__name__}.{name} takes ({', '.join(own)}), but its interface declares "
+                f"({', '.join(declared)}). Other apps pass arguments by position, so their {sent} "
+                f"arrives as {gets}. List the parameters in the interface's order"
+            )
+            yield (code.co_filename, code.co_firstlineno), text

@@ -215,6 +215,8 @@ class TracedCall(Call):
         self.merged = Log()
         self.moves: list[Move] = []
         """What the sender pays and gets, in the order of the method."""
+        self.payees: list[tuple[Field, tuple[str, int]]] = []
+        """Each owner that the method has given to `belongs_to`, with the line."""
         self.signs = signs.Notes()
         self._brought: list[Brought] = []
         self._takes_note = False

@@ -129,3 +129,45 @@ def test_G22_a_dishonest_prover_cannot_choose_the_fields_of_a_child():
         for false in (other_goal, other_keeper):
             assert thief.answer(thief.build(factory, false)) == "ProofInvalid"
         assert not thief.answer(thief.build(factory, child))
+
+
+def test_costs_count_a_child_and_name_a_call_through_an_interface(net):
+    alice, costs = net.wallet("alice"), grail.costs(Potter, timed=False)
+    receipt, make = alice.use(alice.deploy(Potter(keeper=alice)).make(5)), costs.actions["make"]
+    assert receipt.vsize <= make.vbytes[1] < 1.25 * receipt.vsize
+    assert receipt.constraints == make.constraints[1]
+    listed = costs.as_dict()["actions"]
+    assert [name for name, each in listed.items() if "unknown_callees" in each] == ["pour"]
+
+
+@pytest.mark.parametrize("simulated", [True, False])
+def test_an_app_opens_by_an_interface_that_it_offers(net, simulated):
+    net = grail.simulate() if simulated else net
+    alice = net.wallet("alice")
+    jar, potter = alice.deploy(Jar(keeper=alice, goal=9)), alice.deploy(Potter(keeper=alice))
+    assert alice.use(net.app(jar.contract, Tank).fill(9)).gets == {"sats": -9}
+    for app, written_as in ((potter, Tank), (jar, int), (jar, "Jar")):
+        with pytest.raises(InvalidInput):
+            net.app(app.contract, written_as)
+
+
+@pytest.mark.parametrize("simulated", [True, False])
+def test_a_class_with_its_interfaces_names_in_other_places_is_warned_of(net, simulated):
+    class Lends(Interface):
+        @action
+        def lend(self, tx, amount: U64, blocks: U64): ...
+
+    class Renamed(PooledApp, Lends):
+        @action
+        def lend(self, tx, sats: U64, blocks: U64):
+            tx.mint(sats + blocks)
+
+    class Swapped(PooledApp, Lends):
+        @action
+        def lend(self, tx, blocks: U64, sats: U64):
+            tx.mint(sats + blocks)
+
+    alice = (grail.simulate() if simulated else net).wallet("alice")
+    alice.deploy(Renamed)
+    with pytest.warns(UserWarning, match="Swapped.lend"):
+        alice.deploy(Swapped)
