@@ -172,9 +172,10 @@ class Number:
     def __new__(cls, value: object = None, *_: object, **__: object) -> Self:
         """In a method that runs as plain Python, `U64(x)` gives a plain number."""
         plain = in_python.get()
-        if plain is None or isinstance(value, UInt | SInt):
+        if plain is None or (not isinstance(value, int) and isinstance(value, UInt | SInt)):
             return super().__new__(cls)
-        return cast(Self, plain.converted(cls, value))
+        number: Self = plain.converted(cls, value)
+        return number
 
     def __init__(self, uint: UInt | Number | int, left_over: Field | None = None) -> None:
         """`left_over` is the remainder of a division. It is needed to round the quotient up.

@@ -16,6 +16,7 @@ from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.plain.app import NO_SENDER
+from grail.contract.plain.maps import writes_of
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Renderable
 from grail.display.user_input import as_given
@@ -163,7 +164,9 @@ class SimulatedApp(Renderable):
         world = self._simulation.world
         state = world.state_of(self._deployed)
         try:
-            return SimulatedPreview(Plan(world, state, STATE, (), NO_SENDER, shows=False)).state
+            tx = Plan(world, state, STATE, (), NO_SENDER, shows=False).tx
+            maps = [*map(Snapshot, state.maps, map(writes_of, tx.maps))]
+            return Views(world, state).pool(tx.after[0], maps)
         except Unsatisfied as exc:
             said = f"`before` fails; this is the state that the last action left: {exc}"
         warnings.warn(f"{self.name}: {said}", stacklevel=2)

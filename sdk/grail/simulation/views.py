@@ -97,6 +97,8 @@ class Views:
 
     def held(self, coin: Coin) -> tuple[Sequence[int], Sequence[int]]:
         """Return what a coin holds, and the token of each amount."""
+        if len(coin.holds) == len(self._state.tokens):
+            return coin.holds, self._state.tokens
         moved = self._plain.amounts.moved([coin])
         return moved.holds(coin), widened(self._state.tokens, moved.tokens)
 

@@ -12,6 +12,7 @@ import traceback
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import lru_cache
 from pathlib import PurePath
 from types import FrameType
 from typing import Any, NoReturn
@@ -65,7 +66,12 @@ def place(file: str, line: int) -> str:
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
     cell = None if shell is None else _cell_of(file, shell)
-    return f"{PurePath(file).name}:{line}" if cell is None else f"{cell}, line {line}"
+    return f"{_name_of(file)}:{line}" if cell is None else f"{cell}, line {line}"
+
+
+@lru_cache(256)
+def _name_of(file: str) -> str:
+    return PurePath(file).name
 
 
 def _cell_of(file: str, shell: Any) -> str | None:

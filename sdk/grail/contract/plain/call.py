@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import cache
+from functools import cache, wraps
+from operator import index, sub
 from typing import Any
 
 from grail.contract import values
@@ -22,7 +23,7 @@ from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_
 from grail.contract.plain.field_types import FieldTypes, class_of
 from grail.contract.plain.ids import PlainId, PlainOwner
 from grail.contract.plain.maps import PlainEntries
-from grail.contract.plain.numbers import ZERO, Unsigned
+from grail.contract.plain.numbers import ZERO, Quotient, Unsigned
 from grail.contract.plain.refusal import Refusal
 from grail.protocol.charms.fact_list import OWN
 from grail.zk import location
@@ -106,7 +107,7 @@ class PlainCall(Call):
             before, after = ([c._replace(holds=moved.holds(c)) for c in s] for s in (before, after))
             paid = moved.paid(paid)
         if len(before) == 1 == len(after) and not self.escrows:
-            gets = [*map(int.__sub__, before[0].holds, after[0].holds)]
+            gets = [*map(sub, before[0].holds, after[0].holds)]
         else:
             gets = [0] * len(after[0].holds)
             for coins, sign in (((*before, *self.escrows), 1), ((*after, *self.payouts), -1)):
@@ -177,6 +178,38 @@ class PlainCall(Call):
         return (
             numbers.signed(value) if type_ is values.Signed else self.types[type_].assigned(value)
         )
+
+    # ---- shortcuts for the commonest payments: between the sender and the pool, and not refused
+
+    @wraps(Call.pay_in)
+    def pay_in(self, token: Any, amount: Any, to: Any = None) -> None:  # noqa: D102
+        if to is None and type(amount) is Unsigned and type(self.places) is Places:
+            units, place = self._units(self.pool), self.places[token]
+            if (
+                type(held := units[place]) is Unsigned
+                and (n := index(held) + index(amount)) < 2**64
+            ):
+                units[place] = Unsigned(n)
+                return
+        super().pay_in(token, amount, to)
+
+    @wraps(Call.pay_out)
+    def pay_out(  # noqa: D102
+        self,
+        token: Any,
+        amount: Any,
+        to: Any = None,
+        out_of: Any = None,
+        *,
+        allow_zero: bool = False,
+    ) -> None:
+        is_number = type(amount) is Quotient or type(amount) is Unsigned
+        if is_number and to is None is out_of and type(self.places) is Places:
+            units, place = self._units(self.pool), self.places[token]
+            if 0 < (out := index(numbers.used(amount))) <= (held := int(units[place])):
+                units[place] = Unsigned(held - out)
+                return
+        super().pay_out(token, amount, to, out_of, allow_zero=allow_zero)
 
     # ---- the operations of `Call`
 

@@ -77,6 +77,8 @@ class PlainOwner(PlainId):
     @classmethod
     def assigned(cls, value: object) -> Self:
         """As for other ids; `NOBODY` and `self` are owners too."""
+        if type(value) is cls:
+            return value
         return cls(0) if value is NOBODY else super().assigned(as_owner(value))
 
     def __repr__(self) -> str:

@@ -72,7 +72,10 @@ class PlainEntries(Entries):
         type_ = self._type
         if self._is_starting:
             self._check_not_given(type_.of)
-        new = tuple(map(call, type_.stored, map(call, type_.assigned, values)))
+        if type_.record:
+            new = tuple(map(call, type_.stored, map(call, type_.assigned, values)))
+        else:
+            new = (type_.stored[0](type_.assigned[0](values[0])),)
         at, content = self._key(key), self._content
         if self._find(at) is None and len(content) + len(self._writes) >= type_.capacity:
             added = sum(bool(row) - (each in content) for each, row in self._writes.items())

@@ -16,6 +16,7 @@ import operator
 import sys
 from collections.abc import Callable
 from inspect import CO_OPTIMIZED
+from itertools import product
 from typing import Any, NoReturn
 
 from grail.contract import values
@@ -25,7 +26,10 @@ from grail.zk import location
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import BY_ZERO, MOST, TOO_LARGE
 
-_add, _sub, _mul, _divmod = int.__add__, int.__sub__, int.__mul__, int.__divmod__
+_digits = operator.index
+"""Returns a number as a bare `int`, in half the time of `int`. It is wrong for a `RoundedUp`."""
+
+_running = values.in_python.get
 
 
 class Truth:
@@ -135,36 +139,42 @@ class Unsigned(PlainNumber):
     __slots__ = ()
 
     def __add__(self, other: Any) -> Any:
-        kind = type(other)
-        if (kind is Unsigned or (kind is int and other >= 0)) and (n := _add(self, other)) <= MOST:
+        if type(other) is Unsigned:
+            if (n := _digits(self) + _digits(other)) <= MOST:
+                return Unsigned(n)
+        elif type(other) is int and other >= 0 and (n := _digits(self) + other) <= MOST:
             return Unsigned(n)
         return _computed(operator.add, self, other)
 
     def __mul__(self, other: Any) -> Any:
-        kind = type(other)
-        if (kind is Unsigned or (kind is int and other >= 0)) and (n := _mul(self, other)) <= MOST:
+        if type(other) is Unsigned:
+            if (n := _digits(self) * _digits(other)) <= MOST:
+                return Unsigned(n)
+        elif type(other) is int and other >= 0 and (n := _digits(self) * other) <= MOST:
             return Unsigned(n)
         return _computed(operator.mul, self, other)
 
     __radd__, __rmul__ = __add__, __mul__
 
     def __sub__(self, other: Any) -> Any:
-        kind = type(other)
-        if (kind is Unsigned or (kind is int and other >= 0)) and (n := _sub(self, other)) >= 0:
+        if type(other) is Unsigned:
+            if (n := _digits(self) - _digits(other)) >= 0:
+                return Unsigned(n)
+        elif type(other) is int and other >= 0 and (n := _digits(self) - other) >= 0:
             return Unsigned(n)
         return _computed(operator.sub, self, other)
 
     def __floordiv__(self, other: Any) -> Any:
         kind = type(other)
         if (kind is Unsigned and other) or (kind is int and other > 0):
-            whole, rest = _divmod(self, other)
+            whole, rest = divmod(_digits(self), _digits(other))
             return Quotient(whole) if rest else Unsigned(whole)
         return _computed(operator.floordiv, self, other)
 
     def __mod__(self, other: Any) -> Any:
         kind = type(other)
         if (kind is Unsigned and other) or (kind is int and other > 0):
-            return Unsigned(int.__mod__(self, other))
+            return Unsigned(_digits(self) % _digits(other))
         return _computed(operator.mod, self, other)
 
 
@@ -197,7 +207,7 @@ class RoundedUp(PlainNumber):
     __slots__ = ()
 
     def __int__(self) -> int:
-        return _add(self, 1)
+        return _digits(self) + 1
 
     def __bool__(self) -> bool:
         return True
@@ -225,7 +235,7 @@ def used(number: Any) -> Any:
     """Return a number with its final value. A quotient is rounded down from now on."""
     kind = type(number)
     if kind is Quotient:
-        if _is_printing():
+        if (call := _running()) is not None and call.is_looking:
             return Unsigned(number)
         number.__class__ = Unsigned
     elif kind is RoundedUp:
@@ -235,11 +245,6 @@ def used(number: Any) -> Any:
             return int(number)  # such as a member of an `IntEnum`
         _no_number(number)
     return number
-
-
-def _is_printing() -> bool:
-    call = values.in_python.get()
-    return call is not None and call.is_looking
 
 
 def _no_number(value: object) -> NoReturn:
@@ -289,10 +294,15 @@ def rounded_up(value: Any) -> Any:
 
 def _computed(op: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
     """Apply an arithmetic operator, with all checks."""
+    kinds = type(left), type(right)
+    if kinds in _WITH_SIGN and op is not operator.and_ and (b := _digits(right)):
+        result, call = op(a := _digits(left), b), _running()
+        if abs(a) | abs(b) | abs(result) < LIMIT and call is not None and not call.is_looking:
+            return Signed(result)
     if is_looking():
         return op(_bare(left), _bare(right))
     left, right = used(left), used(right)
-    with_sign = is_signed(left) or is_signed(right)
+    with_sign = kinds not in _WITHOUT_SIGN and (is_signed(left) or is_signed(right))
     a, b = (int(signed(left)), int(signed(right))) if with_sign else (int(left), int(right))
     if not b and op in _DIVISIONS:
         raise Refusal(BY_ZERO, {"dividend": a, "divisor": b})
@@ -307,6 +317,11 @@ def _computed(op: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
 
 
 _DIVISIONS = operator.floordiv, operator.mod
+
+_WITH_SIGN = frozenset(
+    each for each in product((Signed, Unsigned, int), repeat=2) if Signed in each
+)
+_WITHOUT_SIGN = frozenset(product((Unsigned, Quotient), repeat=2))
 
 
 def _bare(value: object) -> Any:
@@ -356,10 +371,9 @@ def _as_compiled(name: str) -> Callable[..., Any]:
 
 def _first_use(name: str) -> Callable[..., Any]:
     plain, checked = getattr(Unsigned, name), getattr(PlainNumber, name)
-    running = values.in_python.get
 
     def apply(quotient: Any, other: Any) -> Any:
-        call, caller = running(), sys._getframe(1).f_code  # noqa: SLF001 -- `is_looking`, but faster
+        call, caller = _running(), sys._getframe(1).f_code  # noqa: SLF001 -- `is_looking`, but faster
         if call is None or call.is_looking or not caller.co_flags & CO_OPTIMIZED:
             return checked(quotient, other)
         quotient.__class__ = Unsigned
@@ -421,7 +435,9 @@ def fitting(bits: int) -> Callable[[Any], Any]:
 
     def fit(value: Any) -> Any:
         """Convert a number to an unsigned field, or refuse it."""
-        number = value if type(value) is Unsigned else used(unsigned(value))
+        number = value
+        if type(value) is not Unsigned:
+            number = used(value if type(value) is Quotient else unsigned(value))
         if number.bit_length() > bits:
             if type(value) is int:
                 type_.assigned(value)  # raises: no call could store this constant
