@@ -54,6 +54,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Say that the compiled crate is older than its source, before tests fail in odd ways."""
     # On Python 3.14 Hypothesis warns of its own generator, whose owner `gc.freeze` has hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random`")
+    config.pluginmanager.import_plugin("peak_memory")
     stub = ast.parse((ROOT / "sdk/grail/_native.pyi").read_text())
     named = {each.name for each in stub.body if isinstance(each, ast.ClassDef | ast.FunctionDef)}
     if missing := sorted(named - set(dir(native._native))):

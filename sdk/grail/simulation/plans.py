@@ -95,7 +95,10 @@ class Plan:
             if not shows and name != STATE:
                 with suppress(Unsatisfied):
                     self.show()
-            raise error from None
+            try:
+                raise error from None
+            finally:
+                del error  # its traceback has this frame, and a cycle would wait for the collector
         self.tx: PlainCall = tx
         self.gets = tx.gets()
         self.tokens = state.tokens if tx.moved is None else widened(state.tokens, tx.moved.tokens)

@@ -13,7 +13,7 @@ from collections.abc import Callable, Hashable
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from grail.runtime import settings
+from grail.storage import settings
 
 CACHE_MB = 800
 """The default of `GRAIL_CACHE_MB`."""

@@ -109,14 +109,15 @@ class PlainEntries(Entries):
     __contains__ = has
 
     def __getitem__(self, key: object) -> Any:
-        if self._shape.is_set:
+        if (type_ := self._type).shape.is_set:
             self._lacks("[..]")
-        return self._value(self._find(self._key(key)) or self._type.zeros)
+        numbers = self._find(self._key(key)) or type_.zeros
+        return self._value(numbers) if type_.record else type_.read[0](numbers[0])
 
     def __setitem__(self, key: object, value: Any) -> None:
-        if self._shape.is_set:
+        if (type_ := self._type).shape.is_set:
             self._lacks("[..]")
-        record = self._type.record
+        record = type_.record
         if record and not isinstance(value, record):
             misused(f"{self._name}: got {value!r:.40}", f"give a {record.__name__}")
         self._set(key, value if record else (value,))

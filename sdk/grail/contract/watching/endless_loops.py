@@ -24,7 +24,7 @@ from grail.contract.debug import printing
 from grail.contract.debug.recompile import hook, placed, recompiled, text_of_file, with_target
 from grail.contract.reflection import debuggers
 from grail.errors import TooLarge
-from grail.runtime import settings
+from grail.storage import settings
 from grail.zk import location
 
 LOOP_SECONDS = 30
