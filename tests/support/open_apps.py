@@ -247,7 +247,7 @@ class Collection(PooledApp, Items):
         tx.require(owner == self.owners[item], "another owner")
         tx.require(tx.sender in (owner, self.approved[item]), "not approved")
         self.owners[item] = to
-        del self.approved[item]
+        self.approved[item] = NOBODY
 
 
 class Market(PooledApp):

@@ -62,7 +62,7 @@ class Harberger(PooledApp):
     @action
     def withdraw(self, tx):
         amount = self.owed[tx.sender]
-        del self.owed[tx.sender]
+        self.owed[tx.sender] = 0
         if tx.sender == self.artist:
             amount += self.collected
             self.collected = 0

@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Pooled, actions_of, code_of, maps_of
+from grail.contract.held import Pooled, actions_of, code_of, maps_of, questions_of
 from grail.contract.reflection.traced_code import Codes
 from grail.contract.watching import endless_loops
 from grail.errors import InvalidInput
@@ -70,7 +70,10 @@ def _functions(code: AppCode) -> Iterator[FunctionType]:
     """Yield the functions that may have rules. A constructor only sets its object up."""
     printing.guard(code.named)
     printed = printing.only_printed(code.named)
-    for function in code.functions:
+    app: Any = code.app
+    called = code.called_by(*source.OWN, *actions_of(app), *questions_of(app))
+    methods = [f for f, of in code.named.items() if of and source.vars_of(of, f.__name__) is f]
+    for function in dict.fromkeys([*methods, *called]):
         own = function.__code__
         is_python = source.is_foreign(function.__globals__.get("__name__", ""), own.co_filename)
         is_setup = own.co_name in {"<lambda>", "__init__", "__post_init__", "__new__"}

@@ -281,7 +281,7 @@ class _Walk:
                 for dotted in sorted({*re.findall(r"[\w.]+", text)} - names):
                     names.add(dotted)
                     first, *rest = dotted.split(".")
-                    root = scope.get(first) or getattr(self._code.app, first, None)
+                    root = getattr(self._code.app, first, scope.get(first))
                     hints.append(_followed(root, rest))
             elif not isinstance(hint, type):
                 hints += typing.get_args(hint)

@@ -40,7 +40,7 @@ def token_names(code: AppCode, free: frozenset[str]) -> frozenset[str]:
     certain = frozenset(name for name in free - uncertain if code.reads(POOL, name))
     if uncertain and (needed := _needed(code)) is not None:
         return certain | (uncertain & needed)
-    return certain | {name for name in uncertain if not code.asks_for(name)}
+    return certain | _likely(code, uncertain)
 
 
 def needs_trace(code: AppCode, free: frozenset[str]) -> bool:
@@ -59,11 +59,11 @@ def with_token_names(code: AppCode, free: frozenset[str], trace: Callable[[], _R
         try:
             result = trace()
         except InvalidInput as error:
-            cause = error.__cause__
-            is_missing = isinstance(cause, AttributeError) and type(cause.obj) is code.app
-            if not is_missing or (name := getattr(cause, "name", "")) not in uncertain - needed:
+            # Another error may also come from a lack of the token, as with a parameter `Token`.
+            more = uncertain & {_missing(error, code.app)} or _likely(code, uncertain)
+            if more <= needed:
                 raise
-            needed |= {name}
+            needed |= more
             continue
         finally:
             _traced.pop(code.app, None)
@@ -76,6 +76,16 @@ def _uncertain(code: AppCode, free: frozenset[str]) -> frozenset[str]:
     """Return the names of which only a trace can tell whether the app needs them."""
     possible = (n for n in free if Correction.WHOLE_CLASS.applies and code.may_read(POOL, n))
     return frozenset(n for n in possible if code.asks_for(n) or not code.reads(POOL, n))
+
+
+def _likely(code: AppCode, uncertain: frozenset[str]) -> frozenset[str]:
+    return frozenset(name for name in uncertain if not code.asks_for(name))
+
+
+def _missing(error: InvalidInput, app: type) -> str | None:
+    """Return the attribute of the pool whose lack has caused an error."""
+    cause = error.__cause__
+    return cause.name if isinstance(cause, AttributeError) and type(cause.obj) is app else None
 
 
 def _needed(code: AppCode) -> frozenset[str] | None:

@@ -95,6 +95,12 @@ FEATURES = {
     },
     "collect": {"BODY": "tx.collect(self.usd); tx.pay_out(self.usd, v)"},
     "own token": {"BODY": "tx.mint(v); tx.pay_in(self.token, 2)"},
+    "own token as an argument": {
+        "BODY": "tx.mint(5); tx.pay_in(v, 2); tx.require(v == self.token)",
+        "fields": "",
+        "type": "Token",
+        "argument": "APP",
+    },
     "call": {
         "BODY": "tx.pay_in(v, 5); tx.call(self.shop.buy(v))",
         "fields": "shop: Shop",
@@ -135,10 +141,12 @@ def simulated(module, feature):
     alice = grail.simulate().wallet("alice")
     alice.issue(1_000, "USD")
     known = {"usd": "USD", "shop": alice.deploy(module.Shop(usd="USD"))}
-    app = alice.deploy(module.App, **{n: known[n] for n in inspect.get_annotations(module.App)})
+    app = alice.deploy(
+        module.App, name="APP", **{n: known[n] for n in inspect.get_annotations(module.App)}
+    )
     if "collect" in feature["BODY"]:
         alice.use(known["shop"].pay(app))
-    receipt = alice.use(app.go("USD" if "type" in feature else 5))
+    receipt = alice.use(app.go(feature.get("argument", "USD" if "type" in feature else 5)))
     return sorted(receipt.gets.values()), sorted(app.state.holds.values())
 
 
