@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from operator import call
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, Self
 
 from grail.contract.escrow import MARK_BITS, Escrow
 from grail.contract.held import (
@@ -176,11 +176,17 @@ class PlainHeld:
 
     height = _Height()
 
-    def __init__(self, /, **given: object) -> None:
-        kind: Kind | None = vars(type(self)).get("_kind")
+    def __new__(cls, /, *_given: object, **_named: object) -> Self:
+        """Make a coin whose fields can be assigned, also by the author's own `__init__`."""
+        kind: Kind | None = vars(cls).get("_kind")
         if kind is None:
-            what = f"{type(self).__name__} is not a coin of this app"
+            what = f"{cls.__name__} is not a coin of this app"
             misused(what, "define the coin's class inside the app's class")
+        _set_stored(coin := _new(cls), [0] * len(kind.names))
+        return coin
+
+    def __init__(self, /, **given: object) -> None:
+        kind = self._kind
         whole = {name: given.pop(name) for name in kind.lists if name in given}
         items = {
             n: v for name in whole for n, v in kind.lists[name].of.by_name(whole[name]).items()
@@ -191,7 +197,6 @@ class PlainHeld:
                 f"{type(self).__name__}: {', '.join(wrong)} missing or unknown",
                 f"give exactly these fields: {', '.join(kind.names)}",
             )
-        _set_stored(self, [0] * len(kind.names))
         for name, value in fields.items():
             kind.set(self, name, value)
         for name, each in kind.lists.items():

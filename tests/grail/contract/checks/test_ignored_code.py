@@ -236,3 +236,19 @@ def test_sample_calls_compare_a_helpers_side_for_plain_numbers(load):
         describe(same)
     with pytest.raises(InvalidInput, match=line):
         describe(load(text.format(10))[0])
+
+
+def test_a_coins_constructor_runs_and_must_set_each_field(load):
+    text = """
+        class App(PooledApp):
+            class Box(Guarded):
+                n: U64; {}
+                def __init__(self, n): self.n = 2 * n
+            @action
+            def go(self, tx): return tx.open(self.Box(3)).n  # here
+    """
+    alice = grail.simulate().wallet("alice")
+    assert alice.use(alice.deploy(load(text.format(""))[0]).go()).returned == 6
+    lacking, line = load(text.format("m: U64"))
+    with pytest.raises(InvalidInput, match=line):
+        describe(lacking)
