@@ -155,7 +155,7 @@ def _of_rows(given: Any) -> Table:
         rows = [Row(at, item if isinstance(item, list | tuple) else [item]) for at, [item] in rows]
     elif source.form is Form.TEXT:
         rows = [row for row in rows if not row.cells[0].startswith(("# ", "```"))]
-        labels, rows = _below_header(rows)
+        labels, rows = _below_header(rows, source.delimiter)
     labels = labels or [()] * max((len(row.cells) for row in rows[:SAMPLE]), default=0)
     for place, row in rows:
         if len(row) > len(labels) and not all(map(cells.is_missing, row[len(labels) :])):
@@ -171,7 +171,7 @@ def _is_row(row: Sequence[str]) -> bool:
     return any(map(cells.is_number, row))
 
 
-def _below_header(rows: list[Row]) -> tuple[list[Label], list[Row]]:
+def _below_header(rows: list[Row], delimiter: str) -> tuple[list[Label], list[Row]]:
     """Split off the header, and the titles around it. They have no numbers and no dates."""
     is_text = [
         not any(cells.is_number(cell) or cells.is_time(cell) for cell in row)
@@ -189,10 +189,15 @@ def _below_header(rows: list[Row]) -> tuple[list[Label], list[Row]]:
         return filled > 1, any(map(price_word, rows[at].cells)), filled, at
 
     at = max(above, key=rank)
+    if len(title := rows[at].cells) == 1 and any(map(cells.is_number, re.split("[ =]", title[0]))):
+        names = (n for n in above if n > at and not cells.is_missing(rows[n].cells[0]))
+        at = max((n for n in names if not rows[n].cells[0].startswith("#")), default=at)
     head = rows[at].cells
     body = [row for row in rows[at + 1 :] if row.cells != head]
     if len(head) == 1:
-        if body and len(body[0].cells) > 1 and cells.times(body[0].cells[:1]):
+        first = body[0].cells if body else []
+        has_columns = delimiter not in ", " and any(first[1:])
+        if len(first) > 1 and (has_columns or cells.times(first[:1])):
             return [], body  # it was a title
         return [(head[0],)], [Row(place, [",".join(row)]) for place, row in body]  # 1,234.5
     # Further rows of the header, such as the tickers of yfinance, tell equal names apart.

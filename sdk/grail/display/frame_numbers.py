@@ -71,7 +71,7 @@ def _operand(value: Integer, dtypes: list[Any]) -> Any:
 
     def is_wide(dtype: Any) -> bool:
         if not isinstance(dtype, np.dtype):
-            return dtype.name == "BigInt"
+            return bool(dtype.name == "BigInt")
         fits = dtype.kind not in "iu" or np.iinfo(dtype).min <= value <= np.iinfo(dtype).max
         return fits and dtype.itemsize >= 8
 

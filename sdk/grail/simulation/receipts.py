@@ -99,7 +99,7 @@ class Simulated:
         return ()
 
 
-@dataclass(init=False, repr=False, eq=False)
+@dataclass(frozen=True, init=False, repr=False, eq=False)
 class _PaymentFields:
     """A chain computes `told` from the transaction. Here it is a field, for frames and copies."""
 

@@ -116,7 +116,13 @@ ORDER_ONLY = {
     "one time": (lines("date,close", "2025-03-14,{c}", 1), {"order": "oldest first"}),
     **{
         title: (lines(title, "{c}", 1), {})
-        for title in ("S&P 500", "# prices of 2024", "n = 3", "Monday 1 Jan 2024")
+        for title in (
+            "S&P 500",
+            "# prices of 2024",
+            "n = 3",
+            "price in 2024\ngold",
+            "Monday 1 Jan 2024",
+        )
     },
 }
 
@@ -250,6 +256,8 @@ def test_any_marks_may_separate_the_parts_of_a_date(day, hour, marks, zone):
 
 def test_a_count_and_a_price_are_not_joined_into_one_number():
     assert read("1;100,5\n2;101,5\n3;103,5", column=1).path == [100.5, 101.5, 103.5]
+    with pytest.raises(InvalidInput, match="2 columns"):
+        read("Gold\n1;100.5\n2;101.5")
 
 
 def test_a_frames_row_is_named_by_its_plain_index():

@@ -81,6 +81,7 @@ class Source:
     head: Row | None = None
     may_be_empty: bool = False
     doubts: list[str] = field(default_factory=list)
+    delimiter: str = ","
 
 
 @dataclass(frozen=True)
@@ -166,7 +167,8 @@ def _of_file(raw: bytes, suffix: str, wanted: Wanted) -> Source:
         return _of_json(saved_json(f"[{','.join(lines)}]".encode()), wanted)
     if suffix.lower() == ".json" or re.match(r'\s*(\{\s*["}]|\[\s*(["\[{]|[\d\s,.]*\]\s*$))', text):
         return _of_json(saved_json(raw), wanted)
-    return Source(Form.TEXT, _limited(_csv_rows(text, wanted)))
+    text, delimiter = _delimited(text, wanted)
+    return Source(Form.TEXT, _limited(_split(text, delimiter)), delimiter=delimiter)
 
 
 def _decoded(raw: bytes) -> str:
@@ -184,9 +186,10 @@ def _decoded(raw: bytes) -> str:
     return text.removesuffix("\x1a")  # the mark with which DOS ended a file
 
 
-def _csv_rows(text: str, wanted: Wanted) -> Iterator[Row]:
+def _delimited(text: str, wanted: Wanted) -> tuple[str, str]:
+    """The text of a CSV file's rows, and its delimiter."""
     if stated := re.match(r'"?sep=(.)"?(?=[\r\n])', text):  # Excel's way to name the delimiter
-        return _split(text[stated.end() :], stated[1])
+        return text[stated.end() :], stated[1]
     delimiter = _delimiter(text, wanted)
     lines = [line for line in text[: 1 << 16].splitlines()[:SAMPLE] if line.strip()]
     if wanted.values and not any(delimiter in line for line in lines[1:] or lines):
@@ -197,8 +200,8 @@ def _csv_rows(text: str, wanted: Wanted) -> Iterator[Row]:
         for loose in _LOOSE_DELIMITERS:
             rows = ([cell.strip() for cell in line.split(loose) if cell] for line in lines)
             if any(len(cells) > 1 and wanted.fits(cells) for cells in rows):
-                return _split(text, loose)
-    return _split(text, delimiter)
+                return text, loose
+    return text, delimiter
 
 
 def _delimiter(text: str, wanted: Wanted) -> str:
