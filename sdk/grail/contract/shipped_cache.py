@@ -65,3 +65,6 @@ def forget() -> None:
     with _lock:
         _parsed.clear()
         _in_use.clear()
+
+
+vars(read)["cache_clear"] = forget  # as in released versions
