@@ -55,8 +55,11 @@ def pack(raw: bytes | Sequence[bytes]) -> bytes:
     writer: Any = zstd.ZstdCompressor(options={**options})
     writer.set_pledged_input_size(size)
     packed = b"".join([*filter(None, map(writer.compress, parts)), writer.flush()])
-    if len(packed) > MAX_PACKED:
-        lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << _WINDOW_BITS}
+    for bits in (_WINDOW_BITS - 1, _WINDOW_BITS):  # xz takes eight times its window in memory
+        if len(packed) <= MAX_PACKED:
+            break
+        del writer
+        lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << bits}
         writer = lzma.LZMACompressor(format=lzma.FORMAT_XZ, filters=[lzma2])
         packed = b"".join([*filter(None, map(writer.compress, parts)), writer.flush()])
     _check_size("compressed description", len(packed), MAX_PACKED)

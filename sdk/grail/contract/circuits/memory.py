@@ -6,6 +6,7 @@ So the loaded forms that were used least recently are dropped, and made again wh
 
 from __future__ import annotations
 
+import sys
 import threading
 import weakref
 from collections import OrderedDict
@@ -30,6 +31,8 @@ DISK = 5
 _ONE_CALL = 3
 """So many forms always stay: one call needs the circuit of the state, its own, and a prover."""
 
+_LARGE = 4_000_000
+
 _Form = TypeVar("_Form")
 
 _lock = threading.RLock()
@@ -40,6 +43,15 @@ _used: OrderedDict[tuple[weakref.ref[Forms], Hashable], int] = OrderedDict()
 def room(share: float) -> float:
     """Return the number of bytes in a share. Raises `InvalidInput` for a malformed setting."""
     return share * settings.number("GRAIL_CACHE_MB", CACHE_MB) * 10**6
+
+
+def trim() -> None:
+    """Return freed memory to the system. glibc keeps blocks of up to 32 MB, for each thread."""
+    if sys.platform == "linux":
+        with suppress(ImportError, OSError, AttributeError):  # another C library
+            import ctypes
+
+            ctypes.CDLL(None).malloc_trim(0)
 
 
 class Forms:
@@ -63,6 +75,8 @@ class Forms:
             return form
         self._make_room(size)
         form = load()
+        if size > _LARGE:
+            trim()
         with _lock:
             self._forms[key], _used[entry] = form, size
         return form
