@@ -12,18 +12,20 @@ import signal
 import sys
 import time
 from collections import Counter
+from copy import copy
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 from unittest import mock
 
 from grail import native
-from grail.contract import branches, description, pooled_compiler
-from grail.contract.checks import same_meaning
-from grail.contract.checks.samples import Samples
+from grail.contract import branches, pooled_compiler
+from grail.contract.checks.sample_runs import REFUSED, by_circuit, by_python
+from grail.contract.checks.samples import SampledApp, Samples
 from grail.contract.held import Layout, maps_of, stored_types
 from grail.contract.maps.recorder import journal_for
-from grail.contract.plain.app import PlainApp
-from grail.errors import InvalidInput, Unsatisfied
+from grail.contract.traced.other_apps import Compiled
+from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals
 
@@ -187,7 +189,7 @@ class Traced:
     """The circuits of the action `run`, without keys. With `proven`, they have Merkle paths."""
 
     def __init__(self, app, *, merged, proven=False):
-        layout = Layout(app)
+        layout = self.layout = Layout(app)
         if merged:
             branches.merge(layout, "run")
             found = branches.ways(layout, "run", trial=not proven)
@@ -211,24 +213,24 @@ class Traced:
         }
         if proven:
             ways = [replace(w, action="run") if w.answers in self.circuits else w for w in ways]
-        self.whole = replace(whole, journal=layout.journal, coins=coins)
         self.run = replace(whole.methods["run"], ways=tuple(ways))
+        self.whole = replace(whole, journal=layout.journal, coins=coins, methods={"run": self.run})
 
-    def ending(self, plain, sample):
+    @cached_property
+    def sampled(self):
+        return SampledApp(Compiled(self.layout, self.whole))
+
+    def ending(self, sampled, sample):
         """Return how a call ends, and its `Outcome` or the line that refuses it."""
-        follow, last = description.Method.follow, [None]
-
-        def noting(*given, **named):
-            try:
-                last[0] = follow(*given, **named)
-            except Unsatisfied as refusal:
-                # A path that refuses all calls has no circuit, so its fork gets the blame.
-                last[0] = None if refusal.ending[2] is None else refusal.line
-                raise
-            return last[0]
-
-        with mock.patch.object(description.Method, "follow", noting):
-            return same_meaning._by_circuit(plain, self.whole, self.run, sample)[0], last[0]
+        own = copy(sampled)
+        own.described = self.whole
+        ending, outcome, failed = by_circuit(own, self.run, sample)
+        if failed is None:
+            return ending, outcome
+        # A path that refuses all calls has no circuit, so its fork gets the blame.
+        return ending, None if failed in outcome.way.questions else outcome.way.claim_at(
+            failed
+        ).line
 
     def free_wires(self, outcome):
         """Return the wires that could have other values in the witness of an accepted call."""
@@ -267,11 +269,10 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0, given
             raise AssertionError(f"only forked: {error}") from None
         counts["methods that do not compile"] += 1
         return None
-    plain = PlainApp(app)
-    samples = Samples(plain, any_token=merged.whole.any_token)
-    samples._random.seed(seed)
+    plain, samples = merged.sampled, Samples(merged.sampled, merged.run)
+    samples.draws.random.seed(seed)
     for sample, place, python in _calls(plain, merged.run, samples, calls, given):
-        is_refused = same_meaning.REFUSED in python
+        is_refused = REFUSED in python
         counts["calls refused" if is_refused else "calls accepted"] += 1
         for traced in filter(None, (forked, merged)):
             ending, last = traced.ending(plain, sample)
@@ -293,15 +294,15 @@ def _calls(plain, run, samples, count, given):
     """Return samples, each with the place that refuses it and with what Python says of it."""
     ranked, seen = [], Counter()
     for arguments in given or [{}] * max(count, DRAWN):
-        sample = samples.call("run")
+        sample = samples.call()
         merged = sample.arguments | arguments
         sample = sample._replace(maps=merged.pop("maps", sample.maps), arguments=merged)
         try:
-            shape, python = same_meaning._by_python(plain, run, sample)
+            python, shape, lines, _ = by_python(plain, run, sample)
         except (InvalidInput, ArithmeticError, LookupError, NameError, ValueError):
-            shape, python = None, {same_meaning.REFUSED: True}  # a mistake must not pass either
-        ranked.append((seen[shape], (sample, shape, python)))
-        seen[shape] += 3 if same_meaning.REFUSED in python else 1
+            python, shape, lines = {REFUSED: True}, None, ()  # a mistake must not pass either
+        ranked.append((seen[shape], (sample, lines and lines[0], python)))
+        seen[shape] += 3 if REFUSED in python else 1
     return [call for _, call in sorted(ranked, key=lambda each: each[0])[: len(given) or count]]
 
 

@@ -1,209 +1,245 @@
 """The compiler's last check: an app's circuits do what its Python does, on sample calls.
 
 The other checks look for known ways in which tracing changes a meaning. This one needs to know
-none. Python is quick, so it runs many samples, and the circuits run those that end differently.
+none. It begins with random samples. Then, as a fuzzer does, it changes those that came somewhere
+new, until both sides of each branch and rule are reached, or a budget is spent. In a merged method
+it goes on while it finds new pairs of these. Python is quick, so it chooses what the circuits run.
 """
 
 from __future__ import annotations
 
 import hashlib
 import warnings
-from collections import Counter
-from collections.abc import Iterable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+from weakref import WeakKeyDictionary
 
-from grail.contract.abi.results import Results, leaves, result_type
-from grail.contract.abi.scalars import I64
-from grail.contract.bytes32.halves import stored_fields
-from grail.contract.call import DEPLOY
-from grail.contract.checks.samples import NoSample, Sample, Samples
-from grail.contract.debug import of_python
-from grail.contract.debug.of_circuit import CircuitCall
-from grail.contract.debug.recorded import Effects
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.description import Description, ExecutionPath, FactKey, Method
-from grail.contract.held import CARRIER, Pooled, place
+from grail.contract.checks.draws import Genes, Hint
+from grail.contract.checks.reach import Reach
+from grail.contract.checks.sample_runs import REFUSED, Ending, PythonRun, by_circuit, by_python
+from grail.contract.checks.samples import Sample, SampledApp, Samples
+from grail.contract.description import Method
+from grail.contract.held import place
 from grail.contract.key_cache import Cache
 from grail.contract.language.edition import Correction
-from grail.contract.maps.tree import Tree
-from grail.contract.own_tokens import identity
 from grail.contract.plain.app import PlainApp
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.refusal import Refusal
-from grail.contract.values import BIAS
-from grail.errors import AmountTooLarge, InvalidInput, Unsatisfied
-from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name
-from grail.zk.r1cs import MODULUS
+from grail.contract.traced.call import TracedCall
+from grail.contract.traced.other_apps import Compiled
+from grail.errors import InvalidInput
 
-SAMPLES = 40
-"""Number of samples that Python runs for each method."""
+FIRST_SAMPLES = 16
+"""Number of random samples of each method."""
 
-MAX_WORK = 60_000
-"""Once the circuits of a method have run this many constraints, they run no further sample."""
+MAX_SAMPLES = 400
+"""Maximum number of samples that Python runs for each method."""
 
-Ending = dict[str, Any]
-"""What a call comes to, by subject. A refusal has only the subject `REFUSED`."""
+MAX_WORK = 100_000
+"""Once the circuits of a method have run this many constraints, they run no further sample.
 
-Run = tuple[Sample, Ending, bool]
-"""A sample, what Python says of it, and whether no earlier sample has ended in this way."""
+A merged method gets twice as many for its sides, and both budgets once more for their pairs.
+"""
 
-REFUSED = "the call is refused"
+_PATIENCE = 40
+"""The search ends after so many samples in a row that reach nothing new."""
+
+_RUN = 1_000
+"""The work around one run of a circuit, in constraints."""
+
+_LEAST_CALLS, _LEAST_ACCEPTED = 3, 4
 
 
 class MeaningDiffers(InvalidInput):
     """A method's circuits do not do what its Python does."""
 
 
-def check(app: type[Pooled], described: Description) -> None:
-    """Raise `MeaningDiffers` if a method's circuits and its Python disagree about a sample call."""
-    if not Correction.SAME_MEANING.applies:
-        return
+class Compared(NamedTuple):
+    """How many samples of a method ran in both ways, and what none of them has reached."""
+
+    calls: int
+    missed: Sequence[str]
+
+
+results: WeakKeyDictionary[type, dict[object, Mapping[str, Compared]]] = WeakKeyDictionary()
+"""What `check` has found for each class, by the hash of its description and by method."""
+
+
+def check(compiled: Compiled, runs: Mapping[str, Sequence[TracedCall]]) -> None:
+    """Raise `MeaningDiffers` if a method's circuits and its Python disagree about a sample call.
+
+    The execution paths of `compiled` are trials, and `runs` has their traces.
+    """
+    if Correction.SAME_MEANING.applies:
+        about = compiled.description.compiled.bundle.about
+        results.setdefault(compiled.layout.app, {})[about] = _compared(compiled, runs)
+
+
+def _compared(compiled: Compiled, runs: Mapping[str, Sequence[TracedCall]]) -> dict[str, Compared]:
+    app, tried = compiled.layout.app, compiled.description
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # the app's own warnings would tell of made-up calls
         try:
-            plain = PlainApp(app)
-        except Exception:  # noqa: BLE001 -- such as a constant that refuses to be copied
-            return  # the class cannot run as plain Python, so it has one meaning
-        samples = Samples(plain, any_token=described.any_token, holds_own=described.holds_own)
-        methods = [each for each in described.methods.values() if each.name in plain.methods]
-        ran = {each.name: [*_ordered(plain, each, samples)] for each in methods}
-    # These circuits may have been compared with these very results before.
-    key = hashlib.sha256(repr((described.compiled.bundle.about, ran)).encode()).hexdigest()
-    if Cache().load(f"{key}.same") is None:
-        for name, runs in ran.items():
-            _check_method(plain, described, described.methods[name], runs)
-        Cache().store(f"{key}.same", b"")
+            sampled = SampledApp(compiled)
+        except Exception as error:  # noqa: BLE001 -- such as a constant that refuses to be copied
+            return {app.__name__: Compared(0, [_without_python(error)])}
+        methods = (each for each in tried.methods.values() if each.name in sampled.plain.methods)
+        searches = {each.name: _Search(sampled, each, runs[each.name]) for each in methods}
+        # These circuits may have been compared with this code, and these very results, before.
+        first = [[(t.sample[:5], t.python.ending) for t in s.first] for s in searches.values()]
+        about = tried.compiled.bundle.about, sampled.plain.rules.code, first, MAX_SAMPLES, MAX_WORK
+        key = f"{hashlib.sha256(repr(about).encode()).hexdigest()}.reach"
+        if (stored := Cache().load(key)) is None:
+            stored = b" ".join(b"%x:%x" % each.run() for each in searches.values())
+            Cache().store(key, stored)
+    return {
+        name: search.result(*(int(each, 16) for each in numbers.split(b":")))
+        for (name, search), numbers in zip(searches.items(), stored.split(), strict=True)
+    }
 
 
-def _check_method(
-    plain: PlainApp, described: Description, method: Method, runs: Iterable[Run]
-) -> None:
-    paths = [way for way in method.ways if isinstance(way, ExecutionPath)]
-    left, work = {way.answers for way in paths}, 0
-    for sample, python, is_new in runs:
-        if work >= MAX_WORK or not (is_new or left):
-            return
-        circuit, path = _by_circuit(plain, described, method, sample)
-        if circuit != python:
-            raise _differs(plain, method, sample, python, circuit)
-        left.discard(path)
-        work += max((way.own for way in paths), default=0)
+def _without_python(error: Exception) -> str:
+    return f"any call, since Python cannot run it: {error!s:.200}"
 
 
-def _ordered(plain: PlainApp, method: Method, samples: Samples) -> Iterator[Run]:
-    """Yield samples with what Python says: first one for each way to end, then accepted ones."""
-    first: dict[object, tuple[Sample, Ending]] = {}
-    rest = []
-    for _ in range(SAMPLES):
+class _Hashes(dict[int, tuple[int, ...]]):
+    """As an app's `preimages`, it gets every hash."""
+
+    def __contains__(self, _: object) -> bool:
+        return True
+
+
+@dataclass
+class _Tried:
+    """A sample that Python has run. `hints` lead to other goals. It was changed `uses` times."""
+
+    sample: Sample
+    genes: Genes
+    python: PythonRun
+    hashes: Sequence[int]
+    hints: list[tuple[int, Hint]] = field(default_factory=list)
+    uses: int = 0
+
+    @property
+    def is_refused(self) -> bool:
+        return REFUSED in self.python.ending
+
+
+class _Search:
+    """The samples of one method."""
+
+    def __init__(self, app: SampledApp, method: Method, runs: Sequence[TracedCall]) -> None:
+        self._app, self._method, self._samples = app, method, Samples(app, method)
+        self._reach = Reach(method, [run.merged for run in runs], self._samples.draws.texts)
+        self._work, self._seeks_pairs = MAX_WORK * (1 + self._reach.merges), False
+        self._error, self._drawn, self._calls, self._accepted = "", 0, 0, 0
+        self._idle: dict[object, int] = {}
+        """For each way to end, how often its circuit has run since it last reached anything new."""
+        self._kept: list[_Tried] = []
+        self.first = [*filter(None, (self._in_python({}) for _ in range(FIRST_SAMPLES)))]
+
+    def run(self) -> tuple[int, int]:
+        """Return the number of compared calls, and the goals that they reached."""
+        tried, reach = [*self.first, *self._until_accepted()], self._reach
+        accepted = [each for each in tried if not each.is_refused]
+        refused = sorted((n for n in tried if n.is_refused), key=self._depth, reverse=True)
+        for each in (*accepted[:2], *refused, *accepted[2:]):
+            self._compare(each)
+        self._search(lambda: bool(reach.open) or self._accepted < _LEAST_ACCEPTED)
+        if reach.merges:
+            self._seeks_pairs, self._work = True, max(self._work, 0) + MAX_WORK
+            self._drawn = 0
+            self._search(lambda: True)
+        return self._calls, reach.reached
+
+    def _search(self, is_needed: Callable[[], bool]) -> None:
+        idle = 0
+        while self._kept and self._has_work and self._drawn < MAX_SAMPLES and is_needed():
+            child = self._changed(self._promising())
+            idle = 0 if child and self._compare(child) else idle + 1
+            if idle >= _PATIENCE * (1 + self._reach.merges):
+                return
+
+    def result(self, calls: int, reached: int) -> Compared:
+        """Describe what `run` has returned."""
+        self._reach.reached = reached
+        return Compared(calls, self._reach.missed() if calls else [self._error])
+
+    @property
+    def _has_work(self) -> bool:
+        return self._work > 0 or self._calls < _LEAST_CALLS
+
+    def _in_python(self, kept: Genes) -> _Tried | None:
+        hashes = self._app.plain.preimages = _Hashes()
+        self._drawn += 1
         try:
-            sample = samples.call(method.name)
-            shape, ending = _by_python(plain, method, sample)
-        except NoSample:
+            sample = self._samples.call(kept)
+            python = by_python(self._app, self._method, sample)
+        except Exception as error:  # noqa: BLE001 -- only the circuit can run it, so nothing differs
+            self._error = _without_python(error)
+            return None
+        return _Tried(sample, self._samples.draws.genes, python, [*hashes])
+
+    def _depth(self, tried: _Tried) -> int:
+        """Return how far into the method a refused call has come."""
+        return max(self._reach.depths.get(line, 0) for line in tried.python.lines)
+
+    def _until_accepted(self) -> Iterator[_Tried]:
+        """Change the sample that comes furthest, until Python accepts one."""
+        if not self.first or not all(each.is_refused for each in self.first):
             return
-        except Exception:  # noqa: BLE001, S112 -- only the circuit can run it, so nothing differs
-            continue
-        if first.setdefault(shape, (sample, ending))[0] is not sample and REFUSED not in ending:
-            rest.append((sample, ending, False))
-    accepted = [each for each in first.values() if REFUSED not in each[1]]
-    refused = [each for each in first.values() if REFUSED in each[1]]
-    for sample, ending in (*accepted[:1], *refused, *accepted[1:]):
-        yield sample, ending, True
-    yield from rest
+        best = max(self.first, key=self._depth)
+        while best.is_refused and self._drawn < MAX_SAMPLES * 3 // 4:
+            if child := self._changed(best):
+                yield child
+                if not child.is_refused or self._depth(child) >= self._depth(best):
+                    best = child
 
+    def _promising(self) -> _Tried:
+        """Choose a sample that is close to an open goal, and has not been changed often."""
+        open_, recent = self._reach.open, self._kept[-32:]
 
-def _by_python(plain: PlainApp, method: Method, sample: Sample) -> tuple[object, Ending]:
-    """Return the way in which a call ends (the refusing line, or what changes), and its ending."""
-    name, pool = method.name, sample.pool
-    given = [sample.arguments[each] for each in plain.methods[name].types]
-    try:
-        tx = plain.run(name, pool, given, sample.maps, height=sample.height, sender=sample.sender)
-    except Refusal as refusal:
-        return refusal.place, {REFUSED: True}
-    effects = of_python.accepted(tx).effects
-    assert effects is not None
-    _, fields, holds = effects.after[0]
-    pairs = zip((*fields, *holds), (*pool.fields, *pool.holds), strict=True)
-    counts = map(len, (effects.after, effects.paid, effects.events, *effects.writes))
-    is_true = effects.answer is not None and bool(effects.answer[1])
-    return (*(new != old for new, old in pairs), *counts, is_true), _ending(plain, method, effects)
+        def weight(each: _Tried) -> float:
+            is_close = any(goal & open_ for goal, _ in each.hints)
+            return (1 + 8 * is_close) * (1 if each.is_refused else 3) / (4 + each.uses)
 
+        return self._samples.draws.random.choices(recent, [*map(weight, recent)])[0]
 
-def _by_circuit(
-    plain: PlainApp, described: Description, method: Method, sample: Sample
-) -> tuple[Ending, object]:
-    """Return the ending of a call, and the branches of the path that accepts it."""
-    pool = dict(zip(plain.kinds[0].names, sample.pool.fields, strict=True))
-    trees = [Tree(shape) for shape in described.maps]
-    for tree, entries in zip(trees, sample.maps, strict=True):
-        for key, value in entries.items():
-            tree.put(key, value)
-        pool |= {tree.shape.root_field: tree.root, tree.shape.size_field: len(tree.entries)}
-    coins, private = [sample.pool._replace(fields=tuple(pool.values()))], dict[str, int]()
-    for name, given in sample.arguments.items():
-        if isinstance(hint := plain.methods[method.name].types.get(name), ListType):
-            private |= hint.inputs(name, given)
-        elif isinstance(given, int):
-            private[name] = given
-        elif isinstance(given, dict):
-            private |= {f"{name}.{part}": number for part, number in given.items()}
-        else:
-            coins += [given] if isinstance(given, Coin) else given
-    coins = [
-        c._replace(fields=stored_fields(described.coins[c.kind].means, c.fields)) for c in coins
-    ]
-    facts: dict[FactKey, int] = {Fact(Name.SELF, ()): 0, Fact(Name.NET, ()): 0}
-    own = {identity.ADDRESS: plain.own_address, identity.TOKEN: plain.own_token}
-    for name, place_ in described.identity.items():
-        facts[Fact(Name.STATE, (OUT if method.name == DEPLOY else IN, 0, 0, place_))] = own[name]
-    if method.name == DEPLOY:  # it takes no pool, and reads the open fields from the new one
-        facts[Fact(Name.FRESH, ())] = 1
-        facts |= {Fact(Name.STATE, (OUT, 0, 0, i)): n for i, n in enumerate(coins.pop(0).fields)}
-    facts |= {Fact(Name.HEIGHT, ()): sample.height, Fact(Name.SIGNER, (0,)): sample.sender}
-    seen = Counter[int]()
-    for coin in coins:
-        kind, fields, (*units, sats) = coin
-        at = IN, kind, seen[kind]
-        seen[kind] += 1
-        facts |= {Fact(Name.STATE, (*at, i)): number for i, number in enumerate(fields)}
-        refs = zip((OWN, *described.tokens), units, strict=False)
-        held = plain.amounts.others(coin)
-        facts |= {f: held.get(t, 0) for f, t in plain.amounts.facts(*at[1:], fields).items()}
-        facts |= {Fact(Name.UNITS, (*at, ref)): number for ref, number in refs}
-        facts[Fact(Name.SATS, at)] = CARRIER + sats
-    try:
-        outcome = method.follow(facts, private, trees=trees)
-        call = CircuitCall(described, method, facts, private, trees, app=None).accepted(outcome)
-    except (Unsatisfied, AmountTooLarge):
-        return {REFUSED: True}, None
-    if outcome.uncounted(0):
-        return {REFUSED: True}, None
-    assert call.effects is not None
-    return _ending(plain, method, call.effects), outcome.way.answers
+    def _changed(self, parent: _Tried) -> _Tried | None:
+        parent.uses += 1
+        open_ = self._reach.open
+        hints = [hint for goal, hint in parent.hints if goal & open_]
+        hints = hints or [hint for _, hint in parent.hints]
+        if parent.python.hint is not None:
+            hints += [parent.python.hint] * (1 + len(hints))
+        return self._in_python(self._samples.draws.changed(parent.genes, hints, parent.hashes))
 
+    def _is_due(self, tried: _Tried) -> bool:
+        """Return whether the circuits may show anything that they have not shown yet."""
+        reach, idle = self._reach, self._idle.get(tried.python.shape)
+        if idle is None or (not tried.is_refused and self._accepted < _LEAST_ACCEPTED):
+            return True
+        if self._seeks_pairs:
+            return idle < 24
+        return bool(reach.open & reach.sides) and idle < (2 if tried.is_refused else 8) * (
+            1 + reach.merges
+        )
 
-def _ending(plain: PlainApp, method: Method, effects: Effects) -> Ending:
-    found: Ending = {"the result": effects.answer and _result(*effects.answer)}
-    if not method.is_action:
-        return found
-    of_trees = {name for each in plain.maps for name in each.of.fields}
-    for at, (kind, fields, holds) in enumerate(effects.after):
-        of, names = f" of coin {at}" * bool(at), plain.kinds[kind].names
-        pairs = zip(names, fields, strict=False)  # the circuit's pool also has the journal
-        found |= {f"the field {name}{of}": n for name, n in pairs if name not in of_trees}
-        found[f"the holdings{of}"] = tuple(holds)
-    for each, writes in zip(plain.maps, effects.writes, strict=True):
-        found[f"the writes to {each.name}"] = dict(writes)
-    events = [(shape.name, tuple(row)) for shape, row in effects.events]
-    return found | {"the payments": [*effects.paid], "the supply": effects.minted, "events": events}
-
-
-def _result(text: str, number: int) -> object:
-    """Return the values of a result. One that is signed on any merged side is an `I64` on all."""
-    type_ = result_type(text)
-    pairs: Iterable[tuple[object, int]] = [(type_, number)]
-    if isinstance(type_, Results):
-        pairs = zip(leaves(type_.parts), type_.numbers(number), strict=True)
-    return [(n - BIAS * (each is I64)) % MODULUS for each, n in pairs]
+    def _compare(self, tried: _Tried) -> bool:
+        """Run the circuits too, if they are due. Returns whether they reached anything new."""
+        if not (self._has_work and self._is_due(tried)):
+            return False
+        python, circuit = tried.python, by_circuit(self._app, self._method, tried.sample)
+        if circuit.ending != python.ending:
+            raise _differs(
+                self._app.plain, self._method, tried.sample, python.ending, circuit.ending
+            )
+        self._work -= _RUN + (circuit.outcome.way.own if circuit.outcome else 0)
+        self._calls, self._accepted = self._calls + 1, self._accepted + (not tried.is_refused)
+        is_new, tried.hints = self._reach.note(circuit, pairs=self._seeks_pairs)
+        self._idle[python.shape] = 0 if is_new else self._idle.get(python.shape, 0) + 1
+        if is_new:
+            self._kept.append(tried)
+        return is_new
 
 
 def _differs(

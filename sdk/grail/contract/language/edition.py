@@ -45,7 +45,6 @@ class Correction(Enum):
     WATCHED_HELPERS = Edition.FOURTH, "no code may ask what a placeholder is, or read a clock"
     ORACLE_TYPES = Edition.FOURTH, "a price is signed by an `OracleKey`, for a `Token`"
     SET_ORDER = Edition.FOURTH, "nothing may depend on the order of a set of texts"
-    SAME_MEANING = Edition.FOURTH, "a method's circuits do what its Python does on sample calls"
     ONE_SIGN = Edition.FOURTH, "a difference that may be negative is signed on every path"
     FRESH_READS = Edition.FIFTH, "a read of another app sees the earlier calls, or is refused"
     TOKEN_FIELD = Edition.FIFTH, "another app's field `token` is not taken for its shares"
@@ -54,6 +53,7 @@ class Correction(Enum):
     PASSING_TOKENS = Edition.FIFTH, "`any_token=True` counts in a caller without such coins"
     FIXED_PAYMENTS = Edition.CURRENT, "an external action fixes each amount of its payments"
     WHOLE_CLASS = Edition.CURRENT, "all code of a class counts, wherever it stands, and no other"
+    SAME_MEANING = Edition.CURRENT, "all methods' circuits do what Python does on sample calls"
     EXACT_MERGING = Edition.CURRENT, "a branch merges only where that keeps Python's meaning"
 
     def __init__(self, since: Edition, _: str) -> None:

@@ -69,7 +69,8 @@ class Log:
 
     - `branches`: the site and the line of each merged branch, in the order of their claims.
     - `rules`: the line, the message and the guard of each `assert`, and of each side that refuses.
-    - `refusing`: the numbers of those sides.
+    - `refusing`: the numbers of those sides. `dead_ends` has their lines and messages.
+    - `entered`: each guard, after the index of the first constraint under it.
     - `taken`: the guards that are 1 on this execution path.
     - `shared`: the merged lists of fields that are one list on some side.
     - `writes`: the number of writes to maps.
@@ -78,6 +79,8 @@ class Log:
     branches: list[tuple[Site, tuple[str, int]]] = field(default_factory=list)
     rules: list[tuple[tuple[str, int], str, Guard | None]] = field(default_factory=list)
     refusing: set[int] = field(default_factory=set)
+    dead_ends: set[tuple[tuple[str, int], str]] = field(default_factory=set)
+    entered: list[tuple[int, Guard | None]] = field(default_factory=lambda: [(0, None)])
     taken: list[Guard] = field(default_factory=list)
     shared: list[Snapshot] = field(default_factory=list)
     writes: int = 0
@@ -150,6 +153,7 @@ class Flow:
 
     def _enter(self, guard: Guard | None) -> None:
         self.guard, self.circuit.guard = guard, None if guard is None else guard.field
+        self.log.entered.append((len(self.circuit.constraints), guard))
         if guard is None:
             self._waiting.clear()
             self._saved.clear()
@@ -348,6 +352,7 @@ class Flow:
             compared = {OPPOSITE.get(role, role): value for role, value in compared.items()}
         message = refusal.message if isinstance(refusal, RefusedHere) else message_of(refusal)
         self.log.rules.append(((refusal.file, refusal.line), message, side.outer))
+        self.log.dead_ends.add(self.log.rules[-1][:2])
         self.log.refusing.update(each.number for each in guard.sides)
         with self.circuit.guarded(None), location.on_behalf_of((refusal.file, refusal.line)):
             enforce_zero(guard.field, message, **compared)

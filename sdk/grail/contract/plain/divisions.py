@@ -7,10 +7,12 @@ traced once, when it first computes such a result.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from contextvars import Context
+from typing import Any
 
 from grail.contract import branches
+from grail.contract.description import Description
 from grail.contract.held import Layout, apps_of
 from grail.contract.values import DIVISION, misused
 from grail.errors import InvalidInput
@@ -24,6 +26,9 @@ class Divisions:
 
     with_other_apps: Callable[[Layout], object] | None = None
     """The compiler's function of this name. Without it, an app with app fields has the limit."""
+
+    described: Description | None = None
+    """The compiled app, if it is at hand. Then nothing is traced."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -47,6 +52,9 @@ class Divisions:
 
     def _traced(self, method: str) -> tuple[set[Line], set[Line]]:
         """Return the lines with a narrow division, and those with a division of any size."""
+        if self.described is not None:
+            ways = self.described.methods[method].ways
+            return _lines((c, c.sides) for way in ways for c in getattr(way, "claims", ()))
         if apps_of(self._layout.app) and self.with_other_apps is None:
             return set(), set()
         try:
@@ -56,11 +64,12 @@ class Divisions:
         except InvalidInput:  # the app has no circuit
             found = []
         circuits = (way[1].circuit for way in found if isinstance(way, tuple))
-        said = [each for circuit in circuits for _, each in circuit.stated()]
-        narrow = {(each.file, each.line) for each in said if each.message == DIVISION}
-        wide = {
-            (each.file, each.line)
-            for each in said
-            if each.message != DIVISION and any(role == "divisor" for role, _ in each.operands)
-        }
-        return narrow, wide
+        return _lines((rule, rule.operands) for each in circuits for _, rule in each.stated())
+
+
+def _lines(rules: Iterable[tuple[Any, Sequence[Sequence[object]]]]) -> tuple[set[Line], set[Line]]:
+    narrow, wide = set[Line](), set[Line]()
+    for rule, operands in rules:
+        if any(role == "divisor" for role, *_ in operands):
+            (narrow if rule.message == DIVISION else wide).add((rule.file, rule.line))
+    return narrow, wide

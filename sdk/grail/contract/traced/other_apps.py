@@ -87,6 +87,8 @@ class Compiled:
 
     layout: Layout
     description: Description
+    others: Mapping[str, Compiled] = field(default_factory=dict)
+    """The classes of its own app fields."""
 
     @property
     def mints(self) -> bool:

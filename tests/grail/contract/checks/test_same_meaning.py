@@ -91,12 +91,11 @@ def test_a_fault_of_the_compiler_on_a_later_path_is_refused(monkeypatch):
     monkeypatch.setattr(
         TracedCall, "pay_out", lambda tx, token, n, **more: honest(tx, token, n // 2, **more)
     )
-    monkeypatch.setattr(same_meaning, "SAMPLES", 200)
     with pytest.raises(MeaningDiffers, match="the holdings"):
         describe(Safe)
 
 
 def test_circuits_that_were_compared_do_not_run_again(monkeypatch):
     before = describe(till(lambda amount: amount // 7))
-    monkeypatch.setattr(same_meaning, "_by_circuit", None)
+    monkeypatch.setattr(same_meaning, "by_circuit", None)
     assert describe(till(lambda amount: amount // 7)).compiled.vk == before.compiled.vk
