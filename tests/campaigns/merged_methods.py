@@ -24,6 +24,7 @@ from grail.contract.checks.sample_runs import REFUSED, by_circuit, by_python
 from grail.contract.checks.samples import SampledApp, Samples
 from grail.contract.held import Layout, maps_of, stored_types
 from grail.contract.maps.recorder import journal_for
+from grail.contract.plain import outline
 from grail.contract.traced.other_apps import Compiled
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
@@ -198,11 +199,11 @@ class Traced:
                 found = branches._for_all_lengths(layout, "run", trial=True)
         shapes = [each.shape for each in maps_of(app).values()]
         runs = [("run", call.recorder) for call in branches.made(found)]
-        whole = pooled_compiler.outline(layout)
+        whole = outline.outline(layout)
         if journal := journal_for(shapes, runs, len(stored_types(app))):
             layout.add_journal(journal)
         coins = tuple(
-            replace(each, fields=kind.fields, means=pooled_compiler._means(held, kind.fields))
+            replace(each, fields=kind.fields, means=outline.field_types(held, kind.fields))
             for each, kind, held in zip(whole.coins, layout.kinds, layout.classes, strict=True)
         )
         ways = pooled_compiler._asked(layout, found)

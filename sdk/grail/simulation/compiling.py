@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import Context
 from types import FrameType
 from typing import Any
 
 from grail.calls import user_warnings
-from grail.contract.checks import ignored_code, pitfalls
+from grail.contract.checks import ignored_code, pitfalls, same_meaning
+from grail.contract.description import Description
 from grail.contract.held import code_of
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
@@ -24,8 +25,7 @@ from grail.errors import GrailError, InvalidInput
 from grail.simulation.world import Deployed, World
 from grail.zk.circuit import Circuit, size_check
 
-Checked = Listed[tuple[str, str, str]]
-"""The result for each app: its name, its class, and what compiling it gave."""
+Row = tuple[str, str, str]
 
 BUDGET = 130_000
 """The work of the check at a deploy, which takes about 0.2 s. The work is counted and not
@@ -37,6 +37,29 @@ block. Each constraint also counts once, and so does each instruction of an app 
 
 _checked: set[object] = set()
 """The versions of classes that this process has checked at a deploy."""
+
+
+class Checked(Listed[Row]):
+    """The result for each app: its name, its class, and what compiling it gave.
+
+    `unreached` lists the sides of branches and rules that no sample call has compared with Python,
+    each after its app and its method.
+    """
+
+    def __init__(self, rows: Sequence[Row], unreached: Sequence[Row]) -> None:
+        def line(row: Row) -> tuple[str, ...]:
+            own = [f"{method}: {what}" for app, method, what in unreached if app == row[0]]
+            more = f", and {len(own) - 1:,} more in .unreached" * (len(own) > 1)
+            return *row, "".join(own[:1]) + more
+
+        head = "app", "class", "result", "not reached by sample calls"
+        super().__init__(
+            "checked apps", head[: 3 + bool(unreached)], line if unreached else tuple, rows
+        )
+        self.unreached = Listed[Row]("unreached sides", ("app", "method", "side"), tuple, unreached)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Checked, ([*self], [*self.unreached])
 
 
 class DeployWarning(UserWarning):
@@ -166,9 +189,9 @@ def refusal(world: World, app: Deployed) -> InvalidInput | None:
     return _named(found, f"{world.app_name(app)}{replaced} could not be deployed: {found}")
 
 
-def _compiled(app: Deployed) -> int | InvalidInput:
+def _compiled(app: Deployed) -> Description | InvalidInput:
     try:
-        return len(describe(app.plain.rules.app).compiled.circuits)
+        return describe(app.plain.rules.app)
     except InvalidInput as fault:
         return fault
 
@@ -184,13 +207,15 @@ def check(world: World) -> Checked:
 
     The fault of an app that a newer one has replaced only stands in its row.
     """
-    rows, faults = [], list[tuple[str, InvalidInput]]()
+    rows, unreached, faults = [], list[Row](), list[tuple[str, InvalidInput]]()
     with showing("check", len(world.apps), shown=True) as step:
         for app in (state.app for state in world.apps.values()):
             step(name := world.app_name(app))
             found = _compiled(app)
             if not isinstance(found, InvalidInput):
-                said = f"compiles to {found} circuits"
+                said = f"compiles to {len(found.compiled.circuits)} circuits"
+                missed = same_meaning.unreached(app.plain.rules.app, found)
+                unreached += [(name, *each) for each in missed]
                 if is_edited(app):
                     said = f"the class was edited after this deploy; as it is now, it {said}"
             elif is_replaced(world, app):
@@ -201,4 +226,4 @@ def check(world: World) -> Checked:
             rows.append((name, app.plain.rules.app.__name__, said))
     if faults:
         raise _named(faults[0][1], "\n".join(said for said, _ in faults))
-    return Listed("checked apps", ("app", "class", "result"), tuple, rows)
+    return Checked(rows, unreached)

@@ -19,7 +19,7 @@ from grail.contract.checks.draws import Genes, Hint
 from grail.contract.checks.reach import Reach
 from grail.contract.checks.sample_runs import REFUSED, Ending, PythonRun, by_circuit, by_python
 from grail.contract.checks.samples import Sample, SampledApp, Samples
-from grail.contract.description import Method
+from grail.contract.description import Description, Method
 from grail.contract.held import place
 from grail.contract.key_cache import Cache
 from grail.contract.language.edition import Correction
@@ -72,6 +72,12 @@ def check(compiled: Compiled, runs: Mapping[str, Sequence[TracedCall]]) -> None:
     if Correction.SAME_MEANING.applies:
         about = compiled.description.compiled.bundle.about
         results.setdefault(compiled.layout.app, {})[about] = _compared(compiled, runs)
+
+
+def unreached(app: type, described: Description) -> list[tuple[str, str]]:
+    """Return what the samples of a compiled class have missed, each after its method's name."""
+    methods = results.get(app, {}).get(described.compiled.bundle.about, {})
+    return [(name, what) for name, each in methods.items() for what in each.missed]
 
 
 def _compared(compiled: Compiled, runs: Mapping[str, Sequence[TracedCall]]) -> dict[str, Compared]:

@@ -25,8 +25,9 @@ class Other(PooledApp):
     @action
     def close(self, tx, box: Box):
         tx.close(box)
-class Hook(typing.Protocol):
-    def on(self, n: U64) -> U64: ...
+class Hook(Interface):
+    @action
+    def on(self, tx, n: U64) -> U64: ...
 class Voucher(typing.NamedTuple):
     n: U64
 class App(PooledApp):
@@ -70,8 +71,8 @@ MERGED_WRONGLY = {
     "a cached value": (
         "usd: Token\ntier: U64 = 0\n@functools.cached_property\ndef _is_sound(self):\n    return self.n < 500",
         "amount: U64, wants_points: bool",
-        f"self.n += amount\n{STEPS}if wants_points and self._is_sound:\n    tx.mint(1)\n"
-        "tx.require(self._is_sound, 'too much debt')\ntx.pay_out(self.usd, amount)",
+        (f"self.n += amount\n{STEPS}if wants_points and self._is_sound:\n    tx.mint(1)\n"
+        "tx.require(self._is_sound, 'too much debt')\ntx.pay_out(self.usd, amount)"),
     ),
     "a mask": (
         "tier: U64 = 0",
@@ -95,9 +96,9 @@ def test_an_app_that_was_merged_wrongly_opens_with_its_line(monkeypatch):
         alice = net.wallet("alice")
         with monkeypatch.context() as release:
             release.setattr(edition, "_edition", ContextVar("", default=edition.Edition.FIFTH))
-            deployed = alice.deploy(lender(usd=alice.issue(9, "USD").token))
+            deployed = alice.deploy(lender(usd=alice.issue(9, "USD").token), name="OLD")
         with pytest.warns(UserWarning, match=f":{lender.run.__code__.co_firstlineno + 6} "):
-            assert net.app(deployed.name, lender).contract == deployed.contract
+            assert net.app("OLD", lender).contract == deployed.contract
 
 
 def test_a_check_names_what_no_sample_has_reached():

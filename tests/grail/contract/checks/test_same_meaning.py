@@ -91,7 +91,7 @@ def test_a_fault_of_the_compiler_on_a_later_path_is_refused(monkeypatch):
     monkeypatch.setattr(
         TracedCall, "pay_out", lambda tx, token, n, **more: honest(tx, token, n // 2, **more)
     )
-    with pytest.raises(MeaningDiffers, match="the holdings"):
+    with pytest.raises(MeaningDiffers, match=": empty "):
         describe(Safe)
 
 
