@@ -44,6 +44,11 @@ class Failure(Renderable):
     times: int = 1
 
     @property
+    def origin(self) -> tuple[str, str, type]:
+        """The handler, the line and the error's type."""
+        return self.handler, self.place, type(self.error)
+
+    @property
     def message(self) -> str:
         """The error's place, type and text."""
         return ": ".join(filter(None, (self.place, type(self.error).__name__, str(self.error))))

@@ -335,7 +335,9 @@ class Keeper(StaysHere, Renderable):
         if len(self._failures) > MAX_ERRORS:
             del self._failures[next(iter(self._failures))]
         hint = f"; hint: {error.hint}" if isinstance(error, GrailError) and error.hint else ""
-        is_new = earlier is None or handler.errors == 1
+        # A text that changes with each block would flood a long simulation's output.
+        alike = sum(each.origin == failure.origin for each in self._failures.values())
+        is_new = (earlier is None and alike <= SHOWN_ERRORS) or handler.errors == 1
         self._note(f"{handler.name} failed: {failure.message}{hint}", urgent=is_new)
 
     def _note(self, text: str, *, urgent: bool = False) -> None:

@@ -11,7 +11,7 @@ from types import ModuleType
 from typing import Any
 
 from grail.calls import open_payments
-from grail.errors import GrailError, InvalidInput
+from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.keeper.backend import Log
 from grail.keeper.failures import Failure, is_outage, longer, place_of
 from grail.keeper.keeper import Keeper
@@ -74,7 +74,7 @@ def serve(
                     keeper = stack.enter_context(net.existing(wallet).keep())
                     setup(keeper, net)
                 except GrailError as exc:
-                    if not (is_outage(exc) or getattr(exc, "faults", "")):
+                    if not (is_outage(exc) or (isinstance(exc, Unavailable) and exc.faults)):
                         raise
                     log(f"waiting: {exc}; next try in {(pause := longer(pause)):.0f} s")
                     time.sleep(pause)

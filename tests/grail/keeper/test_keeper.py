@@ -177,6 +177,13 @@ def test_an_error_shows_at_once_with_its_line_and_stops_no_other_handler(scene, 
     assert "<script>" not in html
 
 
+def test_an_error_whose_text_changes_floods_neither_output_nor_memory(sim, capsys):
+    keeper = sim.erin.keep()
+    keeper.on_block(lambda: {}[sim.net.height])
+    sim.net.mine(120)
+    assert (capsys.readouterr().err.count("\n"), len(keeper.errors)) == (5, 100)
+
+
 def test_a_failed_event_holds_up_no_other_and_is_tried_ever_more_rarely(sim):
     keeper = sim.rewarding()
     sim.ring(2 * sim.net.funds)
