@@ -40,6 +40,13 @@ class Template:
         self.inputs, self.outputs = inputs, outputs
         self.terms = sum(map(len, chain.from_iterable(rows)))
 
+    @classmethod
+    def of_sums(cls, sums: list[bytes]) -> Template:
+        """Return a template that has only its `sums` and its `writer`."""
+        template = cls("", (), range(0))
+        template.sums = sums
+        return template
+
     def shifted(self, shift: int) -> list[Constraint]:
         """Return the constraints with `shift` added to each wire but the constant one."""
         moved = {

@@ -35,13 +35,13 @@ class Slice:
         self,
         whole: Callable[[], native.Circuit],
         r1cs: bytes,
-        program: bytes,
+        program: bytes | Source,
         wires: Iterable[int],
         constraints: Collection[int],
     ) -> None:
         self._constraints = _constraints(r1cs, constraints)
         checked = (wire for sums in self._constraints.values() for each in sums for wire in each)
-        source = _Source(program)
+        source = Source(program) if isinstance(program, bytes) else program
         self._wires = sorted(wire for wire in {ONE, *wires, *checked} if wire < source.wires)
         outputs = [*map(source.register, self._wires)]
         needed = source.needed(outputs)
@@ -64,7 +64,7 @@ class Slice:
         return wires, None
 
 
-class _Source:
+class Source:
     """Reads single operations of a well-formed program."""
 
     def __init__(self, raw: bytes) -> None:

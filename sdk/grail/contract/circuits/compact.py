@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import io
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache
-from itertools import accumulate, chain, islice
+from itertools import accumulate, chain, compress, islice, pairwise
 from operator import sub
 from typing import NamedTuple
 
@@ -19,6 +20,7 @@ from grail.errors import DecodeError, TooLarge
 from grail.zk.blocks import Block, R1csFile, Template
 from grail.zk.program import OPERATION, ORIGIN, Op, ProgramFile, Routine, operations
 from grail.zk.r1cs import TERM
+from grail.zk.slices import Source
 
 MAX_EXPANDED = 1_280_000_000
 """Maximum number of bytes in all constraint systems of an app."""
@@ -43,6 +45,9 @@ _ONE_TERM = struct.pack("<II", 1, 1)
 
 _AT_ONCE = 1_024
 """Number of operations that `_absolute` takes in one step."""
+
+_MAX_RUNS, _TEMPLATES = 100_000, 8_000_000
+"""Most runs into which `expand` cuts a circuit, and most bytes in their templates."""
 
 _RELATIVE = 3 << 30
 """An operation `i` reads the result in register `a` as `_RELATIVE + i - a`, which is above 2^31."""
@@ -282,40 +287,65 @@ def expand(parts: Sequence[bytes], constraints: int | None = None) -> bytes:
     head, raw, uses, tail = parts
     if constraints is not None:
         uses, tail = uses[: 24 * constraints], b""
-    unread, sums = _distinct(raw, len(raw)), list[tuple[int, int, int, bytearray | None]]()
-    whole, base, last = io.BytesIO(), 0, None
-    write = whole.write
-    write(head)
     with _reading():
-        for number, step in struct.iter_unpack("<Ii", uses):
-            base += step
-            if number >= len(sums):
-                sums += map(_movable, islice(unread, number + 1 - len(sums)))
-            wires, ones, size, long = sums[number]
-            if long is None:
-                write((wires + base * ones).to_bytes(size, "little"))
-                continue
-            if last != (number, base):  # a fifth power has a long sum three times
-                last, column = (number, base), (wires + base * ones).to_bytes(size, "little")
-                for i in range(4):
-                    long[4 + i :: TERM] = column[i::4]
-            write(long)
-    write(tail)
-    return whole.getvalue()
+        return joined(chain([head], _sums_of(raw, uses), [tail]))
 
 
-def _movable(raw: bytes) -> tuple[int, int, int, bytearray | None]:
-    """Return a sum as a number, the number that moves its wires by one, and their size in bytes.
+def _sums_of(raw: bytes, uses: bytes) -> Iterator[bytes]:
+    """Yield the bytes of the constraints. A run of uses that repeats is written as a template.
 
-    For a long sum, these numbers have only the wires, and a buffer for the whole sum follows.
+    Runs begin at certain long sums, so all hashes of one width are cut at the same places.
     """
+    numbers = [number for (number,) in struct.iter_unpack("<I4x", uses)]
+    distinct = [*islice(_distinct(raw, len(raw)), max(numbers, default=-1) + 1)]
+    begins = [at % 16 == 0 and len(each) > 4 * TERM for at, each in enumerate(distinct)]
+    cuts = compress(range(len(numbers)), map(begins.__getitem__, numbers))
+    runs = [*pairwise([0, *islice(cuts, _MAX_RUNS), len(numbers)])]
+    repeats = Counter(uses[8 * start : 8 * end] for start, end in runs)
+    movable = [*map(_movable, distinct)]
+    writers, base, room = dict[bytes, tuple[Callable[[int], bytes], int, int]](), 0, _TEMPLATES
+
+    for start, end in runs:
+        if (run := uses[8 * start : 8 * end]) in writers:
+            write, first, length = writers[run]
+            yield write(base - first)
+            base += length
+            continue
+        first, sums, repeats_often = base, list[bytes](), repeats[run] > 3
+        for number, step in struct.iter_unpack("<Ii", run):
+            base += step
+            plain, ones, size = movable[number]
+            yield (moved := (plain + base * ones).to_bytes(size, "little"))
+            if repeats_often and (room := room - size - TERM) > 0:
+                sums.append(moved)
+        if sums and room > 0:
+            writers[run] = Template.of_sums(sums).writer(), first, base - first
+
+
+def _movable(raw: bytes) -> tuple[int, int, int]:
+    """Return a sum as a number, the number that moves its wires by one, and its size in bytes."""
     count = len(raw) // TERM
-    has_constant = count > 0 and raw[4:8] == bytes(4)
-    if count < 16:
-        return int.from_bytes(raw, "little"), _kept_ones(count, has_constant), len(raw), None
-    wires = int.from_bytes(memoryview(raw).cast("I")[1 :: TERM // 4].tobytes(), "little")
-    ones = int.from_bytes(_STEP[:4] * count, "little") - has_constant
-    return wires, ones, 4 * count, bytearray(raw)
+    ones = (_kept_ones if count < 256 else _ones)(count, count > 0 and raw[4:8] == bytes(4))
+    return int.from_bytes(raw, "little"), ones, len(raw)
+
+
+class ShortSource(Source):
+    """Reads single operations of a well-formed program in short form, without expanding it."""
+
+    def __init__(self, program: Folded) -> None:
+        super().__init__(b"".join(program.pieces()))
+        steps = struct.unpack_from(f"<{self.wires}i", self._raw, self._end + 4)
+        self._registers = [*accumulate(steps)]
+
+    def register(self, wire: int) -> int:
+        """Return the register that holds a wire."""
+        return int(self._registers[wire])
+
+    def _operation(self, register: int) -> tuple[int, list[int], list[int]]:
+        code, *operands = super()._operation(register)
+        own = _RELATIVE + register
+        registers, plain = ([own - a if a >> 31 else a for a in each] for each in operands)
+        return code, registers, plain
 
 
 def expand_program(program: Folded) -> bytes:

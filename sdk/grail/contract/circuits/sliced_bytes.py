@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from functools import cached_property
 
-from grail.contract.circuits.circuit_bytes import CircuitBytes, sha256_of
+from grail.contract.circuits.circuit_bytes import CircuitBytes, ShortBytes, sha256_of
+from grail.contract.circuits.compact import ShortSource
 from grail.zk.slices import Slice
 
 
@@ -38,4 +39,5 @@ class SlicedBytes(CircuitBytes):
         if not whole.is_own:
             _ = whole.loaded  # checks the format
         r1cs = whole.r1cs_until(max(self._constraints, default=-1) + 1)
-        return Slice(lambda: whole.loaded, r1cs, whole.program, self._wires, self._constraints)
+        program = ShortSource(whole.folded) if isinstance(whole, ShortBytes) else whole.program
+        return Slice(lambda: whole.loaded, r1cs, program, self._wires, self._constraints)

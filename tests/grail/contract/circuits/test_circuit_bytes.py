@@ -6,6 +6,7 @@ import pytest
 
 from grail.contract.circuits import compact
 from grail.contract.circuits.circuit_bytes import CircuitBytes, TracedBytes
+from grail.contract.circuits.sliced_bytes import SlicedBytes
 from grail.crypto.schnorr import tagged_hash
 from grail.zk import groth16
 from grail.zk.circuit import Circuit, Field
@@ -48,7 +49,7 @@ def drawn(seed: int) -> Circuit:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
     circuit = drawn(seed)
-    circuit.solve(INPUTS)
+    witness = circuit.solve(INPUTS)
     plain, traced = (
         CircuitBytes(circuit.r1cs().serialize(), circuit.program()),
         TracedBytes(circuit),
@@ -59,6 +60,9 @@ def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
     back, packed = traced.without_trace(is_short=True), traced.without_trace(is_short=False)
     assert (packed.r1cs, packed.program) == (plain.r1cs, plain.program)
     assert compact.Budget().measure(back.short[0], back.folded) == plain.sizes
+    wires = range(0, circuit.n_wires, 50 + circuit.n_wires // 3)
+    sliced, failed = SlicedBytes(back, wires, [0, 5]).loaded.run(INPUTS)
+    assert ([sliced[w] for w in wires], failed) == ([witness[w] for w in wires], None)
     assert plain.r1cs.startswith(back.r1cs_until(9))
     assert (back.r1cs, back.program) == (traced.r1cs, traced.program) == (plain.r1cs, plain.program)
     vk = groth16.verifying_key(traced.public_part(), bytes(32), sha256=traced.sha256)
