@@ -13,7 +13,7 @@ import io
 import lzma
 import sys
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, Protocol
 
 import cbor2
 
@@ -42,9 +42,17 @@ _ZSTD = bytes.fromhex("28b52ffd")
 """The first bytes of a Zstandard frame (RFC 8878)."""
 
 
-def pack(raw: bytes | Sequence[bytes]) -> bytes:
+class Part(Protocol):
+    """Bytes, or something that makes them when they are needed."""
+
+    def __len__(self) -> int: ...
+
+    def __bytes__(self) -> bytes: ...
+
+
+def pack(raw: bytes | Sequence[Part]) -> bytes:
     """Compress a description, whole or in parts. Raises `TooLarge`."""
-    parts = [raw] if isinstance(raw, bytes) else raw
+    parts: Sequence[Part] = [raw] if isinstance(raw, bytes) else raw
     _check_size("description", size := sum(map(len, parts)), MAX_UNPACKED)
     option = zstd.CompressionParameter
     options = {
@@ -54,14 +62,14 @@ def pack(raw: bytes | Sequence[bytes]) -> bytes:
     }
     writer: Any = zstd.ZstdCompressor(options={**options})
     writer.set_pledged_input_size(size)
-    packed = b"".join([*filter(None, map(writer.compress, parts)), writer.flush()])
+    packed = b"".join([*filter(None, map(writer.compress, map(bytes, parts))), writer.flush()])
     for bits in (_WINDOW_BITS - 1, _WINDOW_BITS):  # xz takes eight times its window in memory
         if len(packed) <= MAX_PACKED:
             break
         del writer
         lzma2 = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << bits}
         writer = lzma.LZMACompressor(format=lzma.FORMAT_XZ, filters=[lzma2])
-        packed = b"".join([*filter(None, map(writer.compress, parts)), writer.flush()])
+        packed = b"".join([*filter(None, map(writer.compress, map(bytes, parts))), writer.flush()])
     _check_size("compressed description", len(packed), MAX_PACKED)
     return packed
 
