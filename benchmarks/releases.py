@@ -1,0 +1,215 @@
+"""CPU time and peak memory of what users do most: today's code beside a release.
+
+    python benchmarks/releases.py [--release COMMIT] [WORD ..]
+
+Words choose the cases whose names have them. For each case, each side gets a process, and a cache
+that has only the shipped apps. The sides take turns, so the load of the machine affects both alike.
+"""
+
+from __future__ import annotations
+
+import argparse
+import io
+import os
+import resource
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, redirect_stdout, suppress
+from functools import partial
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from simulate import in_grail
+
+import grail
+from grail import U64, Call, Map, Owner, action
+from grail.errors import Unsatisfied
+
+ROOT = Path(__file__).resolve().parents[1]
+
+Turns = Iterator[Callable[[], object]]
+"""Yields the work of each turn. What a case does between its turns is not timed."""
+
+
+def repeated(work: Callable[[int], object], times: int) -> Turns:
+    """Turns of so many calls."""
+
+    def turn() -> None:
+        for number in range(times):
+            work(number)
+
+    work(0)
+    while True:
+        yield turn
+
+
+def swaps(has_map: bool) -> Turns:
+    """Simulated calls of the gallery's Uniswap."""
+    sell, *_ = in_grail("simulate", has_map)
+    return repeated(lambda n: sell(n % 2, 10_000 + n), 400)
+
+
+def exploring() -> Turns:
+    """A simulated call, a refusal, a read of the state, and a block."""
+    from uniswap_v2 import Pair
+
+    alice = (sim := grail.simulate()).wallet("alice")
+    a, b = (alice.issue(10**13, name).token for name in "AB")
+    pair = alice.deploy(Pair(token0=a, token1=b, keeper=alice), amount0=10**9, amount1=10**9)
+
+    def step(number: int) -> None:
+        alice.use(pair.sell((a, b)[number % 2], 10_000))
+        with suppress(Unsatisfied):
+            alice.use(pair.sell(a, 1))
+        assert pair.state.shares
+        sim.mine()
+
+    return repeated(step, 100)
+
+
+def comparing() -> Turns:
+    """`grail.compare` on the gallery's StableSwap."""
+    from stable_swap import StableSwap
+
+    alice = grail.simulate().wallet("alice")
+    a, b = (alice.issue(10**18, name).token for name in "AB")
+    pool = alice.deploy(StableSwap(token0=a, token1=b), amount=10**12)
+    prices = grail.random_walk(50, volatility=0.001)
+    return repeated(lambda _: grail.compare([pool], prices, traders=None, progress=False), 1)
+
+
+def bank(bonus: int) -> Any:
+    """Return an app with a map. Each bonus stands for an edit."""
+
+    class Bank(grail.PooledApp):
+        balances: Map[Owner, U64] = Map()
+
+        @action
+        def give(self, tx: Call, units: U64) -> None:
+            self.balances[tx.sender] += units + bonus
+
+    return Bank()
+
+
+def calls(*, proofs: bool) -> Turns:
+    """Later calls that write to a map."""
+    alice = grail.local(1, 1, proofs=proofs, automine=True).wallet("alice")
+    app = alice.deploy(bank(0))
+    return repeated(lambda _: alice.use(app.give(5)), 1)
+
+
+def first_calls() -> Turns:
+    """The call that loads a circuit."""
+    alice = grail.local(1, 1, proofs=False, automine=True).wallet("alice")
+    for bonus in count():
+        yield partial(alice.use, alice.deploy(bank(bonus)).give(5))
+
+
+def edits() -> Turns:
+    """A notebook's cell that deploys and calls an edited class."""
+
+    def cell(bonus: int) -> None:
+        with grail.local(1, 1, proofs=False, automine=True) as net:
+            alice = net.wallet("alice")
+            alice.use(alice.deploy(bank(bonus)).give(5))
+
+    return (partial(cell, bonus) for bonus in count())
+
+
+def lending() -> Turns:
+    """Compiling, deploying and calling the gallery's lending market."""
+    from lending_market import main
+
+    yield partial(main, grail.local(1, 1, proofs=False))
+
+
+CASES: dict[str, tuple[Callable[[], Turns], int]] = {
+    "simulated swaps": (partial(swaps, False), 30),
+    "simulated swaps with a map": (partial(swaps, True), 30),
+    "simulated refusals, reads and blocks": (exploring, 30),
+    "compare on a StableSwap": (comparing, 4),
+    "first calls with a map": (first_calls, 6),
+    "later calls with a map": (partial(calls, proofs=False), 20),
+    "later calls with a map and proofs": (partial(calls, proofs=True), 5),
+    "thirty edits": (edits, 30),
+    "the lending market": (lending, 1),
+}
+"""Each case with its number of turns."""
+
+
+def serve(case: str) -> None:
+    """Take a turn for each line of the input, and print its CPU seconds and the peak in MB."""
+    for _, work in zip(sys.stdin, CASES[case][0](), strict=False):
+        with redirect_stdout(io.StringIO()):
+            start = time.process_time()
+            work()
+            seconds = time.process_time() - start
+        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        print(seconds, peak * (1 if sys.platform == "darwin" else 1_024) / 10**6, flush=True)
+
+
+def environment(paths: list[Path], home: Path) -> dict[str, str]:
+    """Return the environment of a side, whose cache and state are in `home`."""
+    folders = {"XDG_CACHE_HOME": str(home / "cache"), "XDG_STATE_HOME": str(home / "state")}
+    return os.environ | folders | {"PYTHONPATH": os.pathsep.join(map(str, paths))}
+
+
+def measure(case: str, sides: dict[Path, list[Path]]) -> tuple[list[float], list[float]]:
+    """Return each side's CPU seconds, and each side's peak. A side is a home and an import path."""
+    with ExitStack() as stack:
+        processes, pipes = [], {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        for home, paths in sides.items():
+            own = shutil.copytree(home, Path(stack.enter_context(TemporaryDirectory())) / "home")
+            command = [sys.executable, __file__, "--serve", case]
+            process = subprocess.Popen(command, env=environment(paths, own), **pipes)
+            processes.append(stack.enter_context(process))
+        seconds, peaks = [0.0] * len(sides), [0.0] * len(sides)
+        for _ in range(CASES[case][1]):
+            for at, process in enumerate(processes):
+                print(file=process.stdin, flush=True)
+                if not (line := process.stdout.readline()):
+                    sys.exit(f"{case}: a side has failed")
+                spent, peaks[at] = map(float, line.split())
+                seconds[at] += spent
+    return seconds, peaks
+
+
+def main() -> None:
+    """Print the table."""
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("words", nargs="*")
+    parser.add_argument("--release", help="a commit; by default the last release")
+    parser.add_argument("--serve", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.serve:
+        serve(options.serve)
+        return
+    sys.path += [str(ROOT / "tests" / each) for each in ("support", "campaigns")]
+    import released_install
+    from released_tests import RELEASES
+
+    release = options.release or RELEASES[0]
+    if not (cases := [c for c in CASES if any(word in c for word in options.words or [""])]):
+        parser.error(f"no case has these words: {'; '.join(CASES)}")
+    with TemporaryDirectory() as folder:
+        sides = {
+            Path(folder, "today"): [ROOT / each for each in released_install.PACKAGES],
+            Path(folder, "release"): released_install.import_path(release),
+        }
+        for home, paths in sides.items():
+            warm = [sys.executable, "-c", "import grail; grail.local(1, 1).close()"]
+            subprocess.run(warm, env=environment(paths, home), check=True)
+        print(f"{'today, ' + release + ', ratio':38}{'CPU seconds':>21}{'peak MB':>23}")
+        for case in cases:
+            (now, then), (peak, old) = measure(case, sides)
+            times = f"{now:7.2f}{then:7.2f}{now / then:7.2f}"
+            print(f"{case:38}{times}{peak:9,.0f}{old:7,.0f}{peak / old:7.2f}", flush=True)
+
+
+if __name__ == "__main__":
+    main()
