@@ -522,7 +522,7 @@ def _is_price(type_: object) -> bool:
     return isinstance(type_, type) and issubclass(type_, Price)
 
 
-def _value_of(function: FunctionType, name: str) -> object:
+def _value_of(function: FunctionType, name: str) -> Any:
     """Return the value of a variable outside a function. A local variable has none."""
     is_outside = name in (*summary(function.__code__).globals, *function.__code__.co_freevars)
     return source.value_of(function, name) if is_outside else None

@@ -10,7 +10,7 @@ import inspect
 import warnings
 from collections.abc import Iterator
 from types import FunctionType
-from typing import Any
+from typing import Any, TypeGuard
 
 from grail.contract import source
 from grail.contract.debug import printing
@@ -68,7 +68,7 @@ def _line(function: FunctionType) -> tuple[str, int]:
     return code.co_filename, code.co_firstlineno
 
 
-def _acts(member: object) -> bool:
+def _acts(member: object) -> TypeGuard[FunctionType]:
     """Return whether this is a function of the author's whose body is not empty."""
     if not isinstance(member, FunctionType) or not source.is_outside_sdk(member):
         return False

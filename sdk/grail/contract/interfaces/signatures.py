@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.bytes32.traced import Split
-from grail.contract.declarations.app_code import TX
+from grail.contract.declarations.app_code import TX, AppCode
 from grail.contract.declarations.app_values import AppId, has_interface
 from grail.contract.declarations.type_hints import type_hints
 from grail.contract.held import (
@@ -173,9 +173,9 @@ def signature_of(declared: type, name: str) -> Signature:
     return found
 
 
-def children_of(app: type[Pooled]) -> list[type[Pooled]]:
+def children_of(app: type[Pooled], code: AppCode | None = None) -> list[type[Pooled]]:
     """Return the classes that an app may deploy: those of other apps that its code names."""
-    code = code_of(app)
+    code = code or code_of(app)
     is_named = any("deploy" in summary(each.__code__).names for each in code.named)
     if not is_named and not code.may_read(TX, "deploy"):
         return []
@@ -219,7 +219,7 @@ def check_offers(what: str, declared: type, name: str, offers: Collection[str] |
         )
 
 
-def is_open(app: type[Pooled]) -> bool:
+def is_open(app: type[Pooled], code: AppCode | None = None) -> bool:
     """Return whether a method of an app can get hold of an app as a value."""
     methods = (app.start, *actions_of(app).values(), *questions_of(app).values())
     hints = [hint for method in methods for _, hint in parameters(method, app)]
@@ -227,13 +227,14 @@ def is_open(app: type[Pooled]) -> bool:
     hints += [type_ for held in (app, *coins_in(app)) for type_ in fields_of(held).values()]
     hints += [part for each in maps_of(app).values() for part in (*each.keys, *each.values)]
     has_value = any(isinstance(each, type) and issubclass(each, AppId) for each in hints)
-    return has_value or bool(children_of(app)) or any(map(is_open, apps_of(app).values()))
+    return has_value or bool(children_of(app, code)) or any(map(is_open, apps_of(app).values()))
 
 
 def read_into(layout: Layout) -> None:
     """Tell a layout what its app offers and deploys. Raises `InvalidInput`."""
-    check_children(layout.app)
-    layout.offers, layout.is_open = offered_by(layout.app), is_open(layout.app)
+    if children_of(layout.app, layout.code):
+        check_children(layout.app)
+    layout.offers, layout.is_open = offered_by(layout.app), is_open(layout.app, layout.code)
     layout.any_token |= layout.is_open
 
 

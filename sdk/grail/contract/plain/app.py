@@ -118,7 +118,9 @@ class PlainApp:
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
         self.layout, self.types, self._messages = Layout(app), field_types(name_of), messages
         read_into(self.layout)
-        self.children = {each: PlainApp(each, name_of) for each in children_of(app)}
+        self.children = {
+            each: PlainApp(each, name_of) for each in children_of(app, self.layout.code)
+        }
         """The classes that the app deploys, with the rules that they have now."""
         self.uses_others = bool(self.apps) or self.layout.is_open
         same = {each: each for each in self.children}
