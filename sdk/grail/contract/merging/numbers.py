@@ -127,13 +127,22 @@ def _arithmetic(op: Operator) -> tuple[Operator, Operator]:
     return (lambda a, b: _computed(op, a, b)), (lambda a, b: _computed(op, b, a))
 
 
+def _kind_decides(number: Any, compared: Any, other: Any) -> bool:
+    """Return whether a merged number meets one so large that only its unsigned sides may."""
+    is_unsigned = isinstance(other, Number) and not isinstance(other, Signed)
+    if not (isinstance(number, Mixed) and is_unsigned and other._uint.bound >= LIMIT):
+        return False
+    has_sign = isinstance(compared, Signed) or Kind.SIGNED in number._parts
+    return has_sign and _may_be_unsigned(number._parts) and Correction.EXACT_MERGING.applies
+
+
 def _comparison(op: Operator) -> Operator:
     def compare(left: Mixed, right: Any) -> Condition:
         a, b = (
             each._for_comparing() if isinstance(each, Mixed) else each for each in (left, right)
         )
         found: Condition
-        if a is None or b is None:
+        if a is None or b is None or _kind_decides(left, a, b) or _kind_decides(right, b, a):
             found = Mixed._by_kind(lambda x, y: where(op(x, y), 1, 0), left, right) == 1
         else:
             found = op(a, b)

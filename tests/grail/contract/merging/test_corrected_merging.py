@@ -90,6 +90,7 @@ WRONG = {
     "a key between items": "def f(n):\n    self.f = n\n    return n\nreturn min((f(n) for n in (a, b)), key=lambda _: self.f)",
     "a merged index into a shared list": "x = self.v = [0, 0]\nself.v[1 if a > 4 else 0] = 3\nreturn x[0] - 1",
     "the hash of a large number": "return grail.hash(a << 248 if b > 4 else 0)",
+    "an int beside a large number": "return where((1 if b > 4 else 2) < a << 248, 1, 0)",
     "a key of one side": "x = 0\nif a > 4:\n    x = y = a - 5\nself.f = x\nif a > 6:\n    self.f = self.m[y]",
     "a full map": "del self.m[a]\nif b > 4:\n    self.m[a] = 1\nelse:\n    self.m[a] = 2",
 }  # fmt: skip
