@@ -47,6 +47,7 @@ ROWS = {
     "3.12": Row("3.12"),
     "3.13": Row("3.13"),
     "3.14": Row("3.14", ("marimo",)),
+    "3.15": Row("3.15"),
     # The installation fails if it needs another version of a package that Colab has.
     "colab": Row("3.13", ("--all-extras", "--constraints", "tests/campaigns/colab.txt")),
 }
