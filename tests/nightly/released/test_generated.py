@@ -1,0 +1,15 @@
+"""Recorded classes keep their ids, and generated inputs their results."""
+
+import subprocess
+import sys
+
+import pytest
+import released_ids
+import released_inputs
+
+pytestmark = pytest.mark.nightly
+
+
+@pytest.mark.parametrize("campaign", [released_ids, released_inputs])
+def test_today_differs_from_the_releases_only_where_a_list_says_why(campaign):
+    assert subprocess.call([sys.executable, campaign.__file__]) == 0
