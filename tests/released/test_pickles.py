@@ -12,7 +12,7 @@ from released_pickles import RECORDS, apps_of, read, simple
 
 PICKLES = {
     f"{release}, {name}": each
-    for release in ("cb63ad4", "7af970e")
+    for release in ("cb63ad4", "7af970e", "82f2060")
     for name, each in pickle.loads(
         gzip.decompress((RECORDS / release / "results.pickle.gz").read_bytes())
     ).items()
@@ -30,7 +30,7 @@ FREE = {
 
 @pytest.fixture(autouse=True, scope="module")
 def _classes() -> None:
-    for release in ("e46c316", "cb63ad4", "7af970e"):
+    for release in ("e46c316", "cb63ad4", "7af970e", "82f2060"):
         apps_of(release)
 
 

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.devnet
 
 nightly = pytest.mark.nightly
 
-CORRECTED: dict[str, set[str]] = {"cb63ad4": set(), "7af970e": set()}
+CORRECTED: dict[str, set[str]] = {"cb63ad4": set(), "7af970e": set(), "82f2060": set()}
 """The classes whose rules a fix has corrected since that release, as `file:Class`."""
 
 
@@ -42,14 +42,20 @@ def run():
 
 @pytest.mark.parametrize(
     "release",
-    [*(pytest.param(each, marks=nightly) for each in ("0729742", "e46c316", "cb63ad4")), "7af970e"],
+    [
+        *(
+            pytest.param(each, marks=nightly)
+            for each in ("0729742", "e46c316", "cb63ad4", "7af970e")
+        ),
+        "82f2060",
+    ],
 )
 def test_the_program_of_a_release_runs(run, release: str) -> None:
     done = run(release, "program.py")
     assert done.stdout.endswith("released program: ok\n"), done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("release", [pytest.param("cb63ad4", marks=nightly), "7af970e"])
+@pytest.mark.parametrize("release", [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060"])
 def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     done = run(release, "ids.py", "check", ".")
     other = {line.split()[0] for line in done.stdout.splitlines() if line.endswith("another vk")}
@@ -57,8 +63,9 @@ def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     assert other == CORRECTED[release]
 
 
-def test_the_pickled_simulation_of_0_5_0_goes_on_and_is_replayed(run) -> None:
-    done = run("7af970e", "pickled.py", "check")
+@pytest.mark.parametrize("release", ["7af970e", "82f2060"])
+def test_the_pickled_simulation_of_a_release_goes_on(run, release: str) -> None:
+    done = run(release, "pickled.py", "check")
     assert done.stdout.endswith("released simulation: ok\n"), done.stdout + done.stderr
 
 

@@ -17,6 +17,8 @@ from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
 
+import joblib
+
 import grail
 from grail.apps.pool.rules import Pool
 
@@ -126,6 +128,8 @@ def on_any_network(net) -> Iterator[tuple[str, object]]:
     yield "balances", net.balances()
     if hasattr(grail, "simulate"):
         yield from since_0_5_0(net, alice, bob)
+    if hasattr(grail, "Interface"):
+        yield from since_0_6_0(net, alice)
 
 
 def since_0_5_0(net, alice, bob) -> Iterator[tuple[str, object]]:
@@ -139,6 +143,22 @@ def since_0_5_0(net, alice, bob) -> Iterator[tuple[str, object]]:
     yield "quote of an own exchange", net.pool(curve).quote("A", 1_000)
     yield "swap on an own exchange", alice.swap(curve, "A", 1_000)
     yield "prices", net.prices(curve)
+
+
+def since_0_6_0(net, alice) -> Iterator[tuple[str, object]]:
+    apps = apps_of("82f2060")
+    factory, tickets = alice.deploy(apps.Factory), alice.deploy(apps.Tickets)
+    yield "receipt with a child", (created := alice.use(factory.create("A")))
+    yield "map of apps", factory.state.vaults
+    saver = alice.deploy(apps.Saver(usd="A", strategy=net.app(created.returned, apps.Vault)))
+    yield "preview through an interface", saver.preview(alice, saver.save(500))
+    yield "receipt through an interface", alice.use(saver.save(500))
+    yield "state with an app", saver.state
+    yield "receipt with an own token", alice.use(tickets.buy(5_000))
+    board = alice.deploy(apps.Board(uri="x" * 40))
+    yield "receipt with a tuple", alice.use(board.put(1, 7))
+    yield "receipt of a removal", alice.use(board.drop(1))
+    yield "history with a long text", board.history()
 
 
 def only_on_a_chain(net) -> Iterator[tuple[str, object]]:
@@ -158,6 +178,10 @@ def only_on_a_chain(net) -> Iterator[tuple[str, object]]:
 def only_in_a_simulation(sim) -> Iterator[tuple[str, object]]:
     alice, curve = sim.wallet("alice"), sim.app("CURVE")
     yield "comparison", grail.compare({"curve": curve}, prices=[1, 1.1], traders=None)
+    if hasattr(grail, "Interface"):
+        yield "walk", (walk := grail.random_walk(5))
+        with joblib.parallel_config(n_jobs=1):  # a worker could not import the classes
+            yield "study", grail.compare({"curve": curve}, walk, runs=3)
     counter = alice.deploy(apps_of("cb63ad4").Counter(), name="COUNTER")
     for _ in range(2_100):  # a log packs its rows from 2,048 on
         alice.use(counter.add(1))

@@ -1,4 +1,4 @@
-"""The tests, pages and notebooks of the last two releases pass on today's code."""
+"""The tests, pages and notebooks of the last three releases pass on today's code."""
 
 import pytest
 import released_tests
