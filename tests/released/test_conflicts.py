@@ -104,6 +104,16 @@ def test_a_rate_of_a_quantity_is_no_price_beside_another_column() -> None:
     assert read_prices(table, "supply rate").path == [4, 5]  # 0.5.0 took this column by itself
 
 
+def test_a_simulated_action_has_a_name_and_so_is_no_exact_str() -> None:
+    alice = grail.simulate().wallet("alice")
+    alice.issue(10**12, "A"), alice.issue(10**12, "B")
+    pool = alice.deploy(grail.Pool(asset_a="A", asset_b="B", fee=30), a=10**9, b=10**9)
+    action = alice.use(pool.swap(9, a_to_b=True)).action
+    assert msgspec.json.encode(action.name) == b'"swap"'  # 0.6.0
+    with pytest.raises(TypeError):
+        msgspec.json.encode(action)  # 0.5.0
+
+
 def test_a_walk_remembers_its_kind_and_so_is_no_exact_list() -> None:
     alice = grail.simulate().wallet("alice")
     alice.issue(10**12, "A"), alice.issue(10**12, "B")

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import cached_property
-from typing import Any, NoReturn, Self
+from typing import Any, NoReturn
 
 from grail.client.app_coins import CoinView, Positions, flow_rows
 from grail.client.app_results import ActionResult, AppReceipt, CalledApp
@@ -23,7 +23,6 @@ from grail.contract.call import DEPLOY
 from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
-from grail.display.plain_data import PlainScalar
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
@@ -136,26 +135,15 @@ class SimulatedIssue(SimulatedPayment, Issued):
         super().__init__(what, told, token=token, **more)
 
 
-class ActionName(str, PlainScalar):
+class ActionName(str):
     """The name of an action. Like an action of an app, it has the attribute `name`."""
 
     __slots__ = ()
-
-    def __new__(cls, name: str) -> Self:
-        """Wrap a name."""
-        return str.__new__(cls, name)
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return ActionName, (str(self),)
 
     @property
     def name(self) -> str:
         """The name as a plain text."""
         return str(self)
-
-
-# Pickles of 0.6.0 call `__new__`, which `Enum` has replaced by a search of its members.
-ActionName.__new__ = str.__new__  # type: ignore[assignment,method-assign]
 
 
 class _Result(Simulated, ActionResult):

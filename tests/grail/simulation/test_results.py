@@ -3,13 +3,13 @@
 import copy
 import dataclasses
 import itertools
+import json
 import pickle
 import sys
 import tracemalloc
 
 import msgspec
 import pytest
-import yaml
 
 import grail
 from grail import U64, Map, Set
@@ -148,7 +148,7 @@ def test_an_actions_name_is_written_as_a_text_and_has_a_name(sim, alice):
     of_0_6_0 = pickle.loads(b"cgrail.simulation.receipts\nActionName\nVswap\n\x85\x81.")
     for name in (receipt.action, pickle.loads(pickle.dumps(receipt)).action, of_0_6_0):
         assert (name, name.name, hash(name)) == ("swap", "swap", hash("swap"))
-        for write in (yaml.safe_dump, msgspec.json.encode, repr):
+        for write in (json.dumps, repr):
             assert write([name]) == write(["swap"])
 
 
