@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from grail.contract.held import Sats
 from grail.display import Cell, Table, unit
 from grail.protocol.charms.app import App
 from grail.wallet.coins import Balance
@@ -53,6 +54,12 @@ class Holdings(Table):
         """Units of a token. Raises `InvalidInput` if no token has the given name."""
         found = app if isinstance(app, App) or self.names is None else self.names.token(app)
         return self.balance.tokens.get(found, 0) if isinstance(found, App) else 0
+
+    def __getitem__(self, token: Token | Sats) -> int:
+        """`balance[gold]` or `balance["GOLD"]` gives its units, and `balance["sats"]` the sats."""
+        return self.sats if isinstance(token, Sats) or token == "sats" else self.units(token)  # noqa: S105 -- no password
+
+    __iter__ = None  # else Python would try `balance[0]`
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""

@@ -224,6 +224,14 @@ class Simulation(MarketViews, Renderable):
             )
         return blocks
 
+    def mine_to(self, height: int) -> int:
+        """Mine until the chain has this height, as in `net.mine_to(auction.state.ends_at)`.
+
+        A chain that is that far already stays as it is. Returns the chain's height.
+        """
+        blocks = whole(height, "blocks") - self.height
+        return self.mine(blocks) if blocks > 0 else self.height
+
     def travel(self, blocks: int) -> int:
         """Let this many blocks pass, such as 1,008 for a week. Returns the new height."""
         if whole(blocks, "blocks"):

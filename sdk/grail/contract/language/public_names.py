@@ -79,8 +79,5 @@ def _how_to_give(expected: str, value: object) -> str:
         case "Owner", "int" | "NoneType":
             return "for no owner, write grail.NOBODY"
         case "Owner", _ if hasattr(type(value), "holds"):
-            return (
-                "a coin is not an owner. With tx.pay_in(token, n, to=coin) the sender fills it; "
-                "add tx.pay_out(token, n), and the pool does"
-            )
+            return "a coin is not an owner: only tx.pay_in and tx.pay_out take to=coin"
     return "pass a value of that type"
