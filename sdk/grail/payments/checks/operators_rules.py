@@ -12,19 +12,21 @@ from grail.draft.assembled import Assembled
 from grail.errors import GrailError, InvalidInput
 from grail.payments.send_context import SendContext
 from grail.protocol.charms.bundle import Bundle
-from grail.protocol.charms.fact_list import SECOND_VERSION, Name
+from grail.protocol.charms.fact_list import SECOND_VERSION, THIRD_VERSION, Name
 from grail.protocol.requests.frames import STATUS, Frame, Reply
 from grail.quorum.asking import ask_all
 
 OF_OTHER_APPS = (Name.CALL, Name.READ, Name.RECEIVED)
 """The facts that enclaves up to release 0.4 lack."""
 
-_known: WeakKeyDictionary[SendContext, frozenset[Name]] = WeakKeyDictionary()
+_known: WeakKeyDictionary[SendContext, frozenset[int]] = WeakKeyDictionary()
 """The facts that a quorum of each session's operators is known to have."""
 
 
-def _needed(bundle: Bundle) -> frozenset[Name]:
+def _needed(bundle: Bundle) -> frozenset[int]:
     """The facts by which a wallet tells whether an enclave can read a bundle."""
+    if bundle.version == 3:
+        return frozenset({*OF_OTHER_APPS, *SECOND_VERSION, THIRD_VERSION})
     if bundle.version == 2:
         return SECOND_VERSION.union(OF_OTHER_APPS)
     is_new = bundle.readable or not bundle.fact_names.isdisjoint(OF_OTHER_APPS)
@@ -32,7 +34,7 @@ def _needed(bundle: Bundle) -> frozenset[Name]:
 
 
 async def check(session: SendContext, built: Assembled) -> None:
-    """Raise `InvalidInput` if an app here works with other apps, and no quorum knows such apps."""
+    """Raise `InvalidInput` if an app here needs rules that no quorum has."""
     newest = max(built.acts, key=lambda act: len(_needed(act.app.bundle)), default=None)
     if newest is None or (needed := _needed(newest.app.bundle)) <= _known.get(session, set()):
         return
@@ -49,8 +51,11 @@ async def check(session: SendContext, built: Assembled) -> None:
         _known[session] = needed
     elif old:  # if operators are only silent, the next steps report that
         what = "interfaces and factories" if needed & SECOND_VERSION else "calls between apps"
+        does = "works with other apps"
+        if THIRD_VERSION in needed:
+            does, what = "publishes many words in a call", "large journals"
         raise InvalidInput(
-            f"{newest.app.name} works with other apps, but too many of this network's operators "
+            f"{newest.app.name} {does}, but too many of this network's operators "
             f"run a release that has no {what}: nothing was paid",
             hint="upgrade the operators: on a devnet, `grail devnet upgrade`",
         )
