@@ -258,6 +258,9 @@ class Unsatisfied(GrailError):
     ending: tuple[Any, ...] = ()
     """Identifies the rule of an app that refused a call, for the coverage of tests."""
 
+    stated: tuple[Any, ...] = ()
+    """That rule's message as the app's description has it, with its file and line."""
+
     call: Any = None
     """The call that an app has refused, for `explanation`, debuggers and `net.trace`."""
 

@@ -19,9 +19,10 @@ from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial, wraps
-from typing import TypeVar
+from typing import Any, TypeVar, cast
 from weakref import WeakSet
 
+from grail.contract import source
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import FailingPath, Input
@@ -37,6 +38,7 @@ from grail.contract.held import (
     units_of,
 )
 from grail.contract.language.edition import Correction
+from grail.contract.language.running import NeedsValue
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import recorder
 from grail.contract.merging import plan
@@ -137,6 +139,20 @@ def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
 
     Branches merge only if the paths would be too many, so every other method keeps its circuits.
     """
+    try:
+        return _forked_or_merged(layout, name, trial=trial)
+    except NeedsValue as error:
+        first = error
+    if Correction.EXACT_MERGING.applies and source.tree_of(cast(Any, _method(layout, name))):
+        plan.of_layout.setdefault(layout, {})[name] = Plan(exact={*plan.Exact}, by_value=True)
+        try:
+            return _forked_or_merged(layout, name, trial=trial)
+        except NeedsValue as error:
+            first = error
+    raise InvalidInput(*first.args, hint=first.hint).with_traceback(first.__traceback__)
+
+
+def _forked_or_merged(layout: Layout, name: str, *, trial: bool) -> Found:
     if not Correction.MERGED_BRANCHES.applies:
         return _for_all_lengths(layout, name, trial=trial)
     attempt, found = _attempt.get(), None

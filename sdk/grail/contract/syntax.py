@@ -56,8 +56,8 @@ FORMS: Mapping[str, tuple[type[ast.AST], ...]] = {
         *(ast.Tuple, ast.List, ast.Dict, ast.Set, ast.Subscript, ast.Slice, ast.comprehension),
         *(ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp),
     ),
-    "`assert`, `tx.require(..)`, and calls of methods and functions": (
-        *(ast.Assert, ast.Call, ast.keyword, ast.Attribute, ast.Expr, ast.Pass),
+    "`assert`, `raise`, `tx.require(..)`, and calls of methods and functions": (
+        *(ast.Assert, ast.Raise, ast.Call, ast.keyword, ast.Attribute, ast.Expr, ast.Pass),
     ),
     "`return`, functions inside a method, `lambda`, `import`": (
         *(ast.Return, ast.FunctionDef, ast.Lambda, ast.arguments, ast.arg, ast.Nonlocal),
@@ -74,7 +74,6 @@ _INSTEAD: Mapping[str, tuple[str, str]] = {
         ("`try`, which would swallow a refusal,", "test the case first: if amount > 0: .."),
     ),
     "With": ("`with`", "write the statements without `with`"),
-    "Raise": ("`raise`", 'write tx.require(condition, "why not"), or assert'),
     "Global": ("`global`, whose variable is not on chain,", "use a field of the app"),
     "ClassDef": ("a class inside a method", "write it in the app's class"),
     "Yield": ("`yield`, which makes a generator that nobody would run,", "return a list"),
@@ -252,7 +251,7 @@ class _Checked:
         if node in self._said:
             return
         kind = type(node).__name__
-        if not isinstance(node, _ALLOWED) and not _is_assertion(node):
+        if not isinstance(node, _ALLOWED):
             what, instead = _INSTEAD.get(kind, (f"`{kind}`", "use only the supported syntax"))
             self._refuse(node, f"{what} cannot work in an app", instead)
         if check := getattr(self, f"check_{kind.lower()}", None):
@@ -289,6 +288,10 @@ class _Checked:
     def check_assert(self, node: ast.Assert) -> None:
         if isinstance(node.test, ast.Tuple):
             self._refuse(node, "a tuple is always true", 'write assert condition, "why not"')
+
+    def check_raise(self, node: ast.Raise) -> None:
+        if node.exc is None or isinstance(node.exc, ast.Constant | ast.JoinedStr):
+            self._refuse(node, "`raise` needs an exception", 'write raise ValueError("why not")')
 
     def check_delete(self, node: ast.Delete) -> None:
         if not all(isinstance(each, ast.Subscript) for each in node.targets):
@@ -472,11 +475,6 @@ def message_in(node: ast.AST) -> Iterator[ast.AST]:
             said = [node.exc] if node.exc else []
     for each in said:
         yield from ast.walk(each)
-
-
-def _is_assertion(node: ast.AST) -> bool:
-    """Return whether this is `raise AssertionError(..)`, which has the same effect as `assert`."""
-    return isinstance(node, ast.Raise) and "AssertionError" in ast.unparse(node)
 
 
 def _only_answers(called: object) -> bool:

@@ -19,7 +19,7 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.formulas import formula, named
 from grail.contract.language.public_names import described, mistyped, type_name
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
-from grail.contract.language.running import any_tokens, as_owner, by_kind, guard
+from grail.contract.language.running import any_tokens, as_owner, by_kind, guard, needs_value
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
 from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
 from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
@@ -62,14 +62,14 @@ def _for_a_root() -> str:
 
 def _no_key(_: object) -> NoReturn:
     """Replaces `__hash__`, which sets and dicts call."""
-    misused(
+    needs_value(
         "a set or a dict cannot have a key that is unknown when the app is compiled",
         "write a tuple, whose items are compared one by one: x in (3, y)",
     )
 
 
 def _no_number(*_: object) -> NoReturn:
-    misused("a condition is not a number", "convert it with where(condition, 1, 0)")
+    needs_value("a condition is not a number here", "convert it with where(condition, 1, 0)")
 
 
 def _unsigned_below(value: Any, end: int, message: str) -> Number:
@@ -153,6 +153,7 @@ class Condition:
     __hash__ = _no_key
     __int__ = __index__ = __float__ = __neg__ = __pos__ = __abs__ = _no_number
     __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = _no_number
+    __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = _no_number
     __lt__ = __le__ = __gt__ = __ge__ = __pow__ = __lshift__ = __rshift__ = _no_number
 
 
@@ -168,6 +169,7 @@ class Number:
     """The values that a field or a parameter of this type can have."""
 
     _on_use: tuple[Callable[[bool], None], ...] = ()  # see `merging.copies`
+    _was_paid = False
 
     def __new__(cls, value: object = None, *_: object, **__: object) -> Self:
         """In a method that runs as plain Python, `U64(x)` gives a plain number."""
@@ -209,7 +211,7 @@ class Number:
         for note in self._on_use:
             note(True)
         paid = wide.add(self._uint, UInt((~is_zero(self._left_over)).field, 1))
-        self._paid = paid if Correction.ONE_ROUNDING.applies else None
+        self._paid, self._was_paid = paid if Correction.ONE_ROUNDING.applies else None, True
         return Number(paid)
 
     @classmethod
@@ -326,7 +328,7 @@ class Number:
     __rtruediv__ = __truediv__
 
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
-        misused(
+        needs_value(
             "range(), an index or int() needs a number that is known when the app is compiled",
             _for_a_root() or "loop over a fixed number of steps, and use where() in each",
         )
@@ -618,7 +620,8 @@ def as_number(value: object) -> Number:
         name = value.__name__
         misused(f"{name} is a method, expected a number", f"call it: self.{name}(...)")
     if not isinstance(value, int) or isinstance(value, bool):
-        misused(*mistyped(value, "a number"))
+        fail = needs_value if isinstance(value, bool | Condition) else misused
+        fail(*mistyped(value, "a number"))
     if value < 0:
         misused(f"{value} is negative", "give 0 or more; a field of type I64 can be negative")
     return Number(UInt.constant(value))

@@ -96,7 +96,7 @@ class Plan:
                 with suppress(Unsatisfied):
                     self.show()
             try:
-                raise error from None
+                raise error from error.__cause__
             finally:
                 del error  # its traceback has this frame, and a cycle would wait for the collector
         self.tx: PlainCall = tx

@@ -74,8 +74,8 @@ def int_of_a_number(self: Any, tx: Any, x: U64) -> None:
     self.a = int(x) + 1  # here
 
 
-def index_of_a_list(self: Any, tx: Any, x: U64) -> None:
-    self.a = RATES[x]  # here
+def slice_of_a_list(self: Any, tx: Any, x: U64) -> None:
+    self.a = sum(RATES[:x])  # here
 
 
 def float_of_a_number(self: Any, tx: Any, x: U64) -> None:
@@ -128,11 +128,11 @@ def distance(self: Any, tx: Any, x: U64) -> None:
 
 
 def number_of_a_condition(self: Any, tx: Any, x: U64) -> None:
-    self.a = int(x == 5)  # here
+    self.a = (x == 5) << 1  # here
 
 
-def count_of_conditions(self: Any, tx: Any, x: U64) -> None:
-    self.a = sum(x > rate for rate in RATES)  # here
+def order_of_conditions(self: Any, tx: Any, x: U64) -> None:
+    self.a = max(x > rate for rate in RATES)  # here
 
 
 def rounded(self: Any, tx: Any, x: U64) -> None:
@@ -230,7 +230,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (float_factor, "0.97 is a float", "amount * 3 // 100"),
         (method_without_brackets, "holds is a method, expected a number", "self.holds(...)"),
         (int_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
-        (index_of_a_list, "range\\(\\), an index or int\\(\\)", "where()"),
+        (slice_of_a_list, "range\\(\\), an index or int\\(\\)", "where()"),
         (float_of_a_number, "float\\(\\)", "whole numbers"),
         (misspelt_field, "App.aa is not a field", "oracle, a"),
         (another_token, "App.coin is fixed when its coin is made", "in a guarded coin"),
@@ -243,7 +243,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (owners_in_a_set, "a set or a dict cannot have a key that is unknown", "x in (3, y)"),
         (distance, "never negative", "abs(I64(a) - b)"),
         (number_of_a_condition, "a condition is not a number", "where(condition, 1, 0)"),
-        (count_of_conditions, "a condition is not a number", "where(condition, 1, 0)"),
+        (order_of_conditions, "a condition is not a number", "where(condition, 1, 0)"),
         (rounded, "whole already", "ceil_div(a, b)"),
         (misspelt_in_a_look, "App has no b", "docs/apps.md"),
         (what_has_no_length, "object of type 'U64' has no len", "docs/apps.md"),

@@ -71,7 +71,7 @@ REFUSED = [
     ("self.n = a\nok = (a <= b) & (tx.sender == self.keeper)", 11, "nobody reads `ok`"),
     ("assert (a <= b, 'no')", 10, "always true"),
     ("try:\n    tx.require(a < 5)\nexcept Exception: pass", 10, "swallow"),
-    ("if a > 5: raise ValueError('too much')", 10, "tx.require"),
+    ("if a > 5: raise 'too much'", 10, "ValueError"),
     ("yield a", 10, "nobody would run"),
     ("(tx.require(x < 5) for x in (a, b))", 10, "nobody reads"),
     ("self.n = random.randrange(6)", 10, "the same for ever"),

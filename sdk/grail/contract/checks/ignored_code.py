@@ -13,6 +13,7 @@ from types import FunctionType
 from typing import Any, TypeGuard
 
 from grail.contract import source
+from grail.contract.checks import differences
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import attributes_of, is_action, is_invariant, place
@@ -57,7 +58,15 @@ def check(code: AppCode) -> None:
 
 def warn(code: AppCode) -> None:
     """Issue a `UserWarning` at each line that probably does not do what its author means."""
-    checks = _lost_marks, _lost_hooks, _in_coins, _empty_args, _handlers, removing.kept_keys
+    checks = (
+        _lost_marks,
+        _lost_hooks,
+        _in_coins,
+        _empty_args,
+        _handlers,
+        removing.kept_keys,
+        differences.expected_below_zero,
+    )
     for (file, line), what, instead in dict.fromkeys(d for each in checks for d in each(code)):
         text = f"{location.place(file, line)}: {what}. Hint: {instead}"
         warnings.warn_explicit(text, UserWarning, file, line)

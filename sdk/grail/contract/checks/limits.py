@@ -84,7 +84,8 @@ def check_fields(held: type[Held]) -> None:
 
 def check_room(layout: Layout) -> None:
     """Raise `InvalidInput` if the pool has no room for its own address and token."""
-    if layout.identity and (count := len(layout.kinds[0].fields)) > MAX_FIELDS:
+    count = len(layout.kinds[0].fields) - len(layout.journal.fields if layout.journal else ())
+    if layout.identity and count > MAX_FIELDS:
         raise InvalidInput(
             f"{layout.app.__name__} has {count} fields, expected at most {MAX_FIELDS}: "
             f"the SDK takes one for its {' and one for its '.join(layout.identity)}",

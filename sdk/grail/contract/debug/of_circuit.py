@@ -69,6 +69,8 @@ class CircuitCall:
         has_class = self._description.python is not None
         error.call = self._recorded([{**t.entries} if has_class else {} for t in self._trees])
         error.call.around = self._around(has_maps=True)
+        if has_class and error.stated:
+            error.call.replay.fill_message(error)
         return error
 
     def accepted(self, outcome: Outcome) -> Recorded:

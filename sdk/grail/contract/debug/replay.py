@@ -5,8 +5,6 @@ Such a run decides nothing. Where it disagrees with the circuit, the circuit is 
 
 from __future__ import annotations
 
-import ast
-import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -18,6 +16,7 @@ from typing import Any, NamedTuple
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.explanation import explained
+from grail.contract.debug.messages import computed_lines, without_values
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.recorder import HIDDEN, Recorder, Statement, probed
 from grail.contract.maps.journal import Numbers
@@ -25,6 +24,8 @@ from grail.contract.plain.around import reached
 from grail.contract.plain.coins import Coin, PlainHeld
 from grail.contract.plain.maps import reads_of
 from grail.contract.plain.refusal import Refusal
+from grail.errors import Unsatisfied, escaped
+from grail.zk import location
 
 _probing = RLock()
 """Held while an app's functions have their code with probes."""
@@ -160,11 +161,27 @@ class Replay:
         if run.failed and not run.recorder.hides_all and not any(s.is_secret for s in sources):
             return None
         again = run.refusal or refusal  # pytest has not rewritten the `assert` of this one
-        text = again.words
-        nodes = (n for each in run.failed[-1:] for n in ast.walk(each.node))
-        if not run.failed or any(isinstance(node, ast.JoinedStr) for node in nodes):
-            text = re.sub(r"\d[\d,_]*", "..", text)
-        return text
+        return without_values(again.words, run.failed[-1].node if run.failed else None)
+
+    def fill_message(self, error: Unsatisfied) -> None:
+        """Give a circuit's refusal the values in its message, and the author's exception.
+
+        The app's description has only the names of those values.
+        """
+        message, file, line = error.stated
+        codes = self._app.code, *(each.app.code for each in reached(self._call.around))
+        if not any(line in computed_lines(code.texts.get(file, "")) for code in codes):
+            return
+        refusal = self.run.refusal
+        if refusal is None or refusal.place != (file, line) or refusal.values:
+            return
+        has_secrets = self._call.has_secrets
+        words = (has_secrets and self.hidden_message(refusal)) or refusal.words
+        old, new = (f"{location.place(error.file, error.line)}: {n}" for n in (message, words))
+        if refusal.raised is not None:  # the circuit has named the `if` above the `raise`
+            error.file, error.line, new = file, line, f"{location.place(file, line)}: {words}"
+            error.__cause__ = None if has_secrets else refusal.raised
+        error.args = (error.args[0].replace(escaped(old), escaped(new), 1),)
 
 
 def _as_coins(argument: Any) -> Any:

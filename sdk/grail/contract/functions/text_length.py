@@ -16,6 +16,7 @@ from weakref import WeakKeyDictionary
 from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.long_texts import LongText
 from grail.contract.held import Layout
+from grail.contract.maps import entries
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainText
 from grail.contract.plain.numbers import Unsigned
@@ -29,7 +30,7 @@ NO_TEXT = "the number is no text"
 
 
 def length(value: Any, /) -> Any:
-    """As `len`. For a text of the app, the result is a number of the app."""
+    """As `len`. For a text or a map of the app, the result is a number of the app."""
     if isinstance(value, LongText):
         counts = (characters(each, PIECE_BITS) for each in value.pieces)
         return Number(UInt(sum(counts, Field.constant(0)), value.SIZE))
@@ -37,7 +38,7 @@ def length(value: Any, /) -> Any:
         return Number(UInt(characters(value.field), 32))
     if isinstance(value, PlainText):
         return Unsigned(_count(value.number))
-    return len(value)
+    return entries.count(value) if isinstance(value, entries.Entries) else len(value)
 
 
 def _count(number: int) -> int:

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, NoReturn
 
+from grail.errors import InvalidInput
+from grail.zk import location
 from grail.zk.circuit import Field
 
 BRANCH = "the call takes one side of this branch"
 """The message of the constraints of a merged branch. Its two values are the guards of its sides."""
+
+NO_ITEM = "there is no such item"
+"""The message of a table that lacks an index or a key."""
 
 answering: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
@@ -32,6 +37,16 @@ has_wide: ContextVar[bool] = ContextVar("has_wide", default=False)
 
 merging: ContextVar[Any] = ContextVar("merging", default=None)
 """While a method is traced whose branches merge, holds its `Flow`."""
+
+
+class NeedsValue(InvalidInput):
+    """Python needs a value that is unknown. The compiler then tries `merging.by_value`."""
+
+
+def needs_value(what: str, instead: str) -> NoReturn:
+    """Raise `NeedsValue` with the app's line."""
+    error = InvalidInput if answering.get(None) is None else NeedsValue
+    raise error(f"{location.place(*location.app_line())}: {what}", hint=instead)
 
 
 def as_owner(value: Any) -> Any:

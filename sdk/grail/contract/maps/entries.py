@@ -28,6 +28,7 @@ from grail.contract.values import Condition, Number, Signed, misused, state_that
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero
 from grail.zk.gadgets.bits import Bool, choose, equal, select
+from grail.zk.gadgets.integers import UInt
 
 
 @dataclass
@@ -187,7 +188,23 @@ class Entries:
         entry.is_written = True
         self._written_at = location.app_line()
 
+    def _count(self) -> Any:
+        if self._shape.removes:  # its field has the next free slot
+            self._has_no_count()
+        self._recorder.counted.add(self._name)
+        size, entry = self._size, self._open
+        if entry is not None:
+            size += entry.stays.field - entry.found.field
+        return Number(UInt(size.named(f"len({self._name})"), self._shape.capacity))
+
+    def _has_no_count(self) -> NoReturn:
+        misused(
+            f"len() does not work on {self._name}, because keys can leave it",
+            "count its keys in a field",
+        )
+
     def _empty(self, key: object) -> None:
+        self._recorder.emptied.add(self._name)
         if not self._shape.removes and not self._shape.is_set:
             self._recorder.deletes.setdefault(self._name, location.app_line())
         zeros = self._values(lambda column: Field.constant(column.zero))
@@ -315,7 +332,7 @@ class Entries:
     def _whole(self, *_: object) -> NoReturn:
         misused(
             f"a method cannot use all of {self._name} at once",
-            "use one key at a time; keep a count or a sum in a field",
+            "use one key at a time; keep a sum in a field",
         )
 
     __iter__ = __reversed__ = __len__ = __bool__ = __eq__ = __ne__ = __hash__ = _whole
@@ -357,6 +374,11 @@ def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:
         and not isinstance(key, Split)
         and not issubclass(type_, Split)
     )
+
+
+def count(entries: Entries) -> Any:
+    """`len(entries)`, as a number of the app."""
+    return entries._count()  # noqa: SLF001 -- public names belong to the app's methods
 
 
 def begin(entries: Entries) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NoReturn
@@ -34,7 +35,7 @@ from grail.contract.values import (
     misused,
 )
 from grail.errors import InvalidInput
-from grail.protocol.charms.bundle import MAX_FIELDS
+from grail.protocol.charms.bundle import MAX_FIELDS, MAX_FIELDS_V3
 from grail.zk import location
 from grail.zk.circuit import Field, existing_circuit
 from grail.zk.gadgets.bits import Bool, choose, decompose
@@ -76,6 +77,10 @@ class Recorder:
         """By the name of a map, a line that deletes a key."""
         self.finds: dict[str, tuple[str, int]] = {}
         """By the name of a map, a line whose result depends on which keys it has."""
+        self.counted: set[str] = set()
+        """The maps and sets whose `len` the run takes."""
+        self.emptied: set[str] = set()
+        """The maps and sets out of which the run takes a key."""
 
     @property
     def words(self) -> list[Field]:
@@ -94,9 +99,9 @@ class Recorder:
         """The number of nodes that a proof hashes. A read takes one path, a write three more."""
         return sum(self._maps[a.map].depth * (3 if a.is_write else 1) for a in self.accesses)
 
-    def has_room(self, own_fields: int) -> bool:
+    def has_room(self, own_fields: int, most: int = MAX_FIELDS) -> bool:
         """Return whether the entries fit a pool that has this many other fields."""
-        words = MAX_FIELDS - own_fields - 1
+        words = most - own_fields - 1
         return len(self.words) <= words and self.count <= MAX_ENTRIES
 
     def access(self, shape: MapShape, numbers: Sequence[Field], inputs: int) -> list[Field]:
@@ -244,13 +249,16 @@ def journal_for(
         return None
     if len(maps) + len(events) > MAX_KINDS:
         raise InvalidInput(f"the app has more than {MAX_KINDS} maps and events")
-    room = MAX_FIELDS - own_fields - 1
-    for action, run in runs:
-        if not run.has_room(own_fields):
-            raise InvalidInput(
-                f"{action} publishes {len(run.words)} words in {run.count} writes and "
-                f"events, but the pool has room for {max(room, 0)} words in {MAX_ENTRIES}",
-                hint="write and emit less in one action, or give the app fewer fields: a number or "
-                "a bool takes one word; an owner, a text, a hash or a Bytes32 takes two",
-            )
+    if full := [each for each in runs if not each[1].has_room(own_fields, MAX_FIELDS_V3)]:
+        action, run = max(full, key=lambda each: (len(each[1].words), each[1].count))
+        sizes = Counter((shape.name, len(words)) for shape, words in run.entries)
+        parts = ", ".join(f"{name}: {n} x {words} words" for (name, words), n in sizes.items())
+        raise InvalidInput(
+            f"{action} publishes {len(run.words)} words in {run.count} writes and events "
+            f"({parts}), but the pool has room for {MAX_FIELDS_V3 - own_fields - 1} words in "
+            f"{MAX_ENTRIES}",
+            hint="write and emit less in one action; shorten a list with Annotated[list[..], "
+            "grail.Length(1, 4)]. A number or a bool takes one word; an owner, a text, a hash or a "
+            "Bytes32 takes two",
+        )
     return Journal(tuple(maps), events, max((len(run.words) for _, run in runs), default=0))

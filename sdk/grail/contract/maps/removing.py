@@ -33,7 +33,8 @@ _of_layout: WeakKeyDictionary[Layout, dict[str, Declared]] = WeakKeyDictionary()
 def needed(runs: Sequence[Recorder]) -> frozenset[str]:
     """Return the maps in which these runs could find a key that one of them has deleted."""
     finds = {name for run in runs for name in run.finds}
-    return frozenset(name for run in runs for name in run.deletes if name in finds)
+    counted = {name for run in runs for name in run.counted}
+    return frozenset().union(*(finds & run.deletes.keys() | counted & run.emptied for run in runs))
 
 
 def maps_in(layout: Layout, removing: Collection[str] | None = None) -> dict[str, Declared]:

@@ -5,5 +5,6 @@
 - `states` saves and restores what a side can change, and `selection` merges two such states.
 - `leaks` finds the changes that `states` cannot restore.
 - `numbers`, `bools` and `copies` keep Python's meaning for merged values, quotients and lists.
+- `by_value` turns lookups in tables, and bools in arithmetic, into branches.
 - `plan` has the branches that fork after all.
 """

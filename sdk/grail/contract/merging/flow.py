@@ -9,14 +9,17 @@ is an ordinary branch of the execution path, and each answer gets its own circui
 from __future__ import annotations
 
 import sys
+import traceback
 from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import takewhile
 from types import CellType, FrameType, FunctionType, ModuleType
 from typing import Any
 
+from grail.contract.debug.messages import raised_by_author
 from grail.contract.description import OPPOSITE
 from grail.contract.held import Held, several_of
 from grail.contract.language.edition import Correction
@@ -26,9 +29,10 @@ from grail.contract.merging.copies import Choice, Frozen, Snapshot
 from grail.contract.merging.guards import Guard
 from grail.contract.merging.leaks import Cached, Watch
 from grail.contract.merging.numbers import message_of
-from grail.contract.merging.plan import ITERATORS, Origins, Plan, Site
+from grail.contract.merging.plan import ITERATORS, CannotMerge, Origins, Plan, Site
 from grail.contract.merging.selection import Differs, Merger
 from grail.contract.merging.states import Heap, Saved
+from grail.contract.reflection.instructions import summary
 from grail.contract.traced.refusals import RefusedHere, refusal_of
 from grail.contract.values import Condition, Number, mark_used
 from grail.errors import Unsatisfied
@@ -329,20 +333,35 @@ class Flow:
 
     def _attempt(self, block: Block, arrived: list[State], *, may_go_on: bool = False) -> list[Any]:
         """Run a block, whose state then waits. If it may go on alone, returns its result."""
+        outer = self.guard
         try:
             value = block()
         except Left:
             return []
-        except (RefusedHere, Unsatisfied, AssertionError, ValueError) as error:
+        except Exception as error:
             refusal = error if isinstance(error, Unsatisfied) else refusal_of(error)
             if self.guard is None or refusal is None:
                 raise
+            if self._may_be_caught(error):
+                if may_go_on and self.guard is outer:
+                    raise
+                raise CannotMerge(self.guard.sites, "a `raise` inside a `try`") from None
             self._refuse(self.guard, refusal)
             return []
         if may_go_on and not arrived:
             return [value]
         arrived.append(self._wait(value, self._save(value).heap, self.guard))
         return []
+
+    def _may_be_caught(self, error: Exception) -> bool:
+        """Return whether the error of a `raise` may reach an `except` in a helper of the app."""
+        if isinstance(error, AssertionError) or not raised_by_author(error):
+            return False
+        stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))  # noqa: SLF001
+        return any(
+            not location.is_of_language(frame) and summary(frame.f_code).has_handler
+            for frame in takewhile(lambda frame: frame is not self.entry, stack)
+        )
 
     def _refuse(self, guard: Guard, refusal: RefusedHere | Unsatisfied) -> None:
         """Add the rule that no call takes a side, with the comparison that would lead there."""

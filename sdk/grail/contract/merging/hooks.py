@@ -15,11 +15,11 @@ from grail.contract.debug.recompile import recompiled, text_of_file
 from grail.contract.description import OPPOSITE
 from grail.contract.functions.text_length import length
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import merging
+from grail.contract.language.running import NO_ITEM, merging
 from grail.contract.language.texts import unmarked
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
-from grail.contract.merging import bools, states
+from grail.contract.merging import bools, by_value, states
 from grail.contract.merging.flow import Block, Flow
 from grail.contract.merging.leaks import Cached
 from grail.contract.merging.numbers import Kind, Mixed, parts_of, unmasked
@@ -152,7 +152,20 @@ def _contains(item: Any, among: Any) -> Any:
         if isinstance(among, range) and not isinstance(item, Number):
             return item in among
         return _any(_equal(each, item) for each in among)
+    if type(among) is dict and _is_lookup(among, item):
+        return by_value.look_up(dict.fromkeys(among, True), item, _equal, bool)
     return item in among
+
+
+def _is_lookup(table: object, key: object) -> bool:
+    is_table = type(table) in {dict, tuple, list, range}
+    return is_table and _flow().plan.by_value and by_value.is_unknown(key)
+
+
+def _get_item(table: dict[Any, Any], key: object, default: object = None, /) -> Any:
+    if not _is_lookup(table, key):
+        return table.get(key, default)
+    return by_value.look_up(table, key, _equal, partial(_same, default))
 
 
 def _extreme(plain: Callable[..., Any], beats: str) -> Callable[..., Any]:
@@ -316,7 +329,12 @@ _BUILT_IN: Mapping[int, Callable[..., Any]] = {
 _OF_LISTS: Mapping[str, Callable[..., Any]] = {"sort": _sort, "count": _count, "index": _index}
 _OF_MAPS: Mapping[str, Callable[..., Any]] = {"get": _get, "pop": _pop}
 
-_NEUTRAL: Mapping[int, object] = {id(sum): 0, id(_any): False, id(_all): True}
+_NEUTRAL: Mapping[int, object] = {
+    id(sum): 0,
+    id(_any): False,
+    id(_all): True,
+    id(by_value.BUILT_IN[id(sum)]): 0,
+}
 
 
 def _are_rows(a: object, b: object, name: str) -> bool:
@@ -401,6 +419,10 @@ def merged(called: Any) -> Any:
         methods = _OF_LISTS if is_list else _OF_MAPS if isinstance(owner, Entries) else {}
         if own := methods.get(getattr(called, "__name__", "")):
             return partial(own, owner)
+        if type(owner) is dict and called.__name__ == "get" and _flow().plan.by_value:
+            return partial(_get_item, owner)
+    if id(called) in by_value.BUILT_IN and _flow().plan.by_value:
+        return by_value.BUILT_IN[id(called)]
     if type(called) is partial:
         return partial(merged(called.func), *called.args, **called.keywords)
     if isinstance(called, MethodType):
@@ -413,7 +435,8 @@ def merged(called: Any) -> Any:
         is_own = source.is_outside_sdk(called) and not source.is_generated(called)
         is_done = code.co_name == "<lambda>" or is_rewritten(code) or not is_own
         text = "" if is_done else text_of_file(code)
-        known[id(code)] = code, code if is_done else _rewritten(code, code.co_filename, text)
+        key = code, code.co_filename, text, _flow().plan.by_value
+        known[id(code)] = code, code if is_done else _rewritten(*key)
     if (new := known[id(code)][1]) is code:
         return called
     _flow().log.watch.add_code(called)
@@ -430,7 +453,7 @@ def is_rewritten(code: CodeType) -> bool:
 
 
 @lru_cache(512)
-def _rewritten(code: CodeType, _file: str, text: str) -> CodeType | None:
+def _rewritten(code: CodeType, _file: str, text: str, needs_values: bool) -> CodeType | None:
     """`_file` is part of the cache key, because equal code objects may differ in their files."""
     unsorted = set_order.unsorted(code)
     looks = printing.guard_of(unsorted)
@@ -440,6 +463,8 @@ def _rewritten(code: CodeType, _file: str, text: str) -> CodeType | None:
             printing.Looks(tree, looks.effects).guard()
         if unsorted is not code:
             set_order.sort_sets(tree)
+        if needs_values:
+            tree.body = [*map(by_value.Rewrite().visit, tree.body)]
         rewrite(tree)
 
     return recompiled(printing.original_of(unsorted), text, change, Hooks, as_imported=False)
@@ -471,6 +496,7 @@ class Hooks:
     compare, called = staticmethod(compare), staticmethod(merged)
     inverted, changing = staticmethod(inverted), staticmethod(changing)
     decided = staticmethod(bools.decided)
+    operand, arithmetic = staticmethod(by_value.operand), staticmethod(by_value.arithmetic)
 
     @staticmethod
     def read(value: Any) -> Any:
@@ -499,6 +525,8 @@ class Hooks:
     @staticmethod
     def item(items: Any, at: Any) -> Any:
         """`items[at]`. A merged `int` chooses among the items of a list, a tuple or a dict."""
+        if _is_lookup(items, at):
+            return by_value.look_up(items, at, _equal)
         at = unmasked(at)[0] if isinstance(items, Cells | Entries) else at
         if not isinstance(at, Mixed) or [*parts_of(at)] != [Kind.INT]:
             return _unconverted(items[at])
@@ -514,7 +542,7 @@ class Hooks:
             for place in places:
                 if bounds.low <= place <= bounds.high:
                     branch(at == place, partial(flow.jump, "found", items[place]))
-            _refuse("there is no such item")
+            _refuse(NO_ITEM)
 
         return flow.scope("found", search)
 
@@ -557,6 +585,9 @@ class Hooks:
         """An item of that comprehension."""
         if id(function) not in _NEUTRAL:
             return item()
+        if function is by_value.BUILT_IN[id(sum)]:
+            with _flow().keeping(item):
+                return branch(test(), lambda: by_value.operand(item()), int)
         return branch(test(), item, partial(_same, _NEUTRAL[id(function)]))
 
     @staticmethod

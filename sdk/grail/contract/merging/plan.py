@@ -59,6 +59,8 @@ class Plan:
     forks: dict[Site, str] = field(default_factory=dict)
     """The sites that fork, each with the reason."""
     exact: set[Exact] = field(default_factory=set)
+    by_value: bool = False
+    """Whether the method needs `merging.by_value`."""
     leaks: set[Site] = field(default_factory=set)
     """The sites of which a side has changed what no state saves."""
     constants: set[Site] = field(default_factory=set)

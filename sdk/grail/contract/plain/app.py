@@ -56,7 +56,7 @@ from grail.contract.plain.frozen import Code, Frozen
 from grail.contract.plain.ids import NameOf, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
-from grail.contract.plain.refusal import TOO_MUCH, Refusal
+from grail.contract.plain.refusal import TOO_MUCH, Refusal, refusal_for
 from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import MAX_AMOUNT, in_python
@@ -290,14 +290,13 @@ class PlainApp:
             if around is not None:
                 other_apps.check_ending(tx)
             self._finish(tx)
-        except AssertionError as exc:
-            raise _refusal(str(exc) or "does not hold", exc) from None
-        except ValueError as exc:
-            if not str(exc).endswith((" not in list", " not in tuple")):
-                raise
-            raise _refusal("the value is not in the list", exc) from None
-        except (AttributeError, NameError, TypeError) as exc:
-            explain(exc)
+        except Refusal:
+            raise
+        except Exception as exc:
+            if refusal := refusal_for(exc):
+                raise refusal from None
+            if isinstance(exc, AttributeError | NameError | TypeError):
+                explain(exc)
             raise
         finally:
             in_python.reset(outer)
@@ -375,7 +374,3 @@ def _type_name(value: object) -> str:
 
 def _each(kind: type, read: Callable[[Any], Any], several: Sequence[Any]) -> Any:
     return kind(map(read, several))
-
-
-def _refusal(message: str, error: Exception) -> Refusal:
-    return Refusal(message).with_traceback(error.__traceback__)

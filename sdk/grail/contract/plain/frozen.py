@@ -83,6 +83,8 @@ class Frozen:
             # Python 3.14 keeps annotations in a function. The classes that they name are no rules.
             is_own = self._is_own(value.__module__) and value.__name__ != "__annotate__"
             return self._function(value) if is_own else value
+        if isinstance(value, type) and issubclass(value, Exception):
+            return value  # the caller compares a refusal's cause with his own class
         if isinstance(value, type):
             return (
                 self._enum(value)

@@ -12,7 +12,7 @@ from grail.contract.maps.entries import Entries
 from grail.contract.maps.journal import Numbers
 from grail.contract.maps.recorder import still_found
 from grail.contract.plain.field_types import FieldTypes
-from grail.contract.plain.numbers import NO, YES, PlainNumber, where
+from grail.contract.plain.numbers import NO, YES, PlainNumber, Unsigned, where
 from grail.contract.plain.refusal import Refusal, is_looking
 from grail.contract.plain.stored import Content as Content  # noqa: PLC0414 -- exports it
 from grail.contract.plain.stored import Snapshot, written
@@ -33,6 +33,7 @@ class MapType:
         self.values = [types[each] for each in of.values]
         self.read, self.assigned, self.stored = zip(*self.values, strict=True)
         self.zeros, self.capacity = of.shape.zeros, of.shape.capacity
+        self.was_emptied = False
         self.deleted_at: tuple[str, int] | None = None
         """A line that has deleted a key that stays. From then on, nobody may look for keys."""
 
@@ -83,8 +84,14 @@ class PlainEntries(Entries):
                 raise Refusal(f"{self._name} is full: it has room for {type_.capacity:,} keys")
         self._writes[at] = new
 
+    def _count(self) -> Any:
+        if self._shape.removes or self._type.was_emptied:
+            self._has_no_count()
+        return Unsigned(len(self._content) + sum(key not in self._content for key in self._writes))
+
     def _empty(self, key: object) -> None:
         type_ = self._type
+        type_.was_emptied = True
         if self._shape.removes:
             if self._is_starting:
                 self._check_not_given(type_.of)

@@ -56,6 +56,9 @@ class Truth:
     def __format__(self, spec: str) -> str:
         return format(bool(self), spec)
 
+    def __neg__(self) -> int:
+        return -int(self)
+
     def __invert__(self) -> Truth:
         return NO if self else YES
 
@@ -301,6 +304,10 @@ def _computed(op: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
             return Signed(result)
     if is_looking():
         return op(_bare(left), _bare(right))
+    if (Truth in kinds or bool in kinds) and op not in _BITWISE:
+        left, right = (int(n) if type(n) in (Truth, bool) else n for n in (left, right))
+        if op not in _DIVISIONS or type(right) is not int or right:
+            return op(left, right)
     left, right = used(left), used(right)
     with_sign = kinds not in _WITHOUT_SIGN and (is_signed(left) or is_signed(right))
     a, b = (int(signed(left)), int(signed(right))) if with_sign else (int(left), int(right))
@@ -316,6 +323,7 @@ def _computed(op: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
     return Quotient(result) if op is operator.floordiv and a % b else Unsigned(result)
 
 
+_BITWISE = operator.and_, operator.or_, operator.xor
 _DIVISIONS = operator.floordiv, operator.mod
 
 _WITH_SIGN = frozenset(
@@ -393,7 +401,6 @@ def _add_operators() -> None:
         setattr(Member, f"__{word}__", _deferring(getattr(int, f"__{word}__")))
     for word in ("add", "sub", "mul", "floordiv", "mod", "and", "or", "xor"):
         forward, reflected = _arithmetic(getattr(operator, f"__{word}__"))
-        # with a condition, arithmetic works only in a debugger
         for each in (PlainNumber,) if word in {"and", "or", "xor"} else (PlainNumber, Truth):
             setattr(each, f"__{word}__", forward)
             setattr(each, f"__r{word}__", reflected)

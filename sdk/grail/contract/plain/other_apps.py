@@ -28,7 +28,7 @@ from grail.contract.plain.coins import Coin
 from grail.contract.plain.ids import PlainId, PlainToken
 from grail.contract.plain.lists import PlainCells
 from grail.contract.plain.numbers import YES, Truth
-from grail.contract.plain.refusal import Refusal
+from grail.contract.plain.refusal import Refusal, refusal_for
 from grail.contract.values import Token, in_python, misused
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -192,10 +192,9 @@ class OtherApp:
             read = {n: r(arguments[n]) for n, r in zip(method.types, method.read, strict=True)}
             result = method.function(*[pool, tx][method.own], **read)
             return checked_result(result, ANSWERS, method.function, tx)
-        except AssertionError as exc:
-            refusal = Refusal(str(exc) or "does not hold").with_traceback(exc.__traceback__)
-            raise _passed_on(self._caller, refusal, found) from None
-        except Refusal as refusal:
+        except Exception as exc:
+            if (refusal := exc if isinstance(exc, Refusal) else refusal_for(exc)) is None:
+                raise
             raise _passed_on(self._caller, refusal, found) from None
         finally:
             in_python.reset(outer)

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import sys
+import traceback
 from collections.abc import Mapping
 from inspect import CO_OPTIMIZED
 from types import TracebackType
 
 from grail.calls.tracebacks import chained
+from grail.contract.debug.messages import message_of, raised_by_author
 from grail.contract.debug.recorded import inputs_of
+from grail.contract.language.running import NO_ITEM
 from grail.contract.values import in_python
 from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
 from grail.zk import location
@@ -26,11 +29,13 @@ class Refusal(Exception):
 
     - `values`: the operands of the operation that failed, by their roles.
     - `field`: the field whose new value does not fit, if that is the cause.
+    - `raised`: the author's exception, if a `raise` refuses.
     - `call`: the `PlainCall` that it ends.
     - `callers`: if another app has refused, the lines that led to it, the innermost first.
     """
 
     field = ""
+    raised: Exception | None = None
     callers: tuple[tuple[str, int], ...] = ()
     _place: tuple[str, int] | None = None
 
@@ -101,10 +106,31 @@ class Refusal(Exception):
             error.args = ("; ".join([error.args[0], *lines]),)
         if error.kind is RefusalKind.AMOUNT:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
+        error.__cause__ = None if has_secrets else self.raised  # its frames show their arguments
         if call is not None:
             error.call, call.raised = call, steps
             error.__traceback__ = chained(steps if steps and not has_secrets else call.steps())
         return error
+
+
+def refusal_for(error: Exception) -> Refusal | None:
+    """Return the refusal that a method's error stands for, or None if the error is a mistake."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    if isinstance(error, AssertionError):
+        refusal = Refusal(message_of(error))
+    elif raised_by_author(error):
+        refusal = Refusal(message_of(error))
+        refusal.raised = error
+    elif isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
+        refusal = Refusal("the value is not in the list")
+    elif isinstance(error, IndexError | KeyError) and not location.is_of_language(frames[-1]):
+        refusal = Refusal(NO_ITEM)
+        refusal.raised = error
+    else:
+        return None
+    refusal.__traceback__ = error.__traceback__
+    error.__traceback__ = chained(refusal.steps)
+    return refusal
 
 
 def is_looking() -> bool:

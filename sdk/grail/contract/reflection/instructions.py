@@ -8,7 +8,7 @@ from __future__ import annotations
 import dis
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from types import CodeType
+from types import CodeType, TracebackType
 from typing import NamedTuple
 
 Path = tuple[str, ...]
@@ -93,6 +93,11 @@ def own_summary(code: CodeType) -> Summary:
         imports=tuple(_imports(steps)),
         opnames=tuple(dict.fromkeys(each.opname for each in steps)),
     )
+
+
+def is_at_raise(step: TracebackType) -> bool:
+    """Return whether a step of a traceback stands at a `raise` or at a failed `assert`."""
+    return step.tb_frame.f_code.co_code[step.tb_lasti] == dis.opmap["RAISE_VARARGS"]
 
 
 def _paths(steps: Sequence[dis.Instruction]) -> Iterator[Path]:

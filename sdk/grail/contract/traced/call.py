@@ -250,7 +250,9 @@ class TracedCall(Call):
         calling = with_apps.set(self.others)
         try:
             yield
-        except ValueError as exc:  # `index` and `remove` raise it where no item is equal
+        except (RefusedHere, AssertionError):
+            raise
+        except Exception as exc:  # of a `raise`, or of `index` where no item is equal
             if (refusal := refusal_of(exc)) is None:
                 raise
             raise refusal from None

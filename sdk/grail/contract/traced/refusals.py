@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import traceback
 
+from grail.contract.debug.messages import message_of, raised_by_author
 from grail.contract.language.texts import unmarked
 from grail.zk import location
 
@@ -18,9 +19,9 @@ class RefusedHere(Exception):
 
 def refusal_of(error: Exception) -> RefusedHere | None:
     """Return the refusal that an error stands for, or None if the error is a mistake."""
-    if isinstance(error, AssertionError):
+    if isinstance(error, AssertionError) or raised_by_author(error):
         frame, line = [*traceback.walk_tb(error.__traceback__)][-1]
-        return RefusedHere(unmarked(str(error)) or "does not hold", frame.f_code.co_filename, line)
+        return RefusedHere(unmarked(message_of(error)), frame.f_code.co_filename, line)
     if isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
         return RefusedHere("the value is not in the list", *location.raised_at(error))
     return error if isinstance(error, RefusedHere) else None

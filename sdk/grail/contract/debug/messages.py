@@ -1,0 +1,89 @@
+"""The messages of an author's `raise`, `assert` and `tx.require`."""
+
+from __future__ import annotations
+
+import ast
+import re
+import traceback
+import warnings
+from functools import lru_cache
+
+from grail.contract import source
+from grail.contract.reflection.instructions import is_at_raise
+from grail.errors import Unsatisfied
+
+
+def raised_by_author(error: BaseException) -> bool:
+    """Return whether a `raise` in the author's code has raised this error, to refuse the call.
+
+    An error of Python or of a library is a mistake, and no refusal.
+    """
+    if error.__traceback__ is None or isinstance(error, Unsatisfied):
+        return False
+    step = error.__traceback__
+    while step.tb_next is not None:
+        step = step.tb_next
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    places = [(f.f_globals.get("__name__") or "", f.f_code.co_filename) for f in frames]
+    if source.is_foreign(*places[-1]) or not is_at_raise(step):
+        return False
+    module, file = places[-1]
+    app_module = next(each for each in places if not source.is_foreign(*each))[0]
+    return not source.is_installed(file) or module.split(".")[0] == app_module.split(".")[0]
+
+
+def message_of(error: Exception) -> str:
+    """Return the message with which an error refuses a call. Only `assert` names no class."""
+    if isinstance(error, AssertionError):
+        return str(error) or "does not hold"
+    text = ", ".join(map(str, error.args)) if type(error) is KeyError else str(error)
+    return f"{type(error).__name__}: {text}" if text else type(error).__name__
+
+
+def written_message(node: ast.AST) -> list[ast.expr]:
+    """Return the expressions that a rule's message is made of."""
+    match node:
+        case ast.Assert(msg=ast.expr() as message):
+            return [message]
+        case ast.Call(func=ast.Attribute(attr="require"), args=args, keywords=keywords):
+            return [*args[1:], *(each.value for each in keywords if each.arg == "message")]
+        case ast.Raise(exc=ast.Call(args=args, keywords=keywords)):
+            return [*args, *(each.value for each in keywords)]
+        case ast.Raise(exc=ast.expr() as error):
+            return [error]
+    return []
+
+
+def _is_computed(part: ast.expr) -> bool:
+    return not isinstance(part, ast.Constant) and not getattr(part, "id", "").isupper()
+
+
+@lru_cache(64)
+def computed_lines(text: str) -> frozenset[int]:
+    """Return the lines of a file with a `raise`, or with a message that may have values."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            nodes = [n for n in ast.walk(ast.parse(text)) if isinstance(n, ast.stmt | ast.expr)]
+    except (SyntaxError, ValueError):
+        return frozenset()
+    return frozenset(
+        line
+        for node in nodes
+        if isinstance(node, ast.Raise) or any(map(_is_computed, written_message(node)))
+        for line in range(node.lineno, (node.end_lineno or 0) + 1)
+    )
+
+
+def without_values(message: str, statement: ast.AST | None) -> str:
+    """Return a message with ".." for each value that its statement has put into it."""
+    if statement is not None:
+        parts = [part for node in ast.walk(statement) for part in written_message(node)]
+        if not any(map(_is_computed, parts)):
+            return message
+        for part in (each for each in parts if isinstance(each, ast.JoinedStr)):
+            pieces = [str(n.value) if isinstance(n, ast.Constant) else None for n in part.values]
+            pattern = "".join(".*" if each is None else re.escape(each) for each in pieces)
+            name = r"(\w+: )?" if isinstance(statement, ast.Raise) else "()"
+            if match := re.fullmatch(name + pattern, message, re.DOTALL):
+                return (match[1] or "") + "".join(".." if n is None else n for n in pieces)
+    return re.sub(r"\w*\d[\w,]*", "..", message)

@@ -1,0 +1,134 @@
+"""Forms for which Python needs a value: `PRICES[n]` in a constant table, and a bool as a number.
+
+Each becomes merged branches: `a + (b < c)` is `a + (1 if b < c else 0)`, and a lookup compares the
+index with each key. A method gets this rewrite only after its trace has raised `NeedsValue`, so
+all other methods keep their ids.
+"""
+
+from __future__ import annotations
+
+import ast
+import operator
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from typing import Any, NoReturn
+
+from grail.contract.debug.recompile import hook
+from grail.contract.language.running import NO_ITEM, merging
+from grail.contract.merging.bools import may_be_bool
+from grail.contract.merging.numbers import Kind, Part, number_of, parts_of
+from grail.contract.merging.plan import origins_of
+from grail.contract.traced.refusals import RefusedHere
+from grail.contract.values import Condition, Id, Number, misused
+from grail.zk import location
+
+MAX_TABLE = 1_024
+"""Maximum number of items of a table whose index is unknown when the app is compiled."""
+
+_ARITHMETIC: Mapping[type, str] = {
+    ast.Add: "add",
+    ast.Sub: "sub",
+    ast.Mult: "mul",
+    ast.FloorDiv: "floordiv",
+    ast.Mod: "mod",
+}
+
+
+class Rewrite(ast.NodeTransformer):
+    """Passes the operands of arithmetic through `arithmetic` and `operand`."""
+
+    def visit(self, node: ast.AST) -> Any:
+        """Return a node with its hooks."""
+        if isinstance(node, ast.pattern):
+            return node
+        match self.generic_visit(node):
+            case ast.BinOp(left, op, right) if type(op) in _ARITHMETIC:
+                return hook("arithmetic", ast.Constant(_ARITHMETIC[type(op)]), left, right, at=node)
+            case ast.AugAssign(op=op, value=value) as statement if type(op) in _ARITHMETIC:
+                statement.value = hook("operand", value, at=value)
+            case ast.UnaryOp(ast.USub(), value) as negation:
+                negation.operand = hook("operand", value, at=value)
+        return node
+
+
+def _branch(test: Any, then: Callable[[], Any], otherwise: Callable[[], Any]) -> Any:
+    if isinstance(test, Condition) and test.answer is None and not test.element.is_constant:
+        return merging.get().branch(test, then, otherwise)
+    return then() if test else otherwise()
+
+
+def operand(value: Any) -> Any:
+    """Return 1 or 0 for a condition, and any other value as it is."""
+    return _branch(value, lambda: 1, lambda: 0) if isinstance(value, Condition | bool) else value
+
+
+def arithmetic(name: str, left: Any, right: Any) -> Any:
+    """Apply the function of `operator` with this name."""
+    if may_be_bool(left) and isinstance(right, Number) and [*parts_of(right)] != [Kind.INT]:
+        misused(  # `bool.__mul__` would compute it in a simulation, without the app's checks
+            "the bool of `in`, `not` or bool() cannot come before a number of the app",
+            "convert it first, as in int(not done) * amount",
+        )
+    if isinstance(left, str | bytes):
+        return getattr(operator, name)(left, right)
+    return getattr(operator, name)(operand(left), operand(right))
+
+
+def _sum(items: Iterable[Any], /, start: Any = 0) -> Any:
+    for item in items:
+        start = arithmetic("add", start, item)
+    return start
+
+
+def _int(*given: Any, **named: Any) -> Any:
+    is_condition = len(given) == 1 and isinstance(given[0], Condition) and not named
+    return operand(given[0]) if is_condition else int(*given, **named)
+
+
+BUILT_IN: Mapping[int, Callable[..., Any]] = {id(sum): _sum, id(int): _int}
+
+
+def is_unknown(key: object) -> bool:
+    """Return whether a key, or a part of it, is unknown when the app is compiled."""
+    if type(key) is tuple:
+        return any(map(is_unknown, key))
+    return isinstance(key, Number | Condition | Id)
+
+
+def _missing() -> NoReturn:
+    raise RefusedHere(NO_ITEM, *location.app_line())
+
+
+def look_up(
+    table: Any, key: Any, equal: Callable[[Any, Any], Any], default: Callable[[], Any] = _missing
+) -> Any:
+    """Return the item of a dict, a tuple, a list or a range. `equal` compares two keys."""
+    if len(table) > MAX_TABLE:
+        misused(
+            f"the table has {len(table):,} items, expected at most {MAX_TABLE:,}",
+            "keep them in a Map, and give its entries to deploy",
+        )
+    keys, flow = [*table], merging.get()
+    if not isinstance(table, dict):
+        key = _as_index(operand(key))
+        is_unsigned = [*parts_of(key)] == [Kind.UNSIGNED]
+        keys = [*range(0 if is_unsigned else -len(table), len(table))]
+
+    def search() -> Any:
+        for each in keys:
+            _branch(equal(key, each), partial(flow.jump, "found", table[each]), lambda: None)
+        return default()
+
+    return flow.scope("found", search)
+
+
+def _as_index(number: Any) -> Any:
+    """Python reads an index without an operator. So a quotient stays unused, as in a simulation."""
+    if not isinstance(number, Number | int):
+        misused("the index of a tuple or a list must be a number", "for other keys, write a dict")
+    parts = {**parts_of(number)}
+    if part := parts.get(Kind.UNSIGNED):
+        if part.number._was_paid:  # noqa: SLF001 -- public names belong to the app's methods
+            misused("this index is a quotient that was rounded up", "write U64(..) around it")
+        parts[Kind.UNSIGNED] = Part(part.when, Number(part.number._uint))  # noqa: SLF001
+    return number_of(parts, origins_of(number))
