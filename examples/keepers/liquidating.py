@@ -10,6 +10,9 @@ from pathlib import Path
 
 import grail
 
+MOST_FEE = 5_000
+"""Sats. A liquidation earns about 4 % of the collateral: fit this to the bank's smallest loan."""
+
 
 def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -> None:
     """Watch the bank with the name or id `bank`, at the signed price in the file `prices`."""
@@ -21,4 +24,4 @@ def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -
         for loan in app.positions:
             if price["value"] <= loan.liquidated_at:
                 with keeper.reporting():  # a rival may be faster, or this loan too large for us
-                    keeper.wallet.use(app.liquidate(loan, price))
+                    keeper.wallet.use(app.liquidate(loan, price), fee_limit=MOST_FEE)

@@ -101,6 +101,18 @@ def test_the_loser_of_a_race_loses_nothing_and_clears_what_is_left(chain, monkey
     assert not [*chain.session.unfinished]
 
 
+def test_orders_that_do_not_pay_their_fee_cost_the_keeper_nothing(chain):
+    alice, market = chain.wallet("alice"), chain.app("M")
+    alice.place(market, {"USD": 1_000}, least=990)
+    with clearing(chain) as keeper:
+        chain.mine()
+        before = keeper.wallet.balance().sats
+        alice.place(market, {"USD": 1_000, SATS: 600}, least=990)
+        chain.mine()
+    assert len(market.positions) == 2
+    assert keeper.wallet.balance().sats == before > chain.funds
+
+
 def test_a_deposit_that_cannot_be_pegged_in_holds_up_no_other(net):
     erin = net.wallet("erin")
     erin.deposit(50_000, delay=144)

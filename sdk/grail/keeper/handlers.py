@@ -18,6 +18,9 @@ from grail.keeper.progress import Cursor
 DAY = 144
 """Blocks that a handler reads again after a deep reorganisation, and its longest back-off."""
 
+MAX_DELIVERED = 200
+"""Calls that a handler without keys remembers. It never reads again what it has forgotten."""
+
 QUICK_TRIES = 6
 """A failed event is tried again after each block this often. Then the pauses double."""
 
@@ -118,12 +121,12 @@ class Subscription:
         return self.backend.progress.state.cursors[self.id]
 
     def begin(self) -> None:
-        """Give a new handler its cursor, or move an old one back to an earlier `since`."""
+        """Give a new handler its cursor. An earlier `since` moves an old one with keys back."""
         cursors, height = self.backend.progress.state.cursors, self.backend.height
         self._failed.clear()
         if self.since is not None:
             cursor = cursors.setdefault(self.id, Cursor(self.since, self.since))
-            if self.since < cursor.start:
+            if self.keyed and self.since < cursor.start:
                 cursor.start, cursor.height, cursor.call = self.since, self.since, ""
         elif self.id not in cursors:
             cursors[self.id] = Cursor(height, height, self.feed.newest())
@@ -157,7 +160,12 @@ class Subscription:
                 return
             events = enumerate(action.events if action else ())
             ids = [f"{call}/{at}" for at, event in events if event.name == self.event]
-            new = [each for each in ids if each not in cursor.due]
+            new = [each for each in ids if each not in cursor.due and call not in cursor.delivered]
+            if new and not self.keyed:
+                cursor.delivered[call] = height
+                if len(cursor.delivered) > MAX_DELIVERED:
+                    oldest = cursor.delivered.pop(next(iter(cursor.delivered)))
+                    cursor.start = max(cursor.start, oldest)
             cursor.due += new
             cursor.call, cursor.height = call, height
             yield from self._ready(new, action)

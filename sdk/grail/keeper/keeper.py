@@ -20,6 +20,7 @@ from grail.errors import ChainFull, GrailError, InvalidInput, escaped
 from grail.keeper.backend import Backend, Log, wallet_in_use
 from grail.keeper.failures import Failure, is_outage, longer, place_of
 from grail.keeper.handlers import Handler, Subscription, check_function, name_of
+from grail.payments.operation import keys_required
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -87,8 +88,8 @@ class Keeper(StaysHere, Renderable):
     ) -> Callable[[F], F]:
         """Call a function for each `event` of `app`, when the event has `confirmations`.
 
-        `function(event, once)` is called until it returns, also after a restart. Give the key
-        `once` to its payment, so that it pays only once. `function(event)` is not called again.
+        `function(event, once)` is called until it returns, also after a restart. Its payment
+        must have the key `once`. `function(event)` is not called again.
 
         A new handler begins with the next block, or with the blocks above the height `since`. Its
         `name`, by default the function's, is part of each key, and finds its place after a restart.
@@ -306,7 +307,7 @@ class Keeper(StaysHere, Renderable):
 
         self._current = handler
         handler.calls += 1
-        with self._backend.sending(sent, keyed):
+        with self._backend.sending(sent, keyed), keys_required(required=keyed is not None):
             return self._attempt(handler, function, is_last_try=is_last_try)
 
     def _attempt(

@@ -55,7 +55,7 @@ class ChainFeed:
 
     def __init__(self, app: AsyncDeployedApp, portal: Portal) -> None:
         self._app, self._ledger, self.portal = app, app.session.ledger, portal
-        self.id, self.name = app.contract.identity.hex(), app.name
+        self.id, self.name = str(app.contract), app.name
 
     @_in_loop
     def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:

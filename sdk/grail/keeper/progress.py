@@ -23,6 +23,7 @@ class Cursor:
       reads on above `height`.
     - `due`: the events for which the handler has not returned yet, as `CALL/INDEX`.
     - `payments`: for each event, the idempotency keys of its transactions that are not final.
+    - `delivered`: the newest calls whose events a handler without keys has had, with their heights.
     """
 
     start: int
@@ -30,6 +31,7 @@ class Cursor:
     call: str = ""
     due: list[str] = field(default_factory=list)
     payments: dict[str, list[str]] = field(default_factory=dict)
+    delivered: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass
@@ -71,7 +73,10 @@ class Progress:
 def _cursor(body: dict[str, Any]) -> Cursor:
     start, height = _typed(body["start"], int), _typed(body["height"], int)
     payments = {event: _texts(keys) for event, keys in body["payments"].items()}
-    return Cursor(start, height, _typed(body["call"], str), _texts(body["due"]), payments)
+    delivered = {call: _typed(n, int) for call, n in body["delivered"].items()}
+    return Cursor(
+        start, height, _typed(body["call"], str), _texts(body["due"]), payments, delivered
+    )
 
 
 def _texts(values: object) -> list[str]:

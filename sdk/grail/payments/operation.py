@@ -7,7 +7,9 @@ Scripts, cron jobs and CI repeat their calls. With an idempotency key, such as
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from enum import Flag, auto
 from hashlib import sha256
@@ -89,6 +91,28 @@ def intent_of(what: str, details: Sequence[object], once: str | None = None) -> 
 def under_key(once: object, call: bytes) -> bytes:
     """Return the intent of an encoded call with the idempotency key `once`. See `read_key`."""
     return codec.encode(["once", read_key(once), sha256(call).digest()])
+
+
+_NEEDS_KEY = ContextVar("whether the running code may be repeated", default=False)
+
+
+@contextmanager
+def keys_required(*, required: bool) -> Iterator[None]:
+    """Set whether the calls of the `with` block must have idempotency keys."""
+    before = _NEEDS_KEY.set(required)
+    try:
+        yield
+    finally:
+        _NEEDS_KEY.reset(before)
+
+
+def check_has_key(once: object) -> None:
+    """Raise `InvalidInput` for a call without a key that a keeper might repeat."""
+    if once is None and _NEEDS_KEY.get():
+        raise InvalidInput(
+            "got a call without once= in a handler that may get its event again: nothing was paid",
+            hint='give the call once=once, and each further call its own key: once=f"{once}-2"',
+        )
 
 
 def key_taken(key: str, by: str) -> InvalidInput:

@@ -31,7 +31,14 @@ from grail.errors import (
     TooManyTokens,
 )
 from grail.payments import ancestor_fees, coin_selection, hints, recovery, splitting, steps
-from grail.payments.operation import Coins, Operation, intent_of, key_of
+from grail.payments.operation import (
+    Coins,
+    Operation,
+    check_has_key,
+    intent_of,
+    key_of,
+    keys_required,
+)
 from grail.payments.outbox import key_hash
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, request_of
@@ -155,6 +162,7 @@ async def send(
     `fee_rate` is in sat/vB; see `Session.fee_rate`. An earlier transaction keeps its own rate.
     """
     session, account, fee_rate = wallet.session, wallet.account, limit(fee_rate, "sat/vB")
+    check_has_key(once)
     intent = intent_of(operation.name, operation.identity, once)
     await lock_key(session, account.script, intent)
     with showing(operation.name, STEPS, shown=wallet.shown) as step:
@@ -171,9 +179,10 @@ async def send(
                 raise
             other = partial(send, wallet, fee_rate=fee_rate)
             purse = session.purse(account.script, unconfirmed=True, fee_rate=fee_rate)
-            splits, left = await splitting.set_apart(
-                session, exc, operation.fee_limit, other, purse
-            )
+            with keys_required(required=False):  # a split pays nobody else
+                splits, left = await splitting.set_apart(
+                    session, exc, operation.fee_limit, other, purse
+                )
         call.operation = replace(operation, fee_limit=left)
         await _confirmed(call, splits if needs_block else (), deadline)
         return await _carry_out(call, max(0, deadline - anyio.current_time()))

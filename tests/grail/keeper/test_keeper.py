@@ -206,9 +206,24 @@ def test_a_handler_without_a_key_gets_no_event_twice(scene):
         with pytest.raises(KeyboardInterrupt):
             scene.net.mine()
     with scene.erin.keep() as keeper:
-        keeper.on_event(scene.bell, "Rang", confirmations=1, name="careless")(lambda _: None)
+        keeper.on_event(scene.bell, "Rang", confirmations=1, name="careless", since=0)(
+            lambda _: None
+        )
         scene.net.mine()
     assert (scene.paid, keeper.handlers[0].calls) == (1_000, 0)
+
+
+def test_a_handler_that_may_be_repeated_cannot_pay_without_a_key(scene):
+    keeper = scene.erin.keep()
+
+    @keeper.on_event(scene.bell, "Rang", confirmations=1)
+    def forgetful(event, once):
+        scene.erin.pay(event.n, scene.zoe, once=once)
+        scene.erin.pay(20_000, scene.zoe)
+
+    scene.ring(1_000)
+    scene.net.mine(2)
+    assert (scene.paid, [type(each.error) for each in keeper.errors]) == (1_000, [InvalidInput])
 
 
 def test_a_new_def_replaces_its_handler_in_place(sim):

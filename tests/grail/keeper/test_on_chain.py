@@ -1,6 +1,8 @@
 """A keeper loses nothing in kills, outages and reorganisations, and leaves others' calls alone."""
 
 from contextlib import nullcontext
+from copy import copy
+from dataclasses import replace
 from itertools import count
 from types import SimpleNamespace
 
@@ -122,6 +124,30 @@ def test_a_deeper_reorganisation_is_reported_and_hides_no_event(chain):
     chain.ring(300_000)
     chain.net.mine(2)
     assert (chain.paid, [type(each.error) for each in keeper.errors]) == (321_000, [Reorganised])
+
+
+@pytest.mark.parametrize("remembered", [1, 200])
+def test_a_reorganisation_repeats_no_event_for_a_handler_without_a_key(
+    chain, monkeypatch, remembered
+):
+    monkeypatch.setattr("grail.keeper.handlers.MAX_DELIVERED", remembered)
+    chain.erin.keep().on_event(chain.bell, "Rang", confirmations=1)((heard := []).append)
+    for n in (1, 2):
+        last = chain.ring(n)
+        chain.net.mine()
+    undo_call(chain, last, 1)
+    chain.ring(3)
+    chain.net.mine()
+    assert [event.n for event in heard] == [1, 2, 3]
+
+
+def test_one_handler_follows_two_apps_that_share_an_identity_as_siblings_do(chain):
+    keeper, sibling = chain.erin.keep(), chain.net.app("BELL")
+    sibling.inner = copy(sibling.inner)
+    sibling.inner.contract = replace(sibling.contract, vk=bytes(32))
+    for app in (chain.bell, sibling):
+        keeper.on_event(app, "Rang", since=0)(rung)
+    assert len(keeper.handlers) == 2
 
 
 def test_a_full_chain_is_no_error_and_the_next_block_takes_the_rest(chain):

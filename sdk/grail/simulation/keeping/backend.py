@@ -20,7 +20,7 @@ class SimulatedFeed:
 
     def __init__(self, simulation: Running, app: Deployed) -> None:
         self._simulation, self._app = simulation, app
-        self.id, self.name = app.key.hex(), simulation.world.app_name(app)
+        self.id, self.name = str(app.contract), simulation.world.app_name(app)
 
     @property
     def _state(self) -> AppState:
