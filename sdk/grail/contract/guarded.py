@@ -56,7 +56,7 @@ class PooledApp(Pooled):
             if "_units" in vars(self) or name in KEPT or name not in type_hints(type(self)):
                 super().__setattr__(name, value)
             else:
-                vars(self).setdefault("_assigned", {})[name] = vars(self)[name] = value
+                vars(self)[name] = value
 
         # A hook. Never edit its docstring: it is hashed into the id of apps that lack a `start`.
         def start(self, tx: Call) -> None:

@@ -90,6 +90,8 @@ class Several:
             return self
         fields = vars(coin)
         if self.name not in fields:
+            if not fields.keys() >= {*self.names}:
+                misused(f"{self.name} has no items yet", "assign the whole list, or use `start`")
             items = [fields[name] for name in self.names]
             fields.setdefault("_stored", {})[self.name] = items, tuple(items)
             fields[self.name] = Cells(self, items, items)

@@ -19,7 +19,7 @@ from typing import NoReturn
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Pooled, Sats, code_of, is_action
+from grail.contract.held import Pooled, Sats, code_of, is_action, place
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.reflection.instructions import summary
@@ -155,8 +155,13 @@ def mistakes(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
                 _check_code(function)
         except InvalidInput as error:
             yield function, error
-        if tree is not None:
-            yield from ((function, each) for each in _Checked(function, tree, code.app).mistakes())
+        errors = [] if tree is None else _Checked(function, tree, code.app).mistakes()
+        module = function.__globals__.get("__name__", "")
+        asks_type = hasattr(function, "dispatch")  # `singledispatch` would see a placeholder
+        if (errors or asks_type) and source.is_foreign(module, function.__code__.co_filename):
+            what = f"{function.__name__} has a decorator of {module} that cannot work in an app"
+            errors = [InvalidInput(f"{place(function)}: {what}", hint="write a plain function")]
+        yield from ((function, each) for each in errors)
 
 
 def _compiled_functions(code: AppCode) -> list[FunctionType]:

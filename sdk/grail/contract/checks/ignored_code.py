@@ -29,7 +29,7 @@ _RULES = frozenset({"require", "require_signed", "pay_in", "pay_out", "mint", "b
 
 
 def mistakes(code: AppCode) -> Iterator[InvalidInput]:
-    """Yield an error for each hook that Python would never call."""
+    """Yield an error for each hook that Python would never call, and each abstract method."""
     if not Correction.WHOLE_CLASS.applies:
         return
     for name in source.OWN:
@@ -41,6 +41,10 @@ def mistakes(code: AppCode) -> Iterator[InvalidInput]:
                     hint=f"name the mixin first: ({base.__name__}, PooledApp)",
                 )
     for held in code.classes:
+        for name in sorted(getattr(held, "__abstractmethods__", ())) if held is code.app else ():
+            if method := source.function_in(source.vars_of(held, name)):
+                what = f"{place(method)}: {name} is abstract"
+                yield InvalidInput(what, hint=f"write it in {held.__name__}")
         hook = getattr(held, "__post_init__", None)
         if _acts(hook) and not code.uses("__post_init__") and not _calls_post_init(held):
             yield InvalidInput(
@@ -95,9 +99,9 @@ def _hidden(code: AppCode, name: str) -> Iterator[tuple[type, Any, type]]:
     owners = [base for base in code.app.__mro__ if name in vars(base)]
     for at, last in enumerate(owners):
         method = source.function_in(vars(last)[name])
-        if method is None or not _calls_on(method, name):
+        if method is None or not source.is_outside_sdk(method) or not _calls_on(method, name):
             for base in owners[at + 1 :]:
-                hook = vars(base)[name]
+                hook = next(iter(_decorated(vars(base)[name])), None)
                 if _acts(hook) and hook not in code.functions and base not in last.__mro__:
                     yield base, hook, last
             return
@@ -109,13 +113,13 @@ def _calls_on(method: FunctionType, name: str) -> bool:
 
 
 def _lost_hooks(code: AppCode) -> Iterator[Doubt]:
-    for name in (*source.OWN, "__init__"):
+    for name in (*source.OWN, "__init__", "__setattr__", "__getattr__"):
         for base, hook, by in _hidden(code, name):
             what = f"{base.__name__}.{name} never runs, because {by.__name__}.{name} hides it"
             if not source.is_foreign(by.__module__, ""):
                 yield Doubt(_line(hook), what, f"call super().{name}(..) in {by.__name__}")
-            elif name == "__init__":
-                yield Doubt(_line(hook), what, "set first values in `def start(self, tx)`")
+            elif name not in source.OWN:
+                yield Doubt(_line(hook), what, f"name {base.__name__} before PooledApp")
 
 
 def _lost_marks(code: AppCode) -> Iterator[Doubt]:
@@ -165,16 +169,24 @@ def _empty_args(code: AppCode) -> Iterator[Doubt]:
     """Find a decorator that looks for an action's arguments only in its `*args`."""
     for function in (f for f in code.named if is_action(f) and hasattr(f, "__wrapped__")):
         tree = source.tree_of(function)
-        if tree is None or not (tree.args.vararg and tree.args.kwarg and tree.args.args[1:]):
+        if tree is None or not (tree.args.vararg and tree.args.kwarg):
             continue
         wrapped, passed = vars(function)["__wrapped__"], printing.skipped_in(function, tree)
         for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
             if source.value_of(function, getattr(call.func, "id", "")) is wrapped:
                 passed |= {getattr(each, "value", each) for each in (*call.args, *call.keywords)}
+        for node in ast.walk(tree):
+            match node:  # `self` and `tx` do come by position
+                case ast.Subscript(
+                    value, ast.Constant(0 | 1) | ast.Slice(upper=ast.Constant(2))
+                ) | ast.Assign([ast.Tuple([ast.Name(), ast.Name()])], value) if not tree.args.args[
+                    1:
+                ]:
+                    passed.add(value)
         read = {n.id: n for n in ast.walk(tree) if isinstance(n, ast.Name) and n not in passed}
         args, kwargs = tree.args.vararg.arg, tree.args.kwarg.arg
         if args in read and kwargs not in read:
-            what = f"`{args}` is empty, because an action gets its arguments by name"
+            what = f"`{args}` lacks the caller's arguments, because an action gets them by name"
             at = function.__code__.co_filename, read[args].lineno
             yield Doubt(at, what, f"read {kwargs}.values() too")
 

@@ -7,6 +7,7 @@ from dataclasses import is_dataclass
 
 from grail.calls import user_warnings
 from grail.contract import source
+from grail.contract.declarations.type_hints import type_hints
 from grail.contract.held import Pooled, defaults_of
 from grail.contract.language.edition import Correction
 from grail.contract.list_fields import Several
@@ -20,18 +21,19 @@ def given_to(app: Pooled) -> dict[str, object]:
     Raises `InvalidInput` if `__init__` has assigned a field whose first value the class fixes.
     """
     given, held = dict(vars(app).get("_given", {})), type(app)
-    assigned = vars(app).get("_assigned", {}) if Correction.WHOLE_CLASS.applies else {}
-    for name, value in assigned.items():
+    for name, value in vars(app).items() if Correction.WHOLE_CLASS.applies else ():
         default = inspect.getattr_static(held, name, ABSENT)
         default = [*default.start] if isinstance(default, Several) else default
         is_fixed = name in defaults_of(held) or (isinstance(default, list) and ... not in default)
-        if value is default or (type(value) is type(default) and value == default):
+        is_field = name in type_hints(held)
+        is_same = value is default or (type(value) is type(default) and (value == default) is True)
+        if is_same or not (is_field or isinstance(default, int | str | tuple)):
             continue
-        if is_fixed:
+        if is_fixed or not is_field:
             raise InvalidInput(
-                f"{held.__name__}.{name} is assigned before the deploy, but a field with a value "
-                f"in the class always begins with that value, {default!r:.30}",
-                hint=f"leave that value out, or assign it in `def start(self, tx, {name}: ..)`",
+                f"{held.__name__}.{name} is assigned before the deploy, but an app always "
+                f"begins with the value in its class, {default!r:.30}",
+                hint=f"declare a field {name} without a value, or assign that field in `start`",
             )
         given[name] = value
     return given

@@ -59,6 +59,14 @@ class _Default:
             raise InvalidInput(f"capacity: got {capacity!r:.40}, expected 1 to {MAX_CAPACITY:,}")
         self.depth = -(-capacity.bit_length() // LEVEL_BITS)
 
+    if not TYPE_CHECKING:
+
+        def __setitem__(self, _key: object, _value: object) -> None:
+            raise InvalidInput(
+                "a map has no entries before its app is deployed",
+                hint="write them in `start`; or declare it with Map(...), and give them to deploy",
+            )
+
 
 if TYPE_CHECKING:
 

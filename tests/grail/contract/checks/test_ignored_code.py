@@ -55,6 +55,10 @@ REFUSED = {
         class App(Base, Closing):
             def before(self, tx): super().before(tx)
     """,
+    "a mixin's partialmethod": """
+        class Late: before = functools.partialmethod(Closing.before)
+        class App(Base, Late): pass
+    """,
     "post_init": """
         class App(Base):
             def __post_init__(self): self.n = 3  # here
@@ -97,6 +101,22 @@ WARNED = {
             return checked
         class App(Base):
             add = positive(Base.add)
+    """,
+    "empty args after tx": """
+        def positive(method):
+            @functools.wraps(method)
+            def checked(*args, **kwargs):
+                for each in args[2:]:  # here
+                    args[1].require(each > 0)
+                return method(*args, **kwargs)
+            return checked
+        class App(Base):
+            add = positive(Base.add)
+    """,
+    "a mixin's setattr": """
+        class Late:
+            def __setattr__(self, name, value): assert value < 5  # here
+        class App(Base, Late): pass
     """,
     "a handler in a helper": """
         class Lib:
@@ -168,6 +188,7 @@ def test_a_handler_without_source_gets_a_warning():
 CONSTRUCTORS = (
     "class App(Base):\n  fee: U64{}\n  def __init__(self, fee): self.fee = fee",
     "@dataclasses.dataclass\nclass App(Base):\n  fee: U64{}",
+    "@dataclasses.dataclass(frozen=True)\nclass App(PooledApp):\n  fee: U64{}",
 )
 
 
@@ -252,3 +273,26 @@ def test_a_coins_constructor_runs_and_must_set_each_field(load):
     lacking, line = load(text.format("m: U64"))
     with pytest.raises(InvalidInput, match=line):
         describe(lacking)
+
+
+@pytest.mark.parametrize("change", ["self.v[0] = 3", "self.m[0] = 3", "vars(self)['RATE'] = 3"])
+def test_a_constructor_cannot_change_an_item_or_a_constant(change, load):
+    app, _ = load(f"""
+        class App(Base):
+            RATE = 1; v: list[U64] = [0]; m: Map[U64, U64] = Map()
+            def __init__(self): {change}
+    """)
+    with pytest.raises(InvalidInput):
+        deploy(app())
+
+
+def test_pythons_own_decorators_are_blamed_at_the_authors_line(load):
+    for decorator in ("functools.singledispatch", "abc.abstractmethod"):
+        app, line = load(f"""
+            import abc
+            class App(Base, abc.ABC):
+                @{decorator}  # here
+                def _fee(self): return 1
+        """)
+        with pytest.raises(InvalidInput, match=f"^{line}"):
+            describe(app)
