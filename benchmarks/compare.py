@@ -1,10 +1,11 @@
 """The steps of `grail.compare` in a CPU second: now, in an earlier release, and in curvesim.
 
-    python benchmarks/compare.py [--earlier PYTHON] [--curvesim PYTHON] [--year]
+    python benchmarks/compare.py [--earlier PYTHON] [--curvesim PYTHON] [--steps N] [--year]
 
 `--earlier` is an interpreter that has an earlier checkout, and `--curvesim` one that has curvesim.
 Each side runs in a process of its own, on the same prices. The sides take turns, and a figure is
 the median of their rounds. curvesim has no traders, so the last case has only the arbitrageur.
+`--case` chooses cases by a part of their names.
 `--year` also plays 525,600 minutes, and shows the time of a step and the peak memory.
 """
 
@@ -78,6 +79,7 @@ def main() -> None:
     for name in ("--earlier", "--curvesim", "--side", "--case"):
         parser.add_argument(name)
     parser.add_argument("--year", action="store_true")
+    parser.add_argument("--steps", type=int, default=STEPS)
     given = parser.parse_args()
     if given.side:
         run = in_curvesim if given.side == "curvesim" else in_grail
@@ -88,7 +90,9 @@ def main() -> None:
     import grail
 
     for case, volatility in CASES.items():
-        prices = grail.random_walk(STEPS, volatility=volatility)
+        if (given.case or "") not in case:
+            continue
+        prices = grail.random_walk(given.steps, volatility=volatility)
         sides = {"now": sys.executable, "earlier": given.earlier}
         sides["curvesim"] = given.curvesim if "no traders" in case else None
         rounds = [
@@ -96,7 +100,7 @@ def main() -> None:
             for _ in range(ROUNDS)
         ]
         for side in rounds[0]:
-            speed = statistics.median(STEPS / each[side][0] for each in rounds)
+            speed = statistics.median(given.steps / each[side][0] for each in rounds)
             ratio = statistics.median(each[side][0] / each["now"][0] for each in rounds)
             print(
                 f"{case:23} {side:9} {speed:6,.0f} steps a second, {ratio:5.2f} times the time; "
