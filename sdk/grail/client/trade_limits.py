@@ -12,6 +12,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from fractions import Fraction
 from typing import Any, TypeGuard
 
 from grail.client.app_coins import CoinView, CoinViews, serial_of
@@ -21,6 +22,7 @@ from grail.client.maps.views import entry_name, told
 from grail.contract.abi.scalars import OWNER
 from grail.contract.maps.hashes import Digest
 from grail.display import amount, text_of
+from grail.display.user_input import SLIPPAGE
 from grail.draft.app_call import Called, Planned
 from grail.draft.escrow import OpenEscrow
 from grail.draft.other_apps import at_route
@@ -90,7 +92,8 @@ class Quoted:
     - `written`: what the action writes to maps, by names such as `balances[bob]`.
     - `sender`, `pools`: the sender's script and the apps' pools, for which this is the result.
     - `taken`: what each callee takes from its caller, for itself and for those whom it pays.
-    - `closed`: the fields and contents of the sender's coins, if the action only closes these.
+    - `closed`: if the action only closes coins of the sender, the numbers in these coins, and in
+      the entries that it empties.
     """
 
     height: int
@@ -101,7 +104,7 @@ class Quoted:
     sender: bytes = field(default=b"", compare=False)
     pools: Mapping[App, OutPoint] = field(default_factory=dict, compare=False)
     taken: Units = field(default_factory=dict)
-    closed: Sequence[object] = ()
+    closed: Units = field(default_factory=dict)
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
@@ -174,16 +177,16 @@ class Quoted:
         """Whether the sender only closes coins of his own, and others have drawn on them since.
 
         That is a maker who cancels an order. A refusal would leave the rest to the takers, so no
-        default limit applies. A result that only a moved price has made worse is no such case.
+        default limit applies. But his result may fall only in proportion to what was drawn: any
+        more comes from a moved price.
         """
         if not (self.closed and now.closed) or min(now.own.values(), default=0) < 0:
             return False
-        emptied = [
-            {name: w.change for name, w in each.written.items() if not w.value}
-            for each in (self, now)
-        ]
-        is_exchanged = any(units > self.own.get(key, 0) for key, units in now.own.items())
-        return is_exchanged or self.closed != now.closed or emptied[0] != emptied[1]
+        parts = (Fraction(now.closed.get(key, 0), n) for key, n in self.closed.items() if n > 0)
+        if (left := min(parts, default=1)) >= 1:
+            return False
+        least = left * (10_000 - SLIPPAGE)
+        return all(now.own.get(key, 0) >= n * least // 10_000 for key, n in self.own.items())
 
     def check(self, now: Quoted, action: str, slippage: int, cause: str = FASTER) -> None:
         """Raise `LimitMissed` if the sender's result is worse by more than `slippage`.
@@ -223,15 +226,15 @@ class Quoted:
                 raise stale(f"{action} is not what you were shown: {change}", after, before)
 
     def _check_taken(self, now: Quoted, action: str, slippage: int) -> None:
-        """Compare what each callee gets that gives nothing back, as for any other payee.
+        """Compare what each callee gets, as for any other payee, less what the sender saves.
 
-        It may get less by what the sender saves. What other callees give back is compared where
-        it arrives.
+        An app may trade its own money at a better price, or elsewhere. So a callee that gives
+        something back is compared only in the tokens that the sender pays.
         """
         trading = {callee for (callee, _), units in self.taken.items() if units < 0}
         for (callee, token), units in self.taken.items():
             saved = max(now.own.get(("", token), 0) - self.own.get(("", token), 0), 0)
-            if callee not in trading and units > saved:
+            if units > saved and (callee not in trading or self.own.get(("", token), 0) < 0):
                 key = callee, token
                 _check({key: units - saved}, {key: now.taken.get(key, 0)}, action, slippage)
 
@@ -329,9 +332,16 @@ def quoted_part(
             taken.subtract({("", token): n for token, n in coin.holds.items()})
         return replace(quoted, taken=dict(taken))
     ended = changes.ended
-    if uses_others or len(changes.after) > 1 or not all(_names(coin, sender) for coin in ended):
+    is_own = ended and all(_names(coin, sender) for coin in ended)
+    if uses_others or len(changes.after) > 1 or not is_own:
         return quoted
-    return replace(quoted, closed=[(coin.fields, coin.holds) for coin in ended])
+    closed = {("", name): -w.change for name, w in written.items() if w.change and not w.value}
+    for coin in ended:
+        numbers = {**coin.fields, **{f"holds {token}": n for token, n in coin.holds.items()}}
+        closed |= {
+            (f"{coin.what} {coin.serial}", k): n for k, n in numbers.items() if _is_quantity(n)
+        }
+    return replace(quoted, closed=closed)
 
 
 def _names(coin: CoinView, owner: int) -> bool:

@@ -10,13 +10,14 @@ from weakref import WeakKeyDictionary
 
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
+from grail.contract.abi.scalars import OWNER
 from grail.draft.app_call import Planned
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.runtime.lru import Bounded
 
-_planned_by: WeakKeyDictionary[Session, Bounded[Contract, Contract]] = WeakKeyDictionary()
-"""For each child's id that a preview or a call has had, the app that the user called."""
+_planned_by: WeakKeyDictionary[Session, Bounded[Contract, object]] = WeakKeyDictionary()
+"""For each child's id that a preview or a call has had: the app called, and the child's owners."""
 
 
 class ChildIdWarning(AppWarning):
@@ -25,7 +26,10 @@ class ChildIdWarning(AppWarning):
 
 def warn_of_child_ids(session: Session, planned: Planned, what: str) -> None:
     """Warn if a rival can take the id of a call's child, or if the call takes a preview's id."""
-    for child in planned.children:
+    for call in (each for each in planned.called if each.app.pool is None):
+        child, outcome = call.app, call.outcome
+        fields = zip(child.description.coins[0].types, outcome.way.coins[0].fields, strict=True)
+        terms = planned.app.contract, [outcome.value(each) for of, each in fields if of is OWNER]
         earlier, name = _planned_by.setdefault(session, Bounded(1_024)), child.description.name
         if planned.built.spends[0].guarded is not None:
             text = (
@@ -33,10 +37,10 @@ def warn_of_child_ids(session: Session, planned: Planned, what: str) -> None:
                 "rival's app. Pay into it only when the call is final, and check its fields first"
             )
             warn(ChildIdWarning(text))
-        elif (other := earlier.get(child.contract)) not in {None, planned.app.contract}:
+        elif earlier.get(child.contract) not in (None, terms):
             text = (
-                f"{what} gives its new {name} the id that an unsent call of the app {other} had. "
-                "Do not pay into an id from that call's preview"
+                f"{what} gives its new {name} the id that an unsent call had, with another app or "
+                "other owners. Do not pay into an id from that call's preview"
             )
             warn(ChildIdWarning(text))
-        earlier.put(child.contract, planned.app.contract)
+        earlier.put(child.contract, terms)

@@ -9,6 +9,7 @@ import pytest
 import grail
 from grail import SATS, U64, Interface, Map, Owner, PooledApp, action
 from grail.client.apps import callees
+from grail.client.trade_limits import Quoted
 from grail.errors import LimitMissed
 from grail.page.api import words
 from grail.payments import block_state
@@ -212,6 +213,20 @@ def test_a_maker_can_cancel_what_others_are_filling_but_a_moved_price_stops_him(
     assert bob.use(book.cancel(first)).gets == {"sats": 31_000}
     step = sent_together(bob, book.cancel(second), lambda: alice.use(book.take(1_000 + second)))
     assert step.gets == {"sats": 31_000}
+    alice.use(book.take(1_000 + third))
     alice.use(book.change(1, 50))
     with pytest.raises(LimitMissed):
         bob.use(book.cancel(third))
+
+
+def test_G26_a_gift_of_one_unit_lifts_no_limit():
+    def result(own, **more):
+        return Quoted(1, {("", token): n for token, n in own.items()}, {}, {}, **more)
+
+    position = {("Position 1", "size"): 5}
+    shown, moved = (result(own, closed=position) for own in ({"USD": 900}, {"USD": 9, "sats": 1}))
+    assert not shown.is_partly_filled(moved)
+    full, skimmed = ({("BOX", "sats"): n, ("BOX", "USD"): -1} for n in (900, 1))
+    with pytest.raises(LimitMissed):
+        result({"sats": -900}, taken=full).check_all(result({"sats": -900}, taken=skimmed), "", 50)
+    result({}, taken=full).check_all(result({}, taken=skimmed), "", 50)  # a fund buys cheaper

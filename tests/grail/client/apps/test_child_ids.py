@@ -79,11 +79,15 @@ def test_G25_after_a_reorganisation_the_id_of_a_receipt_names_no_app(net):
         bob.use(safe.put())
 
 
-def test_G25_a_call_of_another_app_warns_if_it_takes_the_id_of_a_preview(net):
+@pytest.mark.parametrize("same_app", [True, False])
+def test_G25_another_call_warns_if_it_takes_the_id_of_a_preview(net, same_app):
     bob, mallory, factory, other = started(net)
     preview = factory.preview(bob, factory.create())
     with pytest.warns(ChildIdWarning):
-        assert bob.use(other.sponsor(mallory)).returned == preview.returned
+        assert (
+            bob.use(factory.sponsor(mallory) if same_app else other.sponsor(bob)).returned
+            == preview.returned
+        )
 
 
 def test_G25_a_sender_without_coins_is_warned_of_the_id(net, monkeypatch):
