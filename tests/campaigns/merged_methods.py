@@ -122,12 +122,14 @@ HIDDEN = Forms(
     @functools.cache
     def _is_small(self):
         return self.f < 5""",
-    numbers="self.third;self.more;self.w[1];(b & ~(self.Right.READ if C else self.Right.PAY));"
+    numbers="len('%s' % k);sum(i if C else 1 for i in d);"
+    "self.third;self.more;self.w[1];(b & ~(self.Right.READ if C else self.Right.PAY));"
     "min((self._help(n) for n in (a, b)), key=lambda n: n + self.f)",
     tests="self._is_small();self.third > 1;~(a < N and b > 2);~(a in (1, 2));~(k == 1)",
     statements="y += self.third;self.f = self.more;ok = self._is_small();self.v = xs;"
     "self.v[k % 2] = 3;note.n = N;y += note.n;y += note()",
-    start="note = lambda *, n=[0]: n.insert(0, n[0] + 1) or n.pop(); note.n = 1",
+    start="note = lambda *, n=[0]: n.insert(0, n[0] + 1) or n.pop(); note.n = 1;"
+    "d = dict.fromkeys(range(3)); del d[0]",
 )
 """State and kinds that hide from a merge: caches, a function's own state, flags and bools."""
 

@@ -146,7 +146,7 @@ class Condition:
         return ~(self == other)
 
     def __format__(self, spec: str = "") -> str:
-        return formatted("a condition")
+        return formatted("a condition", self)
 
     __str__ = __repr__ = __format__
     __xor__ = __rxor__ = __ne__
@@ -471,7 +471,7 @@ class Id:
 
     def __format__(self, spec: str = "") -> str:
         name = self.field.name
-        return formatted(name if name.isidentifier() else f"this {type(self).__name__}")
+        return formatted(name if name.isidentifier() else f"this {type(self).__name__}", self)
 
     if not TYPE_CHECKING:  # type checkers should see the ordinary `==`, which returns a bool
         __str__ = __repr__ = __format__

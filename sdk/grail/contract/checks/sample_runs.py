@@ -280,7 +280,8 @@ def _whole(inputs: Iterable[tuple[str, int]]) -> dict[str, int]:
     """Join the pieces of long values, of which the highest comes first."""
     whole: dict[str, int] = {}
     for piece, number in inputs:
-        whole[name] = (whole.get(name := parameter_of(piece), 0) << 128) + number
+        name = parameter_of(piece)
+        whole[name] = (whole.get(name, 0) << 128) + number
     return whole
 
 

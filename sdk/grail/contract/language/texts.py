@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import answering
+from grail.contract.language.running import answering, merging
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -40,10 +40,12 @@ MARK = "\ufdd0"
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
 
 
-def formatted(name: str) -> str:
+def formatted(name: str, value: object = None) -> str:
     """Return what a traced value formats as: its name, with a `MARK` if a method formats it."""
     asking = sys._getframe(2)  # noqa: SLF001 -- the caller of `__format__`
     is_method = answering.get(None) is not None and not location.is_of_language(asking)
+    if is_method and (flow := merging.get()) is not None:
+        flow.formats(value)
     return MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
 
 

@@ -29,7 +29,7 @@ from grail.contract.merging.copies import Choice, Frozen, Snapshot
 from grail.contract.merging.guards import Guard
 from grail.contract.merging.leaks import Cached, Watch
 from grail.contract.merging.numbers import message_of
-from grail.contract.merging.plan import ITERATORS, CannotMerge, Origins, Plan, Site
+from grail.contract.merging.plan import ITERATORS, CannotMerge, Origins, Plan, Site, origins_of
 from grail.contract.merging.selection import Differs, Merger
 from grail.contract.merging.states import Heap, Saved
 from grail.contract.reflection.instructions import summary
@@ -117,6 +117,8 @@ class Flow:
         """The opaque objects that variables have given to the method."""
         self.converted: dict[int, tuple[list[object], Origins]] = {}
         """The lists whose items are right only through a field, since a merged index wrote one."""
+        self.in_message = False
+        """Whether the message of a rule is being computed."""
         self.entry: FrameType | None = None
         """The frame that calls the app's function."""
         self._roots, self._merges_tokens = roots, merges_tokens
@@ -129,6 +131,7 @@ class Flow:
         self._attributes: dict[int, tuple[Held, set[str]]] = {}
         """The coins of the waiting states, with the names of their attributes."""
         self._finds_leaks = Correction.EXACT_MERGING.applies
+        log.watch.add_classes([*map(type, roots())])
 
     # ---- states
 
@@ -149,7 +152,11 @@ class Flow:
     def _resume(self, state: State) -> Any:
         self._find_leaks()
         self._waiting.remove(state)
-        states.restore(state.heap)
+        try:
+            states.restore(state.heap)
+        except states.LoopDisturbed:
+            sites = (site for each in (self.guard, state.guard) if each for site in each.sites)
+            raise CannotMerge(sites, "a side that changes the keys of a dict in its loop") from None
         self._enter(state.guard if self._waiting else None)
         if state.guard is not None and not self._waiting:
             self.log.taken.append(state.guard)
@@ -196,7 +203,7 @@ class Flow:
         pairs = (each if isinstance(each, tuple) else (each,) for each in self._blocks)
         blocks = {id(block) for pair in pairs for block in pair}
         unsaved = (each for each in saved.unsaved if id(each) not in blocks)
-        self.log.watch.add([*unsaved, *map(type, self._roots())], saved.heap)
+        self.log.watch.add(unsaved, saved.heap)
 
     def _find_leaks(self) -> None:
         if not self._finds_leaks:
@@ -218,6 +225,11 @@ class Flow:
                     self.leak()
 
     # ---- values
+
+    def formats(self, value: object) -> None:
+        """Fork where a merged constant becomes a text. Only a message may have its name instead."""
+        if self._finds_leaks and not self.in_message and (origins := origins_of(value)):
+            raise CannotMerge(origins, "a text made of a constant that depends on a condition")
 
     def is_certain(self, value: object) -> bool:
         """Return whether a number was computed without a guard. Else it may be out of range."""
@@ -334,6 +346,7 @@ class Flow:
     def _attempt(self, block: Block, arrived: list[State], *, may_go_on: bool = False) -> list[Any]:
         """Run a block, whose state then waits. If it may go on alone, returns its result."""
         outer = self.guard
+        in_message = self.in_message
         try:
             value = block()
         except Left:
@@ -348,6 +361,8 @@ class Flow:
                 raise CannotMerge(self.guard.sites, "a `raise` inside a `try`") from None
             self._refuse(self.guard, refusal)
             return []
+        finally:
+            self.in_message = in_message
         if may_go_on and not arrived:
             return [value]
         arrived.append(self._wait(value, self._save(value).heap, self.guard))

@@ -415,6 +415,8 @@ def merged(called: Any) -> Any:
     """Return the version of a function or a method whose branches merge. Other values stay."""
     if isinstance(called, MethodType | BuiltinMethodType):
         owner = called.__self__
+        if getattr(called, "__name__", "") == "cache_clear":
+            _flow().leak()
         is_list = type(owner) in {list, tuple, Cells}
         methods = _OF_LISTS if is_list else _OF_MAPS if isinstance(owner, Entries) else {}
         if own := methods.get(getattr(called, "__name__", "")):
@@ -574,6 +576,18 @@ class Hooks:
             flow.log.rules.append((location.app_line(), text, flow.guard))
             for each in conjuncts(test):
                 state_that(each, text)
+
+    @staticmethod
+    def begin_message() -> bool:
+        """Return what `end_message` takes."""
+        was_in_message, _flow().in_message = _flow().in_message, True
+        return was_in_message
+
+    @staticmethod
+    def end_message(was_in_message: bool, message: object) -> object:
+        """Return the message of a rule."""
+        _flow().in_message = was_in_message
+        return message
 
     @staticmethod
     def passes(function: object, test: Block) -> Any:

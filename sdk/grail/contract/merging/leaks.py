@@ -9,8 +9,12 @@ from __future__ import annotations
 import gc
 import operator
 import sys
+import threading
+from array import array
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from contextvars import ContextVar
+from dataclasses import dataclass, field
 from functools import cache, cached_property, partial, partialmethod
 from types import (
     BuiltinMethodType,
@@ -70,6 +74,17 @@ def _add_operators() -> None:
 _add_operators()
 
 
+@dataclass
+class _Cache:
+    """A `functools.cache` with its last counts, and the guards that have used and filled it."""
+
+    function: Any
+    info: Any
+    first_miss: int
+    users: list[Guard] = field(default_factory=list)
+    fillers: list[Guard] = field(default_factory=list)
+
+
 class Watch:
     """Watches the objects that the author's code can reach.
 
@@ -79,11 +94,13 @@ class Watch:
 
     def __init__(self) -> None:
         self._seen: dict[int, object] = {}
-        self._modules: set[str] = set()
+        self._modules: set[str | None] = set()
         self._watched: list[tuple[object, list[object]]] = []
         self._objects: list[object] = []
         self._referents: list[object] = []
-        self._caches: dict[Any, tuple[int, int, list[Guard]]] = {}
+        self._caches: list[_Cache] = []
+        self._hidden: dict[int, object] = {}
+        """What buffers and context variables held last. The garbage collector does not see it."""
 
     def add(self, roots: Iterable[object], saved: Container[int] = ()) -> None:
         """Watch all that these objects reach, except the variables whose `id` is `saved`."""
@@ -95,6 +112,11 @@ class Watch:
                 self._seen[id(each)] = each
                 waiting += self._parts(each)
 
+    def add_classes(self, classes: Sequence[type]) -> None:
+        """Watch the classes of an app's coins, even if they are installed."""
+        self._modules |= source.modules_of(classes)
+        self.add(classes)
+
     def add_code(self, function: FunctionType) -> None:
         """Watch the globals of a function that the app calls, even if it is installed."""
         if id(function.__code__) not in self._seen:
@@ -104,9 +126,11 @@ class Watch:
 
     def changed(self) -> list[object]:
         """Return the objects that have changed since the last call."""
+        last, self._hidden = self._hidden, {n: _hidden(self._seen[n]) for n in self._hidden}
+        changed = [self._seen[key] for key, held in last.items() if held != self._hidden[key]]
         if _are_same(now := gc.get_referents(*self._objects), self._referents):
-            return []
-        self._referents, changed = now, []
+            return changed
+        self._referents = now
         for thing, before in [*self._watched]:
             if not _are_same(referents := gc.get_referents(thing), before):
                 changed.append(thing)
@@ -115,14 +139,17 @@ class Watch:
         return changed
 
     def stale_hits(self, guard: Guard | None, holds: Callable[[Guard], bool]) -> Iterator[Guard]:
-        """Yield each guard that filled a `functools.cache` which has now answered outside it."""
-        for function, (hits, misses, filled) in self._caches.items():
-            now = function.cache_info()
-            if now.hits != hits:
-                yield from (each for each in filled if not holds(each))
-            if now.misses != misses and guard is not None:
-                filled.append(guard)
-            self._caches[function] = now.hits, now.misses, filled
+        """Yield each guard whose use of a `functools.cache` has now had an effect outside it."""
+        for each in self._caches:
+            before, now = each.info, each.function.cache_info()
+            each.info = now
+            if now.hits != before.hits:
+                yield from (filler for filler in each.fillers if not holds(filler))
+            if guard is not None and now != before:
+                each.users.append(guard)
+                each.fillers += [guard] * (now.misses != before.misses)
+            has_evicted = now.maxsize and now.misses - each.first_miss > now.maxsize
+            yield from each.users if has_evicted or now.currsize < before.currsize else ()
 
     def _watch(self, thing: object) -> list[object]:
         referents = gc.get_referents(thing)
@@ -140,7 +167,7 @@ class Watch:
             own = vars(thing), thing.__defaults__, thing.__kwdefaults__, thing.__closure__
             return (*own, *self._globals(thing)) if self._is_authors(thing.__module__) else ()
         if kind is _CACHE:
-            self._caches[thing] = *thing.cache_info()[:2], []
+            self._caches.append(_Cache(thing, thing.cache_info(), thing.cache_info().misses))
             return (thing.__wrapped__,)
         if issubclass(kind, type):
             return (vars(thing), *thing.__bases__) if self._is_authors(thing.__module__) else ()
@@ -148,12 +175,17 @@ class Watch:
             if self._is_authors(thing.__name__):
                 self._watch(vars(thing))
             return ()
+        if kind in {bytearray, array, ContextVar} or kind.__name__ == "ndarray":
+            self._hidden[id(thing)] = _hidden(thing)
+            return (thing.get(None),) if kind is ContextVar else ()
+        if issubclass(kind, threading.local):
+            return (vars(thing),)
         if issubclass(kind, Held):
             return (kind,)
         if issubclass(kind, _MUTABLE) or self._is_authors(kind.__module__):
             attributes = vars(thing) if kind.__dictoffset__ else None  # Python makes it on demand
             return attributes, *self._watch(thing)
-        is_wrapper = issubclass(kind, _WRAPPERS) or kind.__module__ == "collections"
+        is_wrapper = issubclass(kind, _WRAPPERS) or kind.__module__ in {"collections", "weakref"}
         return gc.get_referents(thing) if is_wrapper else ()
 
     def _globals(self, function: FunctionType) -> Iterator[object]:
@@ -165,6 +197,12 @@ class Watch:
             yield each
             if isinstance(each, ModuleType) and self._is_authors(each.__name__):
                 yield from map(vars(each).get, code.names)
+
+
+def _hidden(thing: Any) -> object:
+    if isinstance(thing, ContextVar):
+        return id(thing.get(None))
+    return bytes(thing) if isinstance(thing, bytearray) else thing.tobytes()
 
 
 def _are_same(one: list[object], other: list[object]) -> bool:

@@ -294,7 +294,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     def __invert__(self) -> Number:
         if any(issubclass(each, Flag) for each in self._enums):
             self._needs_a_constant()
-        return -1 - self
+        return cast(Number, -1 - self)
 
     def __abs__(self) -> Number:
         found: Number = self._by_kind(abs, self, on_ints=abs)
@@ -323,7 +323,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         raise CannotMerge(self.merged_at, "a constant that depends on a condition")
 
     def __format__(self, spec: str = "") -> str:
-        return formatted("a number")
+        return formatted("a number", self)
 
     __str__ = __repr__ = __format__
 

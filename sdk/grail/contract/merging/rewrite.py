@@ -76,7 +76,10 @@ class _Reads(ast.NodeTransformer):
             return node
         if isinstance(node, ast.arg | ast.AnnAssign | ast.FunctionDef):  # not their annotations
             return self._without_annotations(node)
+        is_rule = isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "require"
         self.generic_visit(node)
+        if is_rule or isinstance(node, ast.Assert | ast.Raise):
+            _mark_message(node)
         match node:
             case ast.Name(name, ast.Load()) if name != "super":
                 return hook("read", node, at=node)
@@ -107,6 +110,23 @@ class _Reads(ast.NodeTransformer):
             return node
         node.returns = None
         return self.generic_visit(node)
+
+
+def _mark_message(rule: ast.AST) -> None:
+    def marked(text: Any) -> Any:
+        if text is None or isinstance(text, ast.Constant | ast.Starred):
+            return text
+        return hook("end_message", hook("begin_message", at=text), text, at=text)
+
+    match rule:
+        case ast.Assert():
+            rule.msg = marked(rule.msg)
+        case ast.Raise():
+            rule.exc = marked(rule.exc)
+        case ast.Call():
+            rule.args[1:] = map(marked, rule.args[1:])
+            for each in (each for each in rule.keywords if each.arg == "message"):
+                each.value = marked(each.value)
 
 
 def _has_slice(index: ast.expr) -> bool:

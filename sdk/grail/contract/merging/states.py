@@ -7,9 +7,11 @@ still round up. Maps and events are not saved: they record each write with its g
 
 from __future__ import annotations
 
+import gc
 import operator
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass
 from decimal import Decimal
 from enum import Enum
@@ -124,9 +126,29 @@ def _restore(thing: Any, saved: Contents) -> None:
         thing.others, thing.lines = {**saved["others"]}, {**saved["lines"]}
     elif isinstance(thing, list):
         thing[:] = saved.values()
+    elif Correction.EXACT_MERGING.applies:
+        _restore_dict(thing, saved)
     else:
         thing.clear()
         thing.update(saved)
+
+
+class LoopDisturbed(Exception):
+    """A dict was restored, but a running loop over it would now miss items."""
+
+
+def _restore_dict(thing: Contents, saved: Contents) -> None:
+    """Keep the keys in their slots if possible, since an iterator has the number of a slot."""
+    keeps_slots = len(thing) >= len(saved) and all(map(operator.is_, thing, saved))
+    while len(thing) > len(saved) and keeps_slots:
+        thing.popitem()
+    if not keeps_slots:
+        thing.clear()
+    thing.update(saved)
+    for each in () if keeps_slots else gc.get_referrers(thing):
+        is_loop = type(each).__name__.startswith("dict_") and isinstance(each, Iterator)
+        if is_loop and (left := operator.length_hint(each)) and len([*copy(each)]) != left:
+            raise LoopDisturbed
 
 
 def restore(heap: Heap) -> None:

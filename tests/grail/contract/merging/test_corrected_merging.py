@@ -11,7 +11,7 @@ from grail.contract.language.edition import Edition, earlier
 
 HEAD = """import grail, operator
 from enum import IntFlag
-from functools import cache, cached_property
+from functools import cache, cached_property, lru_cache
 from types import SimpleNamespace
 from grail import I64, U64, Map, PooledApp, Token, action, where
 class Right(IntFlag):
@@ -56,6 +56,10 @@ class App(PooledApp):
     @cache
     def _half(self):
         return self.f // 2
+    @lru_cache(1)
+    def _plus(self, n):
+        return self.f + n
+    _BYTES = bytearray(1)
 """
 
 WRONG = {
@@ -67,6 +71,15 @@ WRONG = {
     "a cached value of before": "if self.f < 3:\n    self.flag = self.small\n---\nreturn self.small",
     "a cache that a side clears": "x = self.more\nif a > 4:\n    self.__dict__.pop('more')\nself.f = b\nreturn self.more",
     "a method's cache": "self.f = b\nx = self._half() if a > 4 else 0\nreturn self._half() + x",
+    "a cleared cache": "x = self._half()\nself.f = b\nif a > 4:\n    self._half.cache_clear()\nreturn x + self._half()",
+    "a full cache": "x = self._plus(1)\nself.f = b\nif a > 4:\n    x += self._plus(2)\nreturn x + self._plus(1)",
+    "a buffer": "self._BYTES[0] = 1\nif a > 4:\n    self._BYTES[0] = 2\nreturn self._BYTES[0]",
+    "a loop over a dict with a gap": "d = dict.fromkeys(range(4))\ndel d[0]\nfor k in d:\n    if a > k:\n        self.f += k",
+    "a side that deletes from it": "d = dict.fromkeys(range(5))\ndel d[0]\nfor k in d:\n    if b == k:\n        del d[k]\n        break\nreturn sum(d)",
+    **{
+        f"the text of {value}": f"return len('%s' % ({value}))"
+        for value in ("1 if a > 4 else 22", "not a", "'x' if a > 4 else 'yy'")
+    },
     "a function's attribute": "f = lambda: f.n\nf.n = 1\nif a > 4:\n    f.n = 2\nreturn f()",
     **{
         f"an attribute of {name}": f"set_fee({name}, 1)\nif a > 4:\n    set_fee({name}, 2)\nreturn {name}.fee"
@@ -110,6 +123,8 @@ RIGHT = {
     "~ of conditions": "c = a > 4 and (b > 4 or b < 1)\nreturn ~c, (a < 1) & (not b), not a",
     "~ of a field": "self.flag = not a\nreturn ~self.flag",
     "a key without effects": "return min((n * n for n in (a, b, 3)), key=lambda n: n % 4)",
+    "a constant in messages": "k = 1 if a > 4 else 2\ntx.require(b != 1, f'{k}')\nassert b != 3, '%s' % k",
+    "a dict without a gap": "d = dict.fromkeys(range(3))\nfor k in d:\n    if b == k:\n        del d[k]\n        break\nreturn sum(d)",
     "a merged index": "self.v = [0, 0]\nself.v[1 if a > 4 else 0] = 3",
     "a key that has its slot": "self.m[a] = 1\nif b > 4:\n    del self.m[a]\nself.m[a] += 1",
 }  # fmt: skip
