@@ -3,8 +3,9 @@
 import json
 
 import pytest
-from keeper_world import example, killed_at
+from keeper_world import Scene, example, killed_at
 from programs import another
+from savings_apps import Rewarding
 
 import grail
 from grail import SATS
@@ -142,3 +143,16 @@ def test_the_liquidator_takes_each_bad_loan_that_he_can_pay(net, tmp_path):
     net.mine()
     assert [type(each.error) for each in keeper.errors] == [InsufficientFunds]
     assert [loan.owed // 1_000 for loan in bank.positions] == [700, 20]
+
+
+def test_a_handlers_key_also_covers_the_minters_of_its_deploy(net):
+    scene = Scene.on(net)
+    keeper = scene.erin.keep()
+
+    @keeper.on_event(scene.bell, "Rang", confirmations=1)
+    def deploy(_event, once):
+        scene.erin.deploy(Rewarding, name="SAFE", once=once)
+
+    scene.ring(1)
+    net.mine(2)
+    assert (keeper.errors, len(net.app("SAFE").history())) == ([], 1)
