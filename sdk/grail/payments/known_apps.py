@@ -61,6 +61,24 @@ class KnownApps:
         self.uploader = Uploader(self._file)
         self.opened: WeakValueDictionary[bytes, Description] = WeakValueDictionary()
         self.own_copies: set[Contract] = set()
+        self.unconfirmed: dict[Contract, int] = {}
+        """This machine's deploys that hosts may still evict, each with the height of its check."""
+        for name in store.names(APPS):
+            if name.endswith(".unconfirmed"):
+                with contextlib.suppress(GrailError):
+                    self.unconfirmed[Contract.parse(store.read(f"{APPS}/{name}") or b"")] = -1
+
+    def note_unconfirmed(self, app: Contract) -> None:
+        """Add an app to `unconfirmed`, for later programs too. A full disk is ignored."""
+        self.unconfirmed[app] = -1
+        with contextlib.suppress(Unavailable):
+            self._store.write(f"{APPS}/{app.identity.hex()}.unconfirmed", bytes(app))
+
+    def note_confirmed(self, app: Contract) -> None:
+        """Remove an app from `unconfirmed`."""
+        del self.unconfirmed[app]
+        with contextlib.suppress(Unavailable):
+            self._store.remove(f"{APPS}/{app.identity.hex()}.unconfirmed")
 
     def bundle(self, vk: bytes) -> Bundle | None:
         """Return a stored or opened bundle, or None."""

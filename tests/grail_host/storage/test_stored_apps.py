@@ -11,6 +11,7 @@ from own_machines import new_machine, own_stores
 from savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamp, Stamping
 
 import grail
+from grail.apps.batch.rules import Exchange
 from grail.contract import pooled_compiler
 from grail.errors import (
     InsufficientFunds,
@@ -134,9 +135,14 @@ def test_S36_only_an_unconfirmed_app_makes_way_for_another(monkeypatch):
         confirmed = alice.deploy(Safe).contract.vk
         assert not store.bundles.is_kept(confirmed)
         net.mine()
-        alice.deploy(Stamp)
+        evicted = alice.deploy(Stamp).contract.vk
         newest = alice.deploy(Counter).contract.vk
         assert {*store.bundles} == {*store.descriptions} == {confirmed, newest}
+        net.session.known_apps.unconfirmed.clear()  # the deployer's program ends
+        net.mine()
+        with net.connect() as later:
+            assert store.descriptions.is_kept(evicted)
+            assert not later.session.known_apps.unconfirmed
 
 
 def test_S33_an_address_has_a_quota_and_a_token_has_none(net):
@@ -253,6 +259,16 @@ def test_S36_nothing_is_paid_into_an_app_that_too_few_hosts_store_but_it_pays_ou
         alice.use(app.put(10_000))
     assert alice.use(app.take(20_000)).gets["sats"] == 20_000
     assert alice.use(net.app(app.contract, own_copy=True).put(9_000)).gets["sats"] == -9_000
+
+
+def test_S36_no_order_is_placed_at_an_app_that_too_few_hosts_store(net):
+    alice = net.wallet("alice")
+    usd, eur = (alice.issue(10**9, name).token for name in ("USD", "EUR"))
+    app = alice.deploy(Exchange(asset_a=usd, asset_b=eur, fee=30), a=10**7, b=10**7)
+    own_stores(net, Sizes(1, 0, 0))
+    with pytest.raises(Unavailable):
+        alice.place(app, {usd: 10_000}, least=9_900)
+    assert not app.positions
 
 
 def test_hosts_of_0_6_count_as_having_room_and_get_what_they_lack(net):

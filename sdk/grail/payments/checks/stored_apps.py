@@ -47,16 +47,43 @@ async def check_room(session: SendContext, apps: Sequence[AppFiles]) -> None:
         )
 
 
-async def upload(session: SendContext, apps: Sequence[AppFiles], *, is_new: bool = False) -> None:
-    """Upload what the hosts lack. Warns if too few have all, or if too few answer for a new app."""
+async def upload(session: SendContext, apps: Sequence[AppFiles], *, is_new: bool = False) -> bool:
+    """Upload what the hosts lack. Warns if too few have all, or if too few answer for a new app.
+
+    Returns False if too few hosts have answered to tell.
+    """
     if not apps:
-        return
+        return True
+    for app in apps if is_new else ():
+        _note_if_unconfirmed(session, app)
     hosts, enough = _hosts(session)
     answers = await session.known_apps.uploader.upload(hosts, apps, enough)
     if len(answers.fine) < enough and (is_new or answers.faults):
         shortfall = _shortfall(apps[0].name, hosts, answers, enough)
         advice = f"Keep its class, keys and first entries: {RESTORE}"
         warnings.warn(f"{shortfall}. {advice}", stacklevel=2)
+    return len(answers.fine) >= enough or bool(answers.faults)
+
+
+def _note_if_unconfirmed(session: SendContext, app: AppFiles) -> None:
+    sent = None if session.ledger.confirmations(app.txid) else session.outbox.get(app.txid)
+    if sent is not None and (own := spell.readable(sent.tx)) is not None:
+        for contract in own.contracts:
+            if contract.vk == app.vk:
+                session.known_apps.note_unconfirmed(contract)
+
+
+async def upload_confirmed(session: SendContext) -> None:
+    """Check each own deploy again once a block has it. Until then, hosts may evict its files."""
+    known, ledger = session.known_apps, session.ledger
+    due = [app for app, height in known.unconfirmed.items() if height != ledger.height]
+    known.unconfirmed |= dict.fromkeys(due, ledger.height)
+    for app in due:
+        if any(pool.height or pool.signed_by_quorum for pool in ledger.holders(app.nft, 0)):
+            apps = await files_of(session, [app], with_keys=True, all_children=True)
+            if not await upload(session, apps):
+                return  # the hosts are down: try again after the next block
+            known.note_confirmed(app)
 
 
 async def check(session: SendContext, built: Assembled) -> None:
