@@ -19,8 +19,8 @@ ROW = re.compile(
     r"\| .+ \| (?P<figure>[\d,.]+)(?P<mega> MB)?[^|]* "
     r"\| \[`(?P<code>[^`]+)`\]\(\.\./sdk/(?P<module>[\w/]+)\.py\) \|"
 )
-FIGURES = PAGE.read_text().partition("\n## ")[0]
-ROWS = [line for line in FIGURES.splitlines() if line.startswith("| ")][1:]
+FIGURES = PAGE.read_text().partition("\n## What does not combine")[0]
+ROWS = re.findall(r"^\| (?!what \|).*", FIGURES, re.MULTILINE)
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.split(" | ")[0][2:50])

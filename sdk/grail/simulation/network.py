@@ -59,10 +59,12 @@ class Simulation(MarketViews, Renderable):
     It can be copied and pickled, together with its wallets and apps. A wallet refuses the apps of
     another copy. A pickle leaves out real notes and secrets, so it cannot replay their calls.
 
-    A deploy compiles nothing, and takes the class as it is at that moment. A receipt shows the
-    names that tokens have when you first read it. A refusal's first line may name fewer values
-    than on a chain. If all that follows a branch refuses, it names the refusing line, where a
-    circuit names the branch.
+    A deploy takes the class as it is at that moment. It runs the compiler briefly, and gives a
+    `DeployWarning` for a fault that it finds; `check` compiles the classes completely.
+
+    A receipt shows the names that tokens have when you first read it. A refusal's first line may
+    name fewer values than on a chain. If all that follows a branch refuses, it names the refusing
+    line, where a circuit names the branch.
     """
 
     name = "simulation"
