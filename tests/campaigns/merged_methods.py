@@ -22,7 +22,7 @@ from grail import native
 from grail.contract import branches, pooled_compiler
 from grail.contract.checks.sample_runs import REFUSED, by_circuit, by_python
 from grail.contract.checks.samples import SampledApp, Samples
-from grail.contract.held import Layout, maps_of, stored_types
+from grail.contract.held import Layout, maps_of, own_tokens_of, stored_types
 from grail.contract.maps.recorder import journal_for
 from grail.contract.plain import outline
 from grail.contract.traced.other_apps import Compiled
@@ -221,7 +221,9 @@ class Traced:
 
     @cached_property
     def sampled(self):
-        return SampledApp(Compiled(self.layout, self.whole))
+        app = self.layout.app
+        minters = pooled_compiler.with_other_apps(Layout(app)) if own_tokens_of(app) else {}
+        return SampledApp(Compiled(self.layout, self.whole, minters))
 
     def ending(self, sampled, sample):
         """Return how a call ends, and its `Outcome` or the line that refuses it."""

@@ -148,7 +148,7 @@ def rules(traced):
     ]
 
 
-@pytest.mark.filterwarnings("ignore:App.run changes")
+@pytest.mark.filterwarnings("ignore:App.run changes", "ignore:Bitwise inversion")
 @pytest.mark.parametrize("name", WRONG)
 def test_a_merged_method_does_what_python_does(name):
     how = {"given": CALLS, "searched": 0, "proven": name == "a key of one side"}

@@ -147,12 +147,14 @@ def test_a_method_whose_paths_nearly_all_refuse_keeps_its_released_id(monkeypatc
     assert described.compiled.vk == describe_as_released(made, Edition.FOURTH).compiled.vk
 
 
+@pytest.mark.filterwarnings("ignore:Bitwise inversion")
 def test_random_methods():
     assert not dict(campaign(range(10), counts=(counts := Counter())))
     assert counts["witnesses searched"]
 
 
 @pytest.mark.nightly
+@pytest.mark.filterwarnings("ignore:Bitwise inversion")
 def test_many_random_methods():
     assert not dict(campaign(range(10, 5_000)))
 
