@@ -133,7 +133,8 @@ def _members(value, depth):
         return facts_of(member, depth, name)
 
     inherited = {name for base in PLAIN if isinstance(value, base) for name in dir(base)}
-    names = (name for name in dir(value) if name[0] != "_" and name not in inherited)
+    listed = sorted({*dir(value), *object.__dir__(value)})  # a class may hide members that it has
+    names = (name for name in listed if name[0] != "_" and name not in inherited)
     return {f".{name}": attempt(lambda name=name: read(name)) for name in names}
 
 
