@@ -140,6 +140,24 @@ def test_a_fee_on_the_output_leaves_the_closed_form(alice, given):
     assert found["impermanent loss"] == pytest.approx(closed_form(1.1), abs=5e-5)
 
 
+def test_a_small_exchanges_fee_on_the_output_is_not_taken_for_a_higher_one_on_the_input(alice):
+    class Small(Heated):
+        def start(self, tx: Call) -> None:
+            tx.pay_in(self.a, 10**5)
+            tx.pay_in(self.b, 10**5)
+
+        @action
+        def sell(self, tx: Call, token: Token, amount: U64) -> None:
+            other = self.b if token == self.a else self.a
+            tx.pay_out(
+                other, amount * self.holds(other) * 99 // (self.holds(token) + amount) // 100
+            )
+            tx.pay_in(token, amount)
+
+    found = last(alice.deploy(Small(a="A", b="B")), [1, 2, 0.5, 1.5], traders=None)
+    assert found["impermanent loss"] == pytest.approx(closed_form(1.5), rel=0.05)
+
+
 def test_the_rounding_of_few_units_is_no_fee_and_no_loss(alice):
     found = last(pool(alice, 1_000, 2_000_000), [*WALK, 1.05])
     assert found["impermanent loss"] == pytest.approx(closed_form(1.05), rel=0.03)

@@ -343,6 +343,8 @@ class Market:
         large, other, back = few // 2, max(few >> 10, 1), many // 2
         if few <= 10:  # halves would buy next to nothing
             large, other, back = 2 * few, 100 * few, 2 * many
+        elif 1_000 <= few < 10**6:  # `other` is too coarse to show a fee on the output
+            back = many // 4
         if not few or self.tried(side, large) is None:
             return {}
         kept = range(1, SCALE + 1)
