@@ -3,6 +3,7 @@
 # ruff: noqa: SIM905 -- lists of words
 
 import linecache
+import re
 import sys
 from functools import partial
 from itertools import count
@@ -97,7 +98,9 @@ def inputs(random):
             beside = f"def constant():\n{body}\n  return at % 1_000"
             sources.append(small_class(beside, "", "a + constant()"))
     for source in sources:
-        yield {"source": source, "action": "go", "token": "coin", "calls": [[number()], [9]]}
+        calls = [[number()], [9]]
+        if not re.search(r"\d{6}", source) or "at += at" in source:  # a long loop takes ten seconds
+            yield {"source": source, "action": "go", "token": "coin", "calls": calls}
     writer = Writer(random, FAMILIES)
     for _ in range(90):
         if "p: Box" not in (method := writer.method()):

@@ -12,7 +12,7 @@ SLOWER = 2.5
 TYPE_ONLY = re.compile(r"[.\[](\w*_ms|\w*seconds|time|file|hint|message|args\[0)\]? values?$")
 """Durations, clock times, paths and the wording of errors. Only their types are compared."""
 
-BY_CHANCE = re.compile(r"\.(call|quoted)\.|\.parity value|\.flow\.\w+\[\d+\]\.(charm|held)")
+BY_CHANCE = re.compile(r"\.(call|plan|quoted)\.|\.parity value|\.flow\.\w+\[\d+\]\.(charm|held)")
 """These follow from the keys of a run: the numbers inside a planned call, and the order of tokens."""
 
 BY_SIZE = re.compile(r"[.\[](fee|vsize|sats|told|happened)\]? value$")
@@ -39,6 +39,8 @@ def _is_noise(fact, was, now):
         old, new = (re.split(r"(\d{3,})", each.replace(",", "")) for each in (was, now))
         pairs = zip(old[1::2], new[1::2], strict=False)
         return old[::2] == new[::2] and all(abs(int(a) - int(b)) <= 4 for a, b in pairs)
+    if fact.endswith("[id] value"):  # of a preview in the API
+        return re.fullmatch("[0-9a-f]{32}", was + now)
     return TYPE_ONLY.search(fact) or BY_CHANCE.search(fact)
 
 
