@@ -8,6 +8,7 @@ text colour of their page, so that they are legible in every theme.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from enum import Enum
 
 
 class Id(str):
@@ -188,6 +189,8 @@ def text_of(cell: Cell) -> str:
     """The text of a cell. Integers have thousands separators, and None is empty."""
     if cell is None:
         return ""
+    if isinstance(cell, Enum):
+        return cell.name or str(cell.value)
     if isinstance(cell, int) and not isinstance(cell, bool):
         return f"{cell:,}"
     return cell if isinstance(cell, str) else str(cell)

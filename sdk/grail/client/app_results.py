@@ -12,7 +12,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
-from typing import Any
+from enum import Enum
+from typing import Any, cast
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import (
@@ -30,6 +31,8 @@ from grail.client.apps import past_calls
 from grail.client.apps.changes import CoinChanges
 from grail.client.maps.views import Published, plain
 from grail.contract.abi.results import Record, in_line
+from grail.contract.abi.scalars import BYTES32, HexBytes, scalar
+from grail.contract.forms.enums import choice_of
 from grail.contract.maps.hashes import Digest
 from grail.display import Cell, Renderable
 from grail.draft.app_call import NO_COIN, only_carrier
@@ -260,6 +263,11 @@ def _stored(value: Answer) -> object:
         return {"record": {name: _stored(part) for name, part in vars(value).items()}}
     if isinstance(value, tuple):
         return [*map(_stored, value)]
+    if isinstance(value, Enum):
+        choice = choice_of(type(value))
+        return {"type": choice.__name__, "number": choice.number_of(value)}
+    if isinstance(value, HexBytes):
+        return {"type": BYTES32.name, "number": int.from_bytes(value)}
     if isinstance(value, Digest):
         return {"hash": repr(value)}
     if isinstance(value, OwnerName):
@@ -276,6 +284,8 @@ def _loaded(stored: object) -> Answer:
             return Record.of({name: _loaded(part) for name, part in parts.items()})
         case list():
             return tuple(map(_loaded, stored))
+        case {"type": str(name), "number": int(number)}:
+            return cast(Answer, scalar(name).to_python(number))
         case {"hash": str(digits)}:
             return Digest(int(digits, 16))
         case {"name": str(name), "owner": str(digits), "address": str(address)}:

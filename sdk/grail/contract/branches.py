@@ -139,11 +139,17 @@ def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
 
     Branches merge only if the paths would be too many, so every other method keeps its circuits.
     """
+    if layout.enums:  # only the rewrite of merged methods can answer `is`
+        merge(layout, name)
     try:
         return _forked_or_merged(layout, name, trial=trial)
     except NeedsValue as error:
         first = error
-    if Correction.EXACT_MERGING.applies and source.tree_of(cast(Any, _method(layout, name))):
+    if (
+        Correction.EXACT_MERGING.applies
+        and not layout.enums
+        and source.tree_of(cast(Any, _method(layout, name)))
+    ):
         plan.of_layout.setdefault(layout, {})[name] = Plan(exact={*plan.Exact}, by_value=True)
         try:
             return _forked_or_merged(layout, name, trial=trial)
@@ -230,7 +236,8 @@ def can_merge(app: type[Pooled]) -> bool:
 
 def merge(layout: Layout, name: str) -> Plan:
     """Let the branches of a method merge from now on."""
-    return plan.of_layout.setdefault(layout, {}).setdefault(name, Plan())
+    new = Plan(exact={*plan.Exact}, by_value=True, enums=layout.enums) if layout.enums else Plan()
+    return plan.of_layout.setdefault(layout, {}).setdefault(name, new)
 
 
 def _for_all_lengths(layout: Layout, name: str, *, trial: bool) -> Found:

@@ -9,6 +9,7 @@ from grail.contract.abi.scalars import scalar
 from grail.contract.bytes32.long_texts import WithTexts
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.declarations.app_values import AppId, app_type, names_an_app
+from grail.contract.forms.packed import form_of, is_form
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import PublicKey
 from grail.contract.values import (
@@ -28,14 +29,16 @@ FieldClass = type[Number] | type[Condition] | type[Id]
 
 
 class _WithApps(WithTexts):
-    """A table of types that also has each app's class and each interface."""
+    """A table of types that also has apps' classes, interfaces, enums, records and `X | None`."""
 
     def __missing__(self, hint: Any) -> Any:
+        if is_form(hint):
+            return form_of(hint, self)
         return app_type(hint) if names_an_app(hint) else super().__missing__(hint)
 
     def __contains__(self, hint: object) -> bool:
         is_value = isinstance(hint, type) and issubclass(hint, AppId)
-        return super().__contains__(hint) or is_value or names_an_app(hint)
+        return super().__contains__(hint) or is_value or names_an_app(hint) or is_form(hint)
 
 
 FIELD_CLASSES: Mapping[object, FieldClass] = _WithApps(

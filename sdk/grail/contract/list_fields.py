@@ -139,7 +139,7 @@ class Item:
         self._of, self._at = of, at
 
     def __get__(self, coin: object, _: object = None) -> Any:
-        return self if coin is None else getattr(coin, self._of)[self._at]
+        return self if coin is None else object.__getattribute__(coin, self._of)[self._at]
 
     def __set__(self, coin: object, value: object) -> None:
         getattr(coin, self._of)[self._at] = value

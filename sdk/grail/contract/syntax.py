@@ -155,7 +155,7 @@ def mistakes(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
                 _check_code(function)
         except InvalidInput as error:
             yield function, error
-        errors = [] if tree is None else _Checked(function, tree, code.app).mistakes()
+        errors = [] if tree is None else _Checked(function, tree, code).mistakes()
         module = function.__globals__.get("__name__", "")
         asks_type = hasattr(function, "dispatch")  # `singledispatch` would see a placeholder
         if (errors or asks_type) and source.is_foreign(module, function.__code__.co_filename):
@@ -222,8 +222,8 @@ def _check_code(function: FunctionType) -> None:
 class _Checked:
     """Checks the syntax tree of one function."""
 
-    def __init__(self, function: FunctionType, tree: source.Function, app: type) -> None:
-        self._function, self._tree, self._app = function, tree, app
+    def __init__(self, function: FunctionType, tree: source.Function, code: AppCode) -> None:
+        self._function, self._tree, self._app, self._code = function, tree, code.app, code
         args = tree.args
         self._local = {each.arg for each in ast.walk(args) if isinstance(each, ast.arg)}
         self._local |= {n.id for n in ast.walk(tree) if isinstance(n, ast.Name) and _is_set(n)}
@@ -266,6 +266,8 @@ class _Checked:
 
     def check_compare(self, node: ast.Compare) -> None:
         sides = [node.left, *node.comparators]
+        if self._code.has_enums and not any(isinstance(each, ast.Constant) for each in sides):
+            return  # `watching.watched_code` judges an `is` by the values that it gets
         for i, op in enumerate(node.ops):
             if isinstance(op, ast.Is | ast.IsNot) and not any(
                 map(self._is_singleton, sides[i : i + 2])

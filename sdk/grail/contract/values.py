@@ -484,11 +484,12 @@ class Id:
         def __ne__(self, other: object) -> Condition:
             return ~(self == other)
 
-        def __bool__(self) -> NoReturn:  # noqa: PLE0304 -- always raises
-            misused(
+        def __bool__(self) -> bool:
+            what = (
                 f"{described(self)} is not a condition",
                 "compare it with another value, using ==",
             )
+            return "_is_true" in vars(self) or misused(*what)  # the X of an `X | None` is true
 
         def __hash__(self) -> int:
             """Only tokens in the app's fields can be dict keys, as in `{self.token: 5}`."""
@@ -610,14 +611,14 @@ def as_number(value: object) -> Number:
 
     For a signed number, this adds the rule that it is not negative.
     """
+    value = cast(Any, value)._as_number() if hasattr(type(value), "ENUM") else value  # noqa: SLF001
     if isinstance(value, Signed):
         return Number(value.uint)
     if isinstance(value, Number):
         return value
     if isinstance(value, float):
         misused(f"{value} is a float", "compute with whole numbers: amount * 3 // 100 is 3 %")
-    if ismethod(value):
-        name = value.__name__
+    if ismethod(value) and (name := value.__name__):
         misused(f"{name} is a method, expected a number", f"call it: self.{name}(...)")
     if not isinstance(value, int) or isinstance(value, bool):
         fail = needs_value if isinstance(value, bool | Condition) else misused

@@ -162,7 +162,10 @@ def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
     if kind == "owner":
         return payee_field(name, label)
     if parameter.choices:
-        return choice(name, label, ((each, short(each)) for each in parameter.choices))
+        offered = sorted(parameter.choices, key=lambda each: each != parameter.default)
+        return choice(name, label, ((each, short(each)) for each in offered))
+    if how := parameter.type.partition(": ")[2]:  # a type that the app defines
+        return labelled(label, tag("input", name=name, spellcheck="false", **default), how)
     if kind == "token":
         control = tag(
             "input", name=name, required="", list=TOKENS, spellcheck="false", data_token=""

@@ -28,6 +28,7 @@ from grail.simulation.call_warnings import may_leak, warn_of_leaks
 from grail.simulation.history import history_of
 from grail.simulation.lacking import lacks
 from grail.simulation.options import split
+from grail.simulation.other_apps import around_of
 from grail.simulation.payees import check_collected
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPreview, size_warning
@@ -247,11 +248,20 @@ class SimulatedApp(Renderable):
             raise AttributeError(f"{name} is a field of the app's pool: read app.state.{name}")
         if name in ("proving_keys", "send_keys"):
             lacks(f"app.{name}")
+        if name in self._deployed.plain.properties:
+            return self._property(name)
         known = ", ".join(self._action_names())
         raise AttributeError(
             f"{outline.name} has no {name!r}: it has {known}. Its fields and holdings are in "
             "app.state"
         )
+
+    def _property(self, name: str) -> Any:
+        world, plain = self._simulation.world, self._deployed.plain
+        state = world.state_of(self._deployed)
+        around = around_of(world, state)
+        answer = plain.property_of(name, state.pool, state.maps, world.height, around)
+        return Views(world, state).answer(answer)
 
     def _tell_if_old(self) -> None:
         if not self._is_checked:

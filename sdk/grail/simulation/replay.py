@@ -21,6 +21,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.client.app_history import history as real_history
 from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.connection.connection import Connection
+from grail.contract.abi.defined import Compound
 from grail.contract.abi.scalars import APP, HASH, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import ListType
@@ -368,6 +369,8 @@ class _Sender:
 
     def _value(self, state: AppState, name: str, number: int) -> Any:
         type_ = scalar(name)
+        if isinstance(type_, Compound):
+            return type_.shown(number, lambda part, n: self._value(state, part.name, n))
         if type_ is OWNER:
             return self._owner(number)
         if type_ is PUBLIC_KEY:

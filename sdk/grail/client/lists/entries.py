@@ -9,7 +9,7 @@ import io
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, is_dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -29,8 +29,10 @@ from grail.client.lists.sources import (
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.composites import Items, ListOf
+from grail.contract.abi.defined import Compound, OptionalType, RecordType
 from grail.contract.abi.scalars import Integer, TextType
 from grail.contract.abi.types import about
+from grail.contract.forms.packed import is_record
 from grail.contract.maps.journal import Column, MapShape, Numbers
 from grail.display.progress import say
 from grail.display.user_input import as_given
@@ -119,10 +121,16 @@ def read_items(name: str, means: str, given: object, read: Read) -> Entries:
 
 def read_argument(name: str, of: ListOf, given: object, read: Read) -> Items:
     """Read a list parameter. Tuples are read as the entries of a map, but a key may occur twice."""
-    key, *others = (each.name for each in of.types)
-    names = ["value"] if len(others) == 1 else [f"value {at}" for at in range(len(others))]
-    values = tuple(Column(each, means, "") for each, means in zip(names, others, strict=True))
-    shape = MapShape(name, (Column("key", key, ""),), values, is_set=not values)
+    record = of.types[0] if len(of.types) == 1 and isinstance(of.types[0], RecordType) else None
+    types = of.types if record is None else tuple(record.parts.values())
+    names = ["value"] if len(types) == 2 else [f"value {at}" for at in range(len(types) - 1)]
+    pairs = zip(record.parts if record else ["key", *names], types, strict=True)
+    key, *values = (Column(each, type_.name, "") for each, type_ in pairs)
+    shape = MapShape(name, (key,), tuple(values), is_set=not values)
+    if record is not None and isinstance(given, list | tuple):
+        with about(name):
+            given = [record.from_text(n) if isinstance(n, str) else n for n in given]
+            given = [tuple(record.each_part(n, lambda _, part: part).values()) for n in given]
     with about(name, file_name(given)):
         if isinstance(given, set | frozenset):
             raise InvalidInput("got a set, which has no order", hint="give a list")
@@ -136,7 +144,8 @@ def read_argument(name: str, of: ListOf, given: object, read: Read) -> Items:
         say(found.summary())
     for doubt in found.doubts:
         warn(AppWarning(f"{name}: {doubt}"))
-    return Items(tuple((*each.key, *each.values)[: len(of.types)] for each in found.entries))
+    rows = tuple((*each.key, *each.values)[: len(types)] for each in found.entries)
+    return Items(rows if record is None else tuple((record.joined(row),) for row in rows))
 
 
 def _read(shape: MapShape, given: object, read: Read) -> Entries:
@@ -152,6 +161,8 @@ def _read(shape: MapShape, given: object, read: Read) -> Entries:
     def fits(cells: Sequence[str]) -> bool:
         return len(cells) == len(columns) and all(map(reads, columns, cells))
 
+    for _ in shape.levels[1:]:
+        given = _with_inner_keys(shape, given)
     keys = len(shape.keys)
     source = source_of(given, Wanted(shape.name, keys, len(columns) - keys, fits))
     table = _table(shape, source, reads)
@@ -169,6 +180,21 @@ def _read(shape: MapShape, given: object, read: Read) -> Entries:
     if source.form is not Form.ITEMS:
         _check_total(shape, found)
     return Entries(shape, found, table.notes, [*source.doubts, *table.doubts])
+
+
+def _with_inner_keys(shape: MapShape, given: Any) -> object:
+    """Turn `{a: {b: 1}}` into `{(a, b): 1}`; and for sets, `{a: [b]}` into `[(a, b)]`."""
+
+    def parts(key: Any) -> tuple[Any, ...]:
+        return key if type(key) is tuple else (key,)
+
+    if not isinstance(given, dict) or any(len(parts(key)) >= len(shape.keys) for key in given):
+        return given
+    if all(isinstance(each, dict) for each in given.values()):
+        return {parts(a) + parts(b): n for a, inner in given.items() for b, n in inner.items()}
+    if shape.is_set and all(isinstance(each, list | set) for each in given.values()):
+        return [parts(a) + parts(b) for a, inner in given.items() for b in inner]
+    return given
 
 
 def _table(shape: MapShape, source: Source, reads: headers.Reads) -> Table:
@@ -202,6 +228,10 @@ def _expected(shape: MapShape) -> str:
 
 
 def _parts(columns: Sequence[Column], given: Any) -> Sequence[Any] | None:
+    if len(columns) == 1 and isinstance(columns[0].abi, Compound):
+        return (given,)
+    if is_record(type(given)) and is_dataclass(given):
+        given = {each.name: getattr(given, each.name) for each in fields(given)}
     if isinstance(given, Mapping) and given.keys() == {column.name for column in columns}:
         given = [given[column.name] for column in columns]
     elif isinstance(given, str) and len(columns) > 1:
@@ -226,8 +256,8 @@ def _split_key(text: str, count: int) -> list[str]:
 def _check_gaps(shape: MapShape, rows: Sequence[Row]) -> None:
     """Name a gap before any other fault: one gap makes pandas turn a whole column into floats."""
     for row in rows:
-        for name, cell in zip(names_of(shape), row.cells, strict=False):
-            if is_gap(cell):
+        for name, column, cell in zip(names_of(shape), shape.columns, row.cells, strict=False):
+            if is_gap(cell) and not isinstance(column.abi, OptionalType):
                 raise InvalidInput(
                     f"{_place(shape, row)}: {name} is missing", hint="fill it in, or delete the row"
                 )

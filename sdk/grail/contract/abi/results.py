@@ -8,36 +8,23 @@ owner.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache, reduce
 from itertools import islice
 from typing import Any
 
 from grail.contract.abi.names import NameOf, Names
+from grail.contract.abi.record import Record as Record  # noqa: PLC0414 -- pickles name it here
+from grail.contract.abi.record import in_line as in_line  # noqa: PLC0414
 from grail.contract.abi.scalars import scalar
 from grail.contract.abi.types import Scalar
-from grail.display import text_of
-from grail.errors import InvalidInput, escaped
+from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 
 MAX_RESULTS = 64
 """Maximum number of values that a method returns."""
 
 _BITS = 256
-
-
-class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its parts
-    """A value with several parts. Each part is also an attribute, as in a `NamedTuple`."""
-
-    @classmethod
-    def of(cls, parts: Mapping[str, Any]) -> Record:
-        """Return the record with these parts."""
-        record = cls(parts.values())
-        vars(record).update(parts)
-        return record
-
-    def __repr__(self) -> str:
-        return escaped(in_line(self))
 
 
 def leaves(result: object) -> Iterator[Any]:
@@ -119,13 +106,6 @@ def _parts(shape: object) -> Any:
 
 def _is_name(name: str) -> bool:
     return name.isidentifier() and not name.startswith("_")
-
-
-def in_line(result: Any) -> str:
-    """Return a result as one line of text."""
-    if isinstance(result, Record):
-        return f"({', '.join(f'{name} {in_line(each)}' for name, each in vars(result).items())})"
-    return f"({', '.join(map(in_line, result))})" if isinstance(result, tuple) else text_of(result)
 
 
 @lru_cache(maxsize=1024)

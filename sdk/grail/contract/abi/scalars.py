@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import cache
 from typing import Any
 
+from grail.contract.abi import defined
 from grail.contract.abi.names import NameOf, Names, Resolver
 from grail.contract.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
@@ -380,7 +381,7 @@ def known(name: str) -> Scalar | None:
     """Return the type with this name, or None if this version has none."""
     if name not in SCALARS and (text := _SIZED.fullmatch(name)) and int(text[1]) <= MAX_LONG_TEXT:
         return sized_text(int(text[1]))
-    return SCALARS.get(name)
+    return defined.parsed(name, known) if name.startswith(defined.PREFIX) else SCALARS.get(name)
 
 
 def scalar(name: str) -> Scalar:

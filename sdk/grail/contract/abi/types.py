@@ -30,6 +30,8 @@ class AbiType:
     """For `help()`: what a caller passes, if the type's name does not say it."""
     pasted = ""
     """For a form: what to enter, if the kind does not say it."""
+    choices: tuple[str, ...] = ()
+    """For a form: the texts of all values, if they are few."""
     file: Literal["", "json", "text", "table"] = ""
     """What the file has that `@FILE` names in a shell. If empty, `@` is an ordinary character."""
     is_secret = False

@@ -32,6 +32,7 @@ from grail.contract.audit.simulation import (
     FirstEntries,
     Left,
     Named,
+    NamedForm,
     NumberedNote,
     OtherCoin,
     OtherDeployment,
@@ -47,6 +48,8 @@ from grail.contract.call import DEPLOY
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
+from grail.contract.forms.enums import Choice, Flags
+from grail.contract.forms.packed import Packed
 from grail.contract.held import (
     Pooled,
     actions_of,
@@ -82,6 +85,7 @@ from grail.contract.values import (
     Wide,
     stored,
 )
+from grail.display import text_of
 from grail.errors import InvalidInput
 
 SECRETS = tuple(Secret(*each) for each in ((0, 1), (1, 0), (2, 0), (3, 0), (5, 4), (100, 0)))
@@ -161,6 +165,7 @@ class Players:
             for name, given in self.actions.items()
         }
         """For each action its coins and prices: the name, the kinds, and whether it is a tuple."""
+        self._last_records: dict[type, int] = {}
         self._last_maps: tuple[object, dict[type, list[int]]] = (), {}
 
     def deployment(self, *, any_owners: bool = False) -> Deed:
@@ -375,6 +380,8 @@ class Players:
             return type_.made(rows, lambda part, _: self._value(part, by, state, taken))
         if isinstance(type_, MessageType):
             return self._message(type_, by, state, taken)
+        if isinstance(type_, type) and issubclass(type_, Choice | Packed):
+            return self._form(type_, by, state, taken)
         if type_ is PublicKey:  # usually the sender's own
             is_own = by in OWNERS and self.random.random() < 0.8
             return KEYS[OWNERS.index(by)] if is_own else self.random.choice(KEYS)
@@ -409,6 +416,25 @@ class Players:
         if type_ is Wide or type_ is Signed:
             return self._wide(type_, by, state, taken)
         raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
+
+    def _form(self, type_: Any, by: Named, state: State | None, taken: Sequence[Coin]) -> Named:
+        """Return a member, a record or an `X | None`. A record is often the last one again."""
+        random, chain = self.random, self.chain
+        if issubclass(type_, Flags):
+            number = sum(each.value for each in type_.ENUM if random.random() < 0.6)
+        elif issubclass(type_, Choice):
+            number = random.choice(type_.stored_numbers())
+        elif type_ in self._last_records and random.random() < 0.5:
+            number = self._last_records[type_]
+        else:
+            parts = [
+                chain.stored(t, self._value(t, by, state, taken)) for t in type_.PARTS.values()
+            ]
+            number = type_.ABI.joined(parts) if type_.RECORD or parts[0] else 0
+            self._last_records[type_] = number
+        value = NamedForm(number, text_of(shown := chain.shown(type_, number)) or "None")
+        value.shown = shown
+        return value
 
     def _message(
         self, of: MessageType, by: Named, state: State | None, taken: Sequence[Coin]

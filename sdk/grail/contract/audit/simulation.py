@@ -8,7 +8,7 @@ the app.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from operator import add
@@ -21,6 +21,8 @@ from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.escrow import escrows_of
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed
 from grail.contract.held import SATS, FieldClass, Pooled, coin_field, coins_of, fields_of
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Note
@@ -84,6 +86,12 @@ class Named(int):
         return self.name
 
     __str__ = __repr__
+
+
+class NamedForm(Named):
+    """The stored number of a member, a record or an `X | None`. Invariants see `shown`."""
+
+    shown: object
 
 
 class AppOwner(Named):
@@ -520,6 +528,9 @@ class Chain:
 
     def owners(self, coin: Coin) -> list[Named]:
         """Return the users who are in a coin's fields of type `Owner`."""
+        if self.layout.forms:
+            numbers = [*_owners_in(self.types[coin.kind].values(), coin.fields)]
+            return [*filter(numbers.__contains__, OWNERS)]
         if not (places := self._owners[coin.kind]):
             return []
         numbers = [*map(coin.fields.__getitem__, places)]
@@ -547,7 +558,7 @@ class Chain:
         except (KeyError, TypeError):
             raise InvalidInput(f"{token!r:.60} is not a token of {self.app.__name__}") from None
 
-    def shown(self, type_: FieldClass, number: int) -> int:
+    def shown(self, type_: FieldClass, number: int) -> Any:
         """Return a field's value. An owner, a token or a key is returned as `Named`."""
         if type_ is Number:
             return number
@@ -557,9 +568,23 @@ class Chain:
             return number - BIAS
         if type_ is Bytes32:
             return named_bytes(number)
+        if issubclass(type_, Choice):
+            return type_.member_at(number)
+        if issubclass(type_, Packed):
+            parts = [*map(self.shown, type_.PARTS.values(), type_.ABI.numbers(number))]
+            return type_.record(parts) if type_.RECORD else parts[1] if parts[0] else None
         if issubclass(type_, Text):
             return PlainText(scalar(type_.__name__).to_python(number))
         return self.named.get(number, number) if issubclass(type_, Id) else number
+
+    def stored(self, type_: Any, value: Any) -> int:
+        """The reverse of `shown`."""
+        if isinstance(value, NamedForm) or not issubclass(type_, Choice | Packed):
+            return int(value) + BIAS * (type_ is Signed)
+        if issubclass(type_, Choice):
+            return int(type_.number_of(value))
+        parts = type_.parts_of(value)
+        return int(type_.ABI.joined(map(self.stored, type_.PARTS.values(), parts))) if parts else 0
 
     # ---- one step
 
@@ -645,6 +670,8 @@ class Chain:
             return _price
         if issubclass(hint, Secret | Note):
             return lambda parts, *_: parts
+        if issubclass(hint, Choice | Packed):
+            return lambda value, *_: self.stored(hint, value)
         if hint is Bytes32:
             return lambda value, *_: constant_number(
                 bytes(value) if isinstance(value, NamedBytes) else value
@@ -739,3 +766,11 @@ def _number_in(allowed: range) -> Reader:
         return int(value) - least
 
     return read
+
+
+def _owners_in(types: Iterable[Any], numbers: Iterable[int]) -> Iterator[int]:
+    for type_, number in zip(types, numbers, strict=True):
+        if type_ is Owner:
+            yield number
+        elif issubclass(type_, Packed):
+            yield from _owners_in(type_.PARTS.values(), type_.ABI.numbers(number))

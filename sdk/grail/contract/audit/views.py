@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from enum import Enum
 from functools import cached_property
 from types import FunctionType
 from typing import Any, Self, cast
@@ -24,6 +26,7 @@ from grail.contract.audit.simulation import (
     State,
 )
 from grail.contract.bytes32.long_texts import class_for
+from grail.contract.forms.runs import original
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, own_tokens_of, several_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
@@ -227,6 +230,8 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
 
 def _from_app(chain: Chain, value: Any) -> Any:
     """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
+    if isinstance(value, Enum):
+        return original(type(value))(value.value)
     if isinstance(value, numbers.PlainNumber):
         return int(value)
     if isinstance(value, numbers.Truth):
@@ -322,6 +327,7 @@ class PlainSet(frozenset[Any]):
 def plain(of: Declared, content: Content, shown: Callable[[Any, int], int]) -> PlainMap | PlainSet:
     """Return a map for invariants. `shown` converts a number of the given type."""
     first_key, first_value = of.keys[0], of.values[0]
+    end = of.shape.levels[0]
 
     def key(numbers: Numbers) -> object:
         if len(numbers) == 1:
@@ -329,10 +335,20 @@ def plain(of: Declared, content: Content, shown: Callable[[Any, int], int]) -> P
         return tuple(map(shown, of.keys, numbers))
 
     def value(numbers: Numbers) -> object:
+        if of.form:
+            return of.form.record(map(shown, of.values, numbers))
         if of.record:
             return of.record(*map(shown, of.values, numbers))
         return shown(first_value, numbers[0])
 
+    if end < len(of.keys):
+        inner = replace(of, keys=of.keys[end:], shape=replace(of.shape, keys=of.shape.keys[end:]))
+        groups: dict[Numbers, dict[Numbers, Numbers]] = {}
+        for each, numbers in content.items():
+            groups.setdefault(each[:end], {})[each[end:]] = numbers
+        nested = PlainMap({key(each): plain(inner, rest, shown) for each, rest in groups.items()})
+        nested.zero = plain(inner, {}, shown)
+        return nested
     if of.shape.is_set:
         return PlainSet(key(each) for each, (is_in,) in content.items() if is_in)
     found = PlainMap({key(each): value(numbers) for each, numbers in content.items()})

@@ -15,6 +15,8 @@ from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.description import ExecutionPath, Method
 from grail.contract.escrow import escrows_of
+from grail.contract.forms.enums import Choice, Flags
+from grail.contract.forms.packed import Packed
 from grail.contract.held import FIELD_CLASSES, coin_field, coins_of, own_tokens_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import NOTE_PART, Hash, Note
@@ -326,6 +328,13 @@ class Samples:
             return draws.value(name, class_)
         if class_ is values.Token:
             return draws.among(name, names.tokens)
+        if issubclass(class_, Flags):
+            return sum(draws.among((name, n.name), (0, n.value, n.value)) for n in class_.ENUM)
+        if issubclass(class_, Choice):
+            return draws.among(name, class_.stored_numbers())
+        if issubclass(class_, Packed):
+            parts = self._row(name, class_.PARTS.values(), names)
+            return int(class_.ABI.joined(parts)) if class_.RECORD or parts[0] else 0
         may_be_empty = class_ is Hash or issubclass(class_, AppId)
         if may_be_empty and not self._deploys and draws.among((name, "empty"), (0,) * 7 + (1,)):
             return 0

@@ -11,6 +11,7 @@ import re
 import sys
 import typing
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from enum import EnumType
 from functools import cached_property, partial, partialmethod
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
@@ -90,6 +91,11 @@ class AppCode:
     def other_apps(self) -> list[type]:
         """The classes of other apps that the `functions` can reach, apart from annotations."""
         return self._walk.other_apps
+
+    @cached_property
+    def has_enums(self) -> bool:
+        """Whether the `functions` or the annotations reach an enum."""
+        return any(isinstance(each, EnumType) for each in self._walk.seen.values())
 
     @property
     def files(self) -> set[str]:

@@ -81,8 +81,8 @@ def list_type(
     if more or len(known) != len(parts) or not 1 + is_tuple <= len(parts) <= MAX_PARTS:
         raise InvalidInput(
             f"{what} is a list of items that a method cannot take",
-            hint="write list[U64], or use U128, I64, bool, str, Owner, Token, Hash or Bytes32, "
-            f"or a tuple of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
+            hint="write list[U64], or use U128, I64, bool, str, Owner, Token, Hash, Bytes32, "
+            f"an enum, a record, or a tuple of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
         )
     length = stated[-1] if stated else Length(1, 8)
     least, most = length.least, length.least if length.most is None else length.most

@@ -5,7 +5,9 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Mapping
 from types import CodeType
+from typing import Any, cast
 
+from grail.contract.abi.results import whole
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.values import MAX_TEXT, NOBODY, Number, Owner, stored, text_number
@@ -21,6 +23,12 @@ def is_action(method: object) -> bool:
 def is_invariant(method: object) -> bool:
     """Return whether a method is marked with `@invariant`. Such methods are not compiled."""
     return getattr(method, "is_invariant", False) is True
+
+
+def getter_of(app: type, name: str) -> Any:
+    """Return the function of an app's public property with this name, or None."""
+    member = None if name.startswith("_") else inspect.getattr_static(app, name, None)
+    return member.fget if isinstance(member, property) else None
 
 
 def names_of(method: Callable[..., object]) -> tuple[str, ...]:
@@ -44,7 +52,13 @@ def given_defaults(
                 f"{place(method)}: {name} is a list with a default", hint="leave the default out"
             )
         number = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
-        if isinstance(value, str):
+        if hasattr(type_, "ABI"):
+            stored_value = cast(Any, type_).assigned(value)
+            found[name] = whole(
+                each.value
+                for each in getattr(stored_value, "pieces", None) or [stored_value.element]
+            )
+        elif isinstance(value, str):
             found[name] = text_number(value, getattr(type_, "SIZE", MAX_TEXT))
         elif value is NOBODY and isinstance(type_, type) and issubclass(type_, Owner | AppId):
             found[name] = 0

@@ -6,10 +6,11 @@ import annotations`, a name that only annotations use is not among them.
 
 from __future__ import annotations
 
+import dataclasses
 import sys
 import typing
 from collections.abc import Mapping
-from types import SimpleNamespace
+from types import SimpleNamespace, UnionType
 from typing import Any
 
 from grail.contract.bytes32.long_texts import sized
@@ -26,13 +27,49 @@ def type_hints(
 ) -> dict[str, Any]:
     """As `typing.get_type_hints`, but an unknown name may also be one of the package `grail`.
 
-    A text with `MaxBytes` becomes the class of such texts.
+    A text with `MaxBytes` becomes the class of such texts. `NewType` and `Final` give way to the
+    types inside them, and a class's constants are left out.
     """
     found = _evaluated(annotated, outer, inner)
+    found = {n: _bare(hint) for n, hint in found.items() if not _is_constant(annotated, n, hint)}
     if include_extras or "Annotated" not in repr(found):
         return found
     hints = {name: _with_texts(hint) for name, hint in found.items()}
     return typing.get_type_hints(SimpleNamespace(__annotations__=hints), {})
+
+
+def is_qualified(hint: object, qualifier: str) -> bool:
+    """Return whether an annotation, or its text, begins with `Final` or with `ClassVar`."""
+    text = str(getattr(hint, "__forward_arg__", hint))
+    return not isinstance(hint, type) and text.partition("[")[0].rpartition(".")[2] == qualifier
+
+
+def _is_constant(annotated: Any, name: str, hint: object) -> bool:
+    """A `Final` with a value is one, as in Python. Maps, lists and own tokens stay fields."""
+    if (origin := typing.get_origin(hint) or hint) is not typing.Final:
+        return origin is typing.ClassVar
+    if dataclasses.is_dataclass(annotated) or not hasattr(annotated, name):
+        return False
+    kinds = type(getattr(annotated, name)), typing.get_origin(_bare(hint))
+    return not any(getattr(each, "__module__", "").startswith(_OF_FIELDS) for each in kinds)
+
+
+_OF_FIELDS = tuple(f"grail.contract.{each}" for each in ("maps.", "own_tokens.", "list_fields"))
+
+
+def _bare(hint: Any) -> Any:
+    if isinstance(hint, typing.NewType):
+        return _bare(hint.__supertype__)
+    if type(hint).__name__ == "TypeAliasType":  # the statement `type` of Python 3.12
+        return _bare(hint.__value__)
+    origin, parts = typing.get_origin(hint), typing.get_args(hint)
+    if origin is typing.Final:
+        return _bare(parts[0])
+    bare = tuple(map(_bare, parts))
+    if all(new is old for new, old in zip(bare, parts, strict=True)):
+        return hint
+    generic: Any = typing.Union if origin is UnionType else origin
+    return generic[bare]
 
 
 def _with_texts(hint: Any) -> Any:

@@ -15,6 +15,7 @@ from weakref import WeakKeyDictionary
 
 from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.long_texts import LongText
+from grail.contract.forms.containers import FormedMap
 from grail.contract.held import Layout
 from grail.contract.maps import entries
 from grail.contract.maps.journal import ID_BITS
@@ -38,6 +39,7 @@ def length(value: Any, /) -> Any:
         return Number(UInt(characters(value.field), 32))
     if isinstance(value, PlainText):
         return Unsigned(_count(value.number))
+    value = value._whole() if isinstance(value, FormedMap) else value  # noqa: SLF001
     return entries.count(value) if isinstance(value, entries.Entries) else len(value)
 
 

@@ -13,6 +13,7 @@ from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_code import TX, AppCode
 from grail.contract.declarations.app_values import AppId, has_interface
 from grail.contract.declarations.type_hints import type_hints
+from grail.contract.forms.packed import is_form
 from grail.contract.held import (
     FIELD_CLASSES,
     Held,
@@ -116,6 +117,7 @@ def _signature(declared: Any, method: Callable[..., object]) -> Signature:
     results = tuple(FIELD_CLASSES.get(each) for each in parts)
     what = f"{place(method)}: {declared.__name__}.{name}"
     is_value = all(each in FIELD_CLASSES for each in given.values())
+    is_value = is_value and not any(map(is_form, (*given.values(), *parts)))
     if not is_value or any(each is None or issubclass(each, Split) for each in results):
         raise InvalidInput(
             f"{what} takes or returns something that no call through an interface can pass",

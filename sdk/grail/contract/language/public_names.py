@@ -22,8 +22,8 @@ _CLASSES = {
     "Price": "PlainPrice",
     "Secret": "PlainSecret ShownSecret",
     "Signed": "PlainSigned _Traced",
-    "Map": "Entries PlainEntries Proven",
-    "list": "Cells PlainCells",
+    "Map": "Entries PlainEntries Proven FormedMap",
+    "list": "Cells PlainCells PackedList",
     "tx": "Call PlainCall TracedCall _Inner",
     "coin": "Held PlainHeld",
     "app": "Pooled PlainPool OtherApp AppId PlainAppId",
@@ -38,6 +38,8 @@ def type_name(kind: type) -> str:
     """Return the name under which an app's author knows a class, such as `U64` or `Owner`."""
     if hasattr(kind, "shortened"):  # a class for each size of text
         return "str"
+    if hasattr(kind, "ABI"):  # a class for each enum and record
+        return str(kind.ABI.written)
     is_ours = kind.__module__.startswith("grail.contract.")
     return _PUBLIC.get(kind.__name__, kind.__name__) if is_ours else kind.__name__
 

@@ -19,6 +19,9 @@ NO_ITEM = "there is no such item"
 answering: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
 
+running: ContextVar[Any] = ContextVar("running")
+"""While a method is traced, holds its `TracedCall`."""
+
 in_python: ContextVar[Any] = ContextVar("in_python", default=None)
 """While a method runs as plain Python, holds its `PlainCall`, which then does the computing."""
 

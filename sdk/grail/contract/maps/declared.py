@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import typing
 from collections.abc import Mapping
-from dataclasses import dataclass, fields, replace
+from dataclasses import MISSING, dataclass, fields, is_dataclass, replace
 from functools import cache
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
+from grail.contract.abi.results import whole
 from grail.contract.bytes32.halves import width
-from grail.contract.bytes32.long_texts import LongText
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.bytes32.traced import Bytes32, Split
 from grail.contract.declarations.type_hints import type_hints
+from grail.contract.maps.hashes import checked_elements
 from grail.contract.maps.journal import (
     LEVEL_BITS,
     MAX_DEPTH,
@@ -152,6 +153,8 @@ class Declared:
     """A map of an app's class, with the classes of its key's parts and of its value's parts.
 
     - `record`: the `NamedTuple` of its values, or None.
+    - `form`: for a dataclass, or a `NamedTuple` with records or None inside, its `Packed` class.
+      `record` then only has the stored parts.
     - `is_given`: whether the deployer gives its first entries.
     """
 
@@ -160,6 +163,7 @@ class Declared:
     values: tuple[Any, ...]
     record: Any
     is_given: bool
+    form: Any = None
 
     def removing(self) -> Declared:
         """Return this map as one whose keys can leave."""
@@ -185,10 +189,10 @@ def _empty_root(shape: MapShape) -> int:
 
 def column_of(name: str, type_: Any) -> Column:
     """Describe a part whose values have this class in a method."""
-    if issubclass(type_, LongText):
+    if issubclass(type_, Split) and type_ is not Bytes32:
         return Column(name, type_.__name__, f"text{type_.COUNT}")
     is_number = not issubclass(type_, Id | Condition)
-    zero = type_.assigned(0).element.value if is_number else 0
+    zero = type_.assigned(0).element.value if is_number else getattr(type_, "ZERO", 0)
     return Column(name, type_.__name__, "bytes32" if type_ is Bytes32 else type_.TYPE, zero)
 
 
@@ -207,28 +211,37 @@ def declared(
         )
     if origin not in (Map, Set):
         return None
-    key, value = (*typing.get_args(hint), bool)[:2]
-    keys = typing.get_args(key) if typing.get_origin(key) is tuple else (key,)
+    levels, value = _levels(what, hint)
+    keys = [each for level in levels for each in level]
+    is_set, value = value is None, value or bool
     record = value if isinstance(value, type) and hasattr(value, "_fields") else None
     values = type_hints(record) if record else {"value": value}
     if record and [*values] != [*record._fields]:
         raise InvalidInput(f"{what}: a part of {record.__name__} has no type")
-    if typing.get_origin(key) is tuple and len(keys) < 2:
-        raise InvalidInput(f"{what}: the key is a tuple of one part", hint="use the part itself")
+    has_packed = record and any(hasattr(classes.get(each), "ROW") for each in values.values())
+    form = classes.get(value) if has_packed or is_dataclass(value) else None
+    if form is not None:
+        hints = type_hints(value)
+        record, values = form.ROW, {name: hints[name] for name in form.PARTS}
     if len(keys) > MAX_PARTS or not 0 < len(values) <= MAX_PARTS:
         raise InvalidInput(f"{what}: expected 1 to {MAX_PARTS} parts in a key and in a value")
     for each in (*keys, *values.values()):
         if classes.get(each, OracleKey) is OracleKey:
             raise InvalidInput(
                 f"{what}: a map cannot hold a {getattr(each, '__name__', each)}",
-                hint="use numbers, bool, str, Owner, Token, Seal, Hash or Bytes32; a tuple of "
-                "these as the key; a NamedTuple of these as the value",
+                hint="use numbers, bool, str, Owner, Token, Seal, Hash, Bytes32, enums and "
+                "records; a tuple of these as the key; a Map or a Set as the value",
             )
+    for each in (each for each in keys if getattr(classes[each], "IS_MUTABLE", False)):
+        hint = "declare it with @dataclass(frozen=True)"
+        raise InvalidInput(f"{what}: a {each.__name__} can change, so it is no key", hint=hint)
+    columns = tuple(column_of(part, classes[each]) for part, each in values.items())
+    names = (f"key{at or ''}" for at, level in enumerate(levels) for _ in level)
     shape = MapShape(
         what.rpartition(".")[2],
-        tuple(column_of("key", classes[each]) for each in keys),
-        tuple(column_of(part, classes[each]) for part, each in values.items()),
-        origin is Set,
+        tuple(column_of(name, classes[each]) for name, each in zip(names, keys, strict=True)),
+        _with_defaults(columns, form) if is_dataclass(value) else columns,
+        is_set,
         _depth(what, default),
     )
     if max(width(shape.keys), width(shape.values)) > MAX_PARTS:
@@ -238,8 +251,35 @@ def declared(
         )
     parts = [tuple(classes[each] for each in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
-    found = Declared(shape, parts[0], parts[1], record, is_given)
+    found = Declared(shape, parts[0], parts[1], record, is_given, form)
     return found.removing() if isinstance(default, _Default) and default.removes else found
+
+
+def _levels(what: str, hint: Any) -> tuple[list[tuple[Any, ...]], Any]:
+    """Return the parts of the key of each nested map, and the value's type. A set has None."""
+    levels = []
+    while typing.get_origin(hint) in (Map, Set):
+        key, hint = (*typing.get_args(hint), None)[:2]
+        levels.append(typing.get_args(key) if typing.get_origin(key) is tuple else (key,))
+        if typing.get_origin(key) is tuple and len(levels[-1]) < 2:
+            raise InvalidInput(
+                f"{what}: the key is a tuple of one part", hint="use the part itself"
+            )
+    return levels, hint
+
+
+def _with_defaults(columns: tuple[Column, ...], form: Any) -> tuple[Column, ...]:
+    """Let a missing entry read as the defaults of its dataclass."""
+    result = []
+    for column, part in zip(columns, fields(form.RECORD), strict=True):
+        default = part.default if part.default_factory is MISSING else part.default_factory()
+        zero = column.zero
+        if default is not MISSING:
+            zero = whole(
+                n.value for n in checked_elements([form.PARTS[part.name].assigned(default)])
+            )
+        result.append(replace(column, zero=zero))
+    return tuple(result)
 
 
 def _depth(what: str, default: object) -> int:

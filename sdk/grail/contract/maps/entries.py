@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from itertools import repeat
 from typing import Any, NoReturn, cast
 
-from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.halves import split_row, width
 from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import guard, merging
@@ -137,9 +137,9 @@ class Entries:
             at = len(self._recorder.accesses)
             found, (low, next_, *stored) = self._read(fields)
             name = f"{self._name}[{', '.join(field.name or '..' for field in fields)}]"
-            rest = iter(stored)
+            rest, zeros = iter(stored), iter(split_row(self._shape.values, self._shape.zeros))
             values = self._values(
-                lambda column: select(found, next(rest), column.zero).named(
+                lambda column: select(found, next(rest), next(zeros)).named(
                     f"{name}.{column.name}" if self._of.record else name
                 )
             )
@@ -207,7 +207,8 @@ class Entries:
         self._recorder.emptied.add(self._name)
         if not self._shape.removes and not self._shape.is_set:
             self._recorder.deletes.setdefault(self._name, location.app_line())
-        zeros = self._values(lambda column: Field.constant(column.zero))
+        rest = iter(split_row(self._shape.values, self._shape.zeros))
+        zeros = self._values(lambda _: Field.constant(next(rest)))
         self._set(key, zeros, stays=not self._shape.removes)
 
     def _require(self, key: object) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from enum import Enum, Flag
 from typing import TYPE_CHECKING, Any, Self, cast
 from weakref import WeakKeyDictionary
 
@@ -155,6 +156,10 @@ def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
 
 
 def _split(part: Any) -> Sequence[object]:
+    if hasattr(type(part), "ENUM"):
+        return cast(Sequence[object], part._to_hash())  # noqa: SLF001 -- public names are the author's
+    if isinstance(part, Enum) and not isinstance(part, int | str):
+        return [part.value if isinstance(part, Flag) else [*type(part)].index(part)]
     if isinstance(part, LongText):
         return [Id(part.hashed())]
     if isinstance(part, str) and (number := long_number(part)) is not None:

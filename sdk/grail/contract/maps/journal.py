@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import accumulate, pairwise
+from itertools import accumulate, groupby, pairwise
 from typing import ClassVar
 
 from grail.contract.abi.scalars import BOOL, I64, U64, scalar
@@ -105,6 +105,12 @@ class MapShape:
         if not self.removes:
             return row
         return row[:-1] if row[-1] else row[: len(self.keys)]
+
+    @property
+    def levels(self) -> tuple[int, ...]:
+        """Where the key of each nested map ends among `keys`. Its parts share a name."""
+        groups = groupby(column.name for column in self.keys)
+        return tuple(accumulate(len([*parts]) for _, parts in groups))
 
     @property
     def zeros(self) -> Numbers:

@@ -14,9 +14,11 @@ from functools import partial
 from typing import Any, NoReturn
 
 from grail.contract.debug.recompile import hook
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.runs import branch as _branch
 from grail.contract.language.running import NO_ITEM, merging
 from grail.contract.merging.bools import may_be_bool
-from grail.contract.merging.numbers import Kind, Part, number_of, parts_of
+from grail.contract.merging.numbers import Kind, Part, has_own_operators, number_of, parts_of
 from grail.contract.merging.plan import origins_of
 from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import Condition, Id, Number, misused
@@ -51,14 +53,10 @@ class Rewrite(ast.NodeTransformer):
         return node
 
 
-def _branch(test: Any, then: Callable[[], Any], otherwise: Callable[[], Any]) -> Any:
-    if isinstance(test, Condition) and test.answer is None and not test.element.is_constant:
-        return merging.get().branch(test, then, otherwise)
-    return then() if test else otherwise()
-
-
 def operand(value: Any) -> Any:
-    """Return 1 or 0 for a condition, and any other value as it is."""
+    """Return 1 or 0 for a condition, the value of an `IntEnum`, and any other value as it is."""
+    if isinstance(value, Choice) and not has_own_operators(value.ENUM):
+        return value._as_number()  # noqa: SLF001 -- public names belong to the app's methods
     return _branch(value, lambda: 1, lambda: 0) if isinstance(value, Condition | bool) else value
 
 
@@ -81,7 +79,7 @@ def _sum(items: Iterable[Any], /, start: Any = 0) -> Any:
 
 
 def _int(*given: Any, **named: Any) -> Any:
-    is_condition = len(given) == 1 and isinstance(given[0], Condition) and not named
+    is_condition = len(given) == 1 and isinstance(given[0], Condition | Choice) and not named
     return operand(given[0]) if is_condition else int(*given, **named)
 
 

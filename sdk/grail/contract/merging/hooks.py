@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from enum import Enum, EnumType, Flag
 from functools import lru_cache, partial, reduce
 from itertools import accumulate, starmap
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
@@ -13,6 +14,9 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import recompiled, text_of_file
 from grail.contract.description import OPPOSITE
+from grail.contract.forms.containers import FormedMap
+from grail.contract.forms.enums import Choice, Flags, choice_of
+from grail.contract.forms.references import is_tracked
 from grail.contract.functions.text_length import length
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import NO_ITEM, merging
@@ -56,6 +60,7 @@ def _refuse(message: object) -> NoReturn:
 def truth(value: Any) -> Condition | bool:
     """As `bool`, but a condition that is unknown stays a condition."""
     value = value != 0 if isinstance(value, Number) else value
+    value = value._truth() if isinstance(value, Choice) else value  # noqa: SLF001
     is_open = isinstance(value, Condition) and value.answer is None
     return value if is_open and not value.element.is_constant else bool(value)
 
@@ -142,7 +147,12 @@ def _all(items: Iterable[Any]) -> Any:
 
 
 def _contains(item: Any, among: Any) -> Any:
-    if isinstance(among, Entries | OtherMap):
+    if isinstance(among, Flags) or (isinstance(among, Flag) and isinstance(item, Flags)):
+        flags = among if isinstance(among, Flags) else item.assigned(among)
+        return boolean(flags.__contains__(item))
+    if isinstance(item, Choice) and isinstance(among, set | frozenset | EnumType):
+        return item._cases(among.__contains__)  # noqa: SLF001
+    if isinstance(among, Entries | OtherMap | FormedMap):
         return boolean(among.has(item))
     if isinstance(among, Cells) and among.items and isinstance(among[0], Id):
         return boolean(reduce(operator.or_, [each == item for each in among]))
@@ -299,7 +309,7 @@ def _is_same(a: Any, b: Any) -> bool:
 
 def changing(owner: Any) -> Any:
     """Return an object whose attribute is about to be assigned."""
-    if isinstance(owner, ModuleType) or states.belongs_to_sdk(owner):
+    if isinstance(owner, ModuleType) or (states.belongs_to_sdk(owner) and not is_tracked(owner)):
         _flow().leak()
     return owner
 
@@ -366,12 +376,34 @@ def _compared_values(op: Callable[[Any, Any], Any], *sides: Any) -> Any:
     return result
 
 
+def _compared_members(name: str, a: Any, b: Any) -> Any:
+    """Compare two values, of which at least one is an unknown member of an enum."""
+    member, other = (a, b) if isinstance(a, Choice) else (b, a)
+    is_alike = member._is_alike(other)  # noqa: SLF001
+    if name in {"Is", "IsNot"} or (is_alike and name in {"Eq", "NotEq"}):
+        test = is_alike and truth(member == other)
+        return boolean(test if name in {"Is", "Eq"} else negated(test))
+    return member._cases(lambda m: _compared(name, *((m, b) if member is a else (a, m))))  # noqa: SLF001
+
+
+def _member(enum: Any, value: Any) -> Any:
+    """`enum(value)`."""
+    if not isinstance(value, Number | Id):
+        return enum(value)
+    member = choice_of(enum).with_value(value)
+    return member if enum in _flow().plan.enums else member._cases(_same)  # noqa: SLF001
+
+
 def _compared(name: str, a: Any, b: Any) -> Any:
     if name in {"In", "NotIn"}:
         found = _contains(a, b)
         return found if name == "In" else boolean(negated(truth(found)))
+    if isinstance(a, Choice) or isinstance(b, Choice):
+        return _compared_members(name, a, b)
     op = _OPERATORS[name]
     if name in {"Is", "IsNot"}:
+        if (isinstance(a, Enum) or isinstance(b, Enum)) and (origins := origins_of(a, b)):
+            raise CannotMerge(origins, "`is` with a member of an enum that no field has")
         return op(a, b)
     if not _are_rows(a, b, f"__{op.__name__}__"):
         return _compared_values(op, *unmasked(a, b))
@@ -425,6 +457,8 @@ def merged(called: Any) -> Any:
             return partial(_get_item, owner)
     if id(called) in by_value.BUILT_IN and _flow().plan.by_value:
         return by_value.BUILT_IN[id(called)]
+    if isinstance(called, EnumType) and _flow().plan.by_value:
+        return partial(_member, called)
     if type(called) is partial:
         return partial(merged(called.func), *called.args, **called.keywords)
     if isinstance(called, MethodType):

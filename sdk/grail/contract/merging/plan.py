@@ -61,6 +61,8 @@ class Plan:
     exact: set[Exact] = field(default_factory=set)
     by_value: bool = False
     """Whether the method needs `merging.by_value`."""
+    enums: frozenset[type] = frozenset()
+    """The enums whose members merge into a `Choice`."""
     leaks: set[Site] = field(default_factory=set)
     """The sites of which a side has changed what no state saves."""
     constants: set[Site] = field(default_factory=set)

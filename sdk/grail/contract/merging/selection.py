@@ -8,6 +8,7 @@ from typing import Any
 
 from grail.contract.bytes32.traced import Bytes32, Split
 from grail.contract.declarations.chosen_tokens import Units
+from grail.contract.forms.enums import Choice, choice_of
 from grail.contract.held import Held
 from grail.contract.list_fields import Cells
 from grail.contract.maps.recorder import Usage
@@ -139,6 +140,8 @@ class Merger:
     def _value(self, a: Any, b: Any) -> Any:
         if isinstance(a, Masked) or isinstance(b, Masked):
             return Masked.through(self.value, a, b)
+        if any(isinstance(n, Choice) or type(n) in self._plan.enums for n in (a, b)):
+            return self._member(a, b)
         if is_number(a) and is_number(b):
             return self._number(a, b)
         if isinstance(a, bool | Condition) and isinstance(b, bool | Condition):
@@ -154,6 +157,13 @@ class Merger:
             return self._list(a, b)
         names = " and ".join(sorted({*map(_described, (a, b))}))
         raise Differs(f"a choice between {names}")
+
+    def _member(self, *sides: Any) -> Choice:
+        enum, other = (n.ENUM if isinstance(n, Choice) else type(n) for n in sides)
+        if enum is not other:
+            raise Differs("a choice between a member of an enum and another value")
+        kind = choice_of(enum)
+        return kind(self._field(*(kind.assigned(each).field for each in sides)))
 
     def _condition(self, *sides: Any) -> Condition:
         a, b = map(bools.decided, sides)

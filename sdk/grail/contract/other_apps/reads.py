@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn, Self
 
-from grail.contract.held import Pooled, code_of, fields_of
+from grail.contract.held import Held, Pooled, code_of, fields_of, wrappers_of
 from grail.contract.language.edition import Correction
 from grail.contract.other_apps.rules import read_only
 from grail.contract.values import misused
@@ -129,6 +129,12 @@ class Fields:
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
         read_only("state", name)
+
+
+def as_read(held: type[Held], name: str, stored: Any) -> Any:
+    """Return a field of another app or of its coin as a method sees it."""
+    wrapper = wrappers_of(held).get(name)
+    return stored if wrapper is None else wrapper.foreign(stored)
 
 
 def has_member(app: type[Pooled], name: str) -> bool:

@@ -17,7 +17,10 @@ from grail.contract.call import DEPLOY, STATE, check_asserts, checked_result
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
 from grail.contract.declarations.list_parameters import ListType
+from grail.contract.declarations.methods import getter_of
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
+from grail.contract.forms.packed import Packed, PlainPacked, unpacked
+from grail.contract.forms.references import release
 from grail.contract.held import (
     FIELD_CLASSES,
     Guarded,
@@ -116,7 +119,7 @@ class PlainApp:
         self.apps, self._name_of = apps_of(app), name_of
         own = (each for each in app.__mro__[1:] if each.__module__.startswith("grail.contract."))
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
-        self.layout, self.types, self._messages = Layout(app), field_types(name_of), messages
+        self.layout, self._messages = Layout(app), messages
         read_into(self.layout)
         self.children = {
             each: PlainApp(each, name_of) for each in children_of(app, self.layout.code)
@@ -125,6 +128,10 @@ class PlainApp:
         self.uses_others = bool(self.apps) or self.layout.is_open
         same = {each: each for each in self.children}
         frozen, self._prices = Frozen({**_BASES, **pools, **same}, constants), prices
+        self.types = field_types(name_of, frozen.copy_of)
+        frozen.of(app)
+        for form in self.layout.forms:
+            frozen.of(form.RECORD if issubclass(form, Packed) else form.ENUM)
         self.kinds = [
             Kind(number, each, frozen.of(each), self.types)
             for number, each in enumerate(self.layout.classes)
@@ -136,6 +143,11 @@ class PlainApp:
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
         self.methods |= {name: self._method(name, is_action=False) for name in questions_of(app)}
+        getters = {name: getter_of(self.kinds[0].plain, name) for name in dir(app)}
+        self.properties = {
+            n: Method(get, slice(1), False, {}, ()) for n, get in getters.items() if get
+        }
+        """Questions that no description has, since they would change the ids of apps."""
         self.code = frozen.code()
         digest = edits.bytecode_digest(self.code)
         digest += b"".join(child.rules.code for child in self.children.values())
@@ -181,7 +193,9 @@ class PlainApp:
         if field := coin_field(self.layout.app, hint):
             return partial(other_apps.other_coin, field, name)
         if isinstance(hint, ListType):
-            return lambda items: hint.made(items.rows, lambda type_, n: self.types[type_].read(n))
+            return lambda items: hint.made(items.rows, self._argument)
+        if isinstance(hint, type) and issubclass(hint, Packed):
+            return partial(self._argument, hint)
         if isinstance(hint, MessageType):
             return partial(self._messages, hint, self.types)
         if left := escrows_of(hint):
@@ -192,6 +206,9 @@ class PlainApp:
             return self.types[FIELD_CLASSES[hint]].read
         reader: Callable[[Any], Any] = brought.reader_of(hint, self._prices)
         return reader
+
+    def _argument(self, type_: type, number: int) -> Any:
+        return unpacked(self.types[type_].read(number), is_argument=True)
 
     def _take(self, coin: Coin) -> Any:
         tx = in_python.get()
@@ -277,7 +294,9 @@ class PlainApp:
             if self._has_before and not deploys:
                 held.before(tx)
             if name != STATE:
-                function, own, is_action, types, read = self.methods[name]
+                function, own, is_action, types, read = (
+                    self.methods.get(name) or self.properties[name]
+                )
                 tx.in_action = is_action and not deploys
                 tx.arguments = given = dict(zip(types, map(call, read, arguments)))  # noqa: B905
                 if around is not None:
@@ -300,6 +319,7 @@ class PlainApp:
             raise
         finally:
             in_python.reset(outer)
+            release(tx)
             changed = self._remembered is not None and self._remembered.restore()
         if changed:
             said = (
@@ -351,11 +371,21 @@ class PlainApp:
             other_apps.open_apps(tx, held)
         return tx, held
 
+    def property_of(
+        self, name: str, pool: Coin, maps: Sequence[Content], height: int, around: Around | None
+    ) -> tuple[str, int] | None:
+        """Return one of the `properties`, as `answer_of` does. Raises `Unsatisfied`."""
+        try:
+            return self.answer_of(self.run(name, pool, (), maps, height=height, around=around))
+        except Refusal as refusal:
+            error = refusal.error()
+        raise error
+
     def answer_of(self, tx: PlainCall) -> tuple[str, int] | None:
         """Return what a method has returned: the text of its type, and its number."""
         if (result := tx.answer) is None:
             return None
-        if not isinstance(result, tuple | str):
+        if not isinstance(result, tuple | str | PlainPacked):
             return _type_name(result), self._stored(result)
         pieces = (split(self._stored(v), getattr(class_of(v), "COUNT", 1)) for v in leaves(result))
         return type_text(result, _type_name), packed(chain.from_iterable(pieces))

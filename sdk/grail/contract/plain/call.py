@@ -10,6 +10,7 @@ from typing import Any
 from grail.contract import values
 from grail.contract.any_token.amounts import Moved, Place
 from grail.contract.call import Call
+from grail.contract.forms.packed import PlainPacked
 from grail.contract.held import SATS
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash
@@ -28,7 +29,7 @@ from grail.contract.plain.refusal import Refusal
 from grail.protocol.charms.fact_list import OWN
 from grail.zk import location
 
-ANSWERS = (int, str, numbers.Truth, PlainId, values.Owner)
+ANSWERS = (int, str, numbers.Truth, PlainId, values.Owner, PlainPacked)
 """The types of the values that a method may return."""
 
 
@@ -96,6 +97,10 @@ class PlainCall(Call):
         self.before: list[Coin] = []
         self.types, self._has_wide, self.scope = types, has_wide, scope
         self.sender_number, self._block = sender, Unsigned(height)
+
+    @property
+    def _layout(self) -> Any:  # type: ignore[override]
+        return self.inputs[0].layout
 
     def gets(self) -> list[int]:
         """Return what the sender gets, in the order of `Coin.holds`; negative for what he pays.

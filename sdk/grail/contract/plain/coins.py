@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from operator import call
 from typing import Any, ClassVar, NamedTuple, Self
 
 from grail.contract.escrow import MARK_BITS, Escrow
+from grail.contract.forms.fields import construct
 from grail.contract.held import (
     SATS,
     Held,
@@ -15,6 +17,7 @@ from grail.contract.held import (
     fields_of,
     maps_of,
     several_of,
+    wrappers_of,
 )
 from grail.contract.list_fields import Item
 from grail.contract.plain.field_types import FieldType, FieldTypes
@@ -103,7 +106,12 @@ class Kind:
         self._single = tuple(single)
         self._places = [at for at, _ in single.values()] if hidden else None
         self._read = [type_.read for _, type_ in single.values()]
-        self.assignable = {name: each for name, each in single.items() if self._allows(name)}
+        self.wrappers = wrappers_of(held)
+        self.assignable = {
+            n: f for n, f in single.items() if self._allows(n) and n not in self.wrappers
+        }
+        if self.wrappers:
+            plain.__getattribute__ = _through_wrapper
         for name, each in self.lists.items():
             setattr(plain, name, each)
         plain._kind = self  # noqa: SLF001 -- a class that `PlainApp` has made
@@ -186,6 +194,9 @@ class PlainHeld:
         return coin
 
     def __init__(self, /, **given: object) -> None:
+        construct(self, self._kind.wrappers, given, PlainHeld.__fill)
+
+    def __fill(self, given: dict[str, object]) -> None:
         kind = self._kind
         whole = {name: given.pop(name) for name in kind.lists if name in given}
         items = {
@@ -205,7 +216,10 @@ class PlainHeld:
 
     def __setattr__(self, name: str, value: object) -> None:
         if (field := self._kind.assignable.get(name)) is None:
-            _assign_other(self, name, value)
+            if wrapper := self._kind.wrappers.get(name):
+                wrapper.set(self, value, partial(_assign_other, self, name))
+            else:
+                _assign_other(self, name, value)
             return
         at, (_, assigned, stored) = field
         try:
@@ -227,8 +241,15 @@ class PlainHeld:
         return f"{kind.held.__name__}({', '.join(f'{n}={getattr(self, n)!r}' for n in names)})"
 
 
+def _through_wrapper(coin: PlainHeld, name: str) -> object:
+    wrapper = type(coin)._kind.wrappers.get(name)  # noqa: SLF001 -- a class of this module
+    if wrapper is None or in_python.get() is None:
+        return object.__getattribute__(coin, name)
+    return wrapper.get(coin)
+
+
 def _assign_other(coin: PlainHeld, name: str, value: object) -> None:
-    """Assign a list or one of its items. Raises `InvalidInput` for all other names."""
+    """Assign a list, one of its items or a record. Raises `InvalidInput` for all other names."""
     kind = coin._kind  # noqa: SLF001 -- a class of this module
     if issubclass(kind.held, Escrow):
         Escrow.__setattr__(coin, name, value)  # type: ignore[arg-type]  # raises
@@ -243,6 +264,7 @@ def _assign_other(coin: PlainHeld, name: str, value: object) -> None:
             getattr(coin, of)[each.of.names.index(name)] = value
             return
     check_assignable(kind.held, name)
+    kind.set(coin, name, value)
 
 
 class PlainPool(PlainHeld):

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from functools import partial
+from functools import cache, partial
 from operator import attrgetter
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from grail.contract import values
 from grail.contract.bytes32.long_texts import LongText, class_for, sized
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.declarations.app_values import AppId
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed, PlainPacked
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.plain import ids, numbers
@@ -39,8 +41,37 @@ class _Table(dict[type, FieldType]):
     """A class without a row computes as its base class does."""
 
     name_of: ids.NameOf
+    copy_of: Callable[[Any], Any]
+    """Returns the run's copy of an author's class."""
+
+    def _members(self, form: Any) -> FieldType:
+        enum, number = self.copy_of(form.ENUM), cache(form.number_of)
+        read = cache(lambda n: enum(form.member_at(n).value))
+
+        def assigned(value: Any) -> Any:
+            if type(value) is enum:
+                return value
+            return read(value.number if type(value) is PlainPacked else form.number_of(value))
+
+        return FieldType(read, assigned, number)
+
+    def _packed(self, form: Any) -> FieldType:
+        types = [self[each] for each in form.PARTS.values()]
+
+        def assigned(value: Any) -> PlainPacked:
+            if type(value) is PlainPacked and value.form.ABI == form.ABI:
+                return value
+            if (parts := form.parts_of(value)) is None:
+                return PlainPacked(form, 0)
+            stored = (t.stored(t.assigned(part)) for t, part in zip(types, parts, strict=True))
+            return PlainPacked(form, form.ABI.joined(stored))
+
+        return FieldType(partial(PlainPacked, form), assigned, attrgetter("number"))
 
     def __missing__(self, type_: type) -> FieldType:
+        if issubclass(type_, Choice | Packed):
+            make = self._members if issubclass(type_, Choice) else self._packed
+            return self.setdefault(type_, make(type_))
         if issubclass(type_, AppId):
             app = ids.plain_app_type(type_.OF)
             row = FieldType(partial(app, name_of=self.name_of), app.assigned, attrgetter("number"))
@@ -54,7 +85,9 @@ class _Table(dict[type, FieldType]):
         return self[type_.__base__]
 
 
-def field_types(name_of: ids.NameOf) -> FieldTypes:
+def field_types(
+    name_of: ids.NameOf, copy_of: Callable[[Any], Any] = lambda kind: kind
+) -> FieldTypes:
     """Return all types. Their owners and tokens print as `name_of` says."""
     number = attrgetter("number")
     u64 = FieldType(numbers.Unsigned, numbers.u64, int)
@@ -83,7 +116,7 @@ def field_types(name_of: ids.NameOf) -> FieldTypes:
         Size: FieldType(int, int, int),
     }
     table = _Table(rows)
-    table.name_of = name_of
+    table.name_of, table.copy_of = name_of, copy_of
     return table
 
 
@@ -105,6 +138,8 @@ def class_of(value: object) -> type | None:
         return values.Condition
     if isinstance(value, int):
         return values.Signed if numbers.is_signed(value) else values.Number
+    if isinstance(value, PlainPacked):
+        return cast(type, value.form)
     if isinstance(value, bytes):
         return Bytes32
     if isinstance(value, ids.PlainAppId):

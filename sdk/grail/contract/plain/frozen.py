@@ -10,6 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Mapping, MutableMapping, MutableSequence, Sequence
 from contextlib import suppress
+from dataclasses import is_dataclass
 from enum import Enum, IntEnum
 from functools import cached_property, partial
 from types import (
@@ -24,6 +25,7 @@ from typing import Any, NamedTuple
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
+from grail.contract.forms.runs import ORIGINAL
 from grail.contract.functions.text_length import length
 from grail.contract.held import Pooled, code_of
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
@@ -115,17 +117,28 @@ class Frozen:
             return kind(map(self.of, value))
         return self._instance(value)
 
+    def copy_of(self, kind: type) -> Any:
+        """Return the copy of a class if there is one, and else the class."""
+        return self._made.get(id(kind), kind)
+
     def _is_own(self, module: str | None) -> bool:
         return source.is_authors(module, self._modules)
 
     def _enum(self, old: type[IntEnum]) -> Any:
         """Copy an `IntEnum`, so that `Fee.LOW * amount` is a number of the app, and no bare int."""
-        methods = {n: m for n, m in vars(old).items() if isinstance(m, FunctionType | property)}
-        base = type("Member", (Member,), {n: m for n, m in methods.items() if n[-1] != "_"})
         members = {name: int(member) for name, member in old.__members__.items()}
         self.constants[old.__qualname__, "__members__"] = members  # so that an edit is seen
         make: Any = Enum
-        return self._keep(old, make(old.__name__, members, type=base, module=old.__module__))
+        new = self._keep(old, make(old.__name__, members, type=Member, module=old.__module__))
+        setattr(new, ORIGINAL, old)
+        for base in (each for each in old.__mro__[::-1] if each.__module__ != "enum"):
+            for name, value in vars(base).items():
+                function = source.function_in(value)
+                if function and function.__module__ != "enum" and "_new_" not in name:
+                    setattr(new, name, self.of(value))
+        for member in old:
+            vars(new[member.name]).update({n: v for n, v in vars(member).items() if n[-1] != "_"})
+        return new
 
     def _keep(self, old: object, new: Any) -> Any:
         self._originals.append(old)
@@ -175,7 +188,8 @@ class Frozen:
         self._modules.add(old.__module__)
         bases = tuple(map(self.of, old.__bases__))
         if id(old) not in self._made:  # a function of a base class may have named it
-            about = {"__module__": old.__module__, "__qualname__": old.__qualname__}
+            about: dict[str, Any] = {"__module__": old.__module__, "__qualname__": old.__qualname__}
+            about |= {ORIGINAL: old} if is_dataclass(old) else {}
             new = self._keep(old, type(old)(old.__name__, bases, about))
             for name, value in vars(old).items():
                 if name not in _NOT_COPIED:

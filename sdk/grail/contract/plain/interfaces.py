@@ -13,6 +13,7 @@ from typing import Any, cast
 from grail.contract.bytes32.traced import Split
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.app_values import app_type
+from grail.contract.forms.enums import Choice
 from grail.contract.held import SATS
 from grail.contract.interfaces import rules
 from grail.contract.interfaces.rules import Invoking
@@ -119,7 +120,7 @@ def _check_fields(child: Found, fields: Mapping[str, int]) -> None:
     """Refuse the fields that the circuit of a deploy refuses."""
     tokens = [child.around.token] * child.app.layout.holds_own
     for name, type_ in child.app.kinds[0].classes.items():
-        is_needed = issubclass(type_, Id) and not issubclass(type_, Text | Split)
+        is_needed = issubclass(type_, Id) and not issubclass(type_, Text | Split | Choice)
         if is_needed and name in fields and not fields[name]:
             raise Refusal(f"{name} is missing")
         if type_ is Token:

@@ -15,6 +15,9 @@ from typing import Any, NoReturn, cast
 
 from grail.contract.call import STATE, checked_result
 from grail.contract.declarations.list_parameters import Items, ListType
+from grail.contract.forms.containers import raw
+from grail.contract.forms.passing import incoming, own_members
+from grail.contract.forms.references import release
 from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of, own_tokens_of
 from grail.contract.other_apps import reads, rules
 from grail.contract.other_apps.reads import Fields, OtherList, OtherMap
@@ -71,12 +74,17 @@ class OtherApp:
         plain = self._found().app
         if name in plain.methods and name != "deploy":
             return partial(self._action if plain.methods[name].is_action else self._ask, name)
+        if name in plain.properties:
+            return self._ask(name)
         if name == "state" and not reads.has_member(self._class, name):
             return Fields(self._value)
         return self._value(name)
 
     def _value(self, name: str) -> Any:
         """Return a field, a list, a map or a constant of the other app."""
+        return reads.as_read(self._class, name, self._flat(name))
+
+    def _flat(self, name: str) -> Any:
         plain = self._found().app
         if name in (names := [each.name for each in plain.maps]):
             at = names.index(name)
@@ -90,15 +98,15 @@ class OtherApp:
             def look(use: Callable[[Any], Any]) -> Any:
                 if (later := self._current()) is not named:
                     return use(later.first_lists[id(later.pool), name])
-                return self._look(name, lambda run: use(getattr(run.pool, name)))
+                return self._look(name, lambda run: use(raw(run.pool, name)))
 
-            return OtherList(getattr(named.pool, name), look)
+            return OtherList(raw(named.pool, name), look)
         if name not in plain.kinds[0].fields:
             constant = getattr(plain.kinds[0].plain, name, None)
             if not isinstance(constant, int | str | tuple):
                 rules.unknown(plain.layout.app, name)
             return constant
-        return _value(self._look(name, lambda run: getattr(run.pool, name)))
+        return _value(self._look(name, lambda run: raw(run.pool, name)))
 
     def _look(self, what: str, read: Callable[[PlainCall], Any]) -> Any:
         """Read something of the app as it is now. A caller compares it with its earlier calls."""
@@ -107,7 +115,7 @@ class OtherApp:
         if run is self._run and not caller.is_looking:
             what = f"{self._class.__name__}.{what}"
             caller.seen = [*caller.seen, Seen(self._token.number, what, read, _numbers(value))]
-        return value
+        return own_members(value) if run._layout.enums else value
 
     def _found(self) -> Found:
         caller = self._caller
@@ -174,12 +182,13 @@ class OtherApp:
 
     def _ask(self, name: str, /, *given: object, **named: object) -> Any:
         self._current()
-        asked = partial(self._answer, name, self._arguments(name, given, named))
-        return self._look(f"{name}(..)", asked)
+        is_property = name in self._found().app.properties
+        arguments = {} if is_property else self._arguments(name, given, named)
+        return incoming(self._look(f"{name}(..)", partial(self._answer, name, arguments)))
 
     def _answer(self, name: str, arguments: dict[str, Any], run: PlainCall) -> Any:
         found = self._found()
-        method = found.app.methods[name]
+        method = found.app.methods.get(name) or found.app.properties[name]
         if any(map(coins_of, method.types.values())):
             rules.beyond_a_read("a coin")
         # A question may assign fields, so it gets a copy of the pool.
@@ -198,6 +207,7 @@ class OtherApp:
             raise _passed_on(self._caller, refusal, found) from None
         finally:
             in_python.reset(outer)
+            release(tx)
 
     def _action(self, name: str, /, *given: object, **named: object) -> Pending:
         pending = Pending(
@@ -242,7 +252,7 @@ class OtherApp:
             caller.received = [*caller.received, (caller.places[self._token], run.gets()[0])]
         else:
             settle(caller, run.released(), self._field)
-        return run.answer
+        return incoming(run.answer)
 
     def _check_reads(self, run: PlainCall, earlier: dict[int, PlainCall]) -> None:
         """Refuse if a callee, or one of its callees, has read what an earlier call had changed."""
@@ -335,15 +345,15 @@ class OtherCoin:
             misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
         if self._read_at is None and not self._app._caller.is_looking:
             vars(self)["_read_at"] = location.app_line()
-        value, was_taken = getattr(self._opened(), name), self._taken is not None
+        value, was_taken = raw(self._opened(), name), self._taken is not None
         if name not in self._kind.lists:
-            return value
+            return reads.as_read(self._kind.held, name, own_members(value))
 
         def look(use: Callable[[Any], Any]) -> Any:
             taken = None if was_taken else self._taken
             return use(taken[0].first_lists[id(taken[1]), name] if taken else value)
 
-        return OtherList(value, look)
+        return reads.as_read(self._kind.held, name, OtherList(value, look))
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
         rules.read_only(self._name, name)
@@ -392,7 +402,7 @@ def open_apps(tx: PlainCall, pool: Any) -> None:
 def note_lists(tx: PlainCall) -> None:
     """Keep the lists with which an action begins. A caller may hold a reference to one."""
     coins: Any = tx.ever
-    tx.first_lists = {(id(c), name): getattr(c, name) for c in coins for name in c._kind.lists}
+    tx.first_lists = {(id(c), name): raw(c, name) for c in coins for name in c._kind.lists}
 
 
 def other_coin(field: str, name: str, coin: Coin) -> OtherCoin:

@@ -11,6 +11,7 @@ from types import TracebackType
 from grail.calls.tracebacks import chained
 from grail.contract.debug.messages import message_of, raised_by_author
 from grail.contract.debug.recorded import inputs_of
+from grail.contract.forms.enums import missing_member
 from grail.contract.language.running import NO_ITEM
 from grail.contract.values import in_python
 from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
@@ -123,6 +124,8 @@ def refusal_for(error: Exception) -> Refusal | None:
         refusal.raised = error
     elif isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
         refusal = Refusal("the value is not in the list")
+    elif message := missing_member(error):
+        refusal = Refusal(message)
     elif isinstance(error, IndexError | KeyError) and not location.is_of_language(frames[-1]):
         refusal = Refusal(NO_ITEM)
         refusal.raised = error

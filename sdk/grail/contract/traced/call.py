@@ -20,6 +20,9 @@ from grail.contract.call import DEPLOY, STATE, Call, checked_result
 from grail.contract.declarations.chosen_tokens import Chosen, Units
 from grail.contract.declarations.list_parameters import ListType, length_input
 from grail.contract.escrow import Escrow, escrows_of
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed
+from grail.contract.forms.references import release
 from grail.contract.functions.text_length import as_len
 from grail.contract.held import (
     CARRIER,
@@ -257,6 +260,7 @@ class TracedCall(Call):
                 raise
             raise refusal from None
         finally:
+            release(self)
             answering.reset(token)
             has_wide.reset(wide)
             running.reset(outer)
@@ -659,7 +663,9 @@ class TracedCall(Call):
                 set_field(pool, name, defaults_of(app)[name])
                 continue
             value = self._field(type_, name, (OUT, 0, 0), i)
-            if isinstance(value, Id) and not isinstance(value, Text | Split):
+            if isinstance(value, Packed):
+                value.check()
+            if isinstance(value, Id) and not isinstance(value, Text | Split | Choice):
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
                 value.ref = self._layout.kinds[0].token(name)

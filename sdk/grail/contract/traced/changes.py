@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from grail.contract.bytes32.long_texts import class_for
 from grail.contract.bytes32.traced import Split
+from grail.contract.forms.containers import raw
 from grail.contract.held import SATS, Held, fields_of, maps_of, several_of, units_of
 from grail.contract.list_fields import Cells
 from grail.contract.values import Condition, Id, Number, Signed
@@ -42,7 +43,7 @@ class Changes:
         self.pool, self.coins = pool, coins
         self._units = {ref: _terms(units) for ref, units in units_of(pool).items()}
         first = {
-            (id(coin), name): getattr(coin, name)
+            (id(coin), name): raw(coin, name)
             for coin in (pool, *coins)
             for name in (*fields_of(type(coin)), *several_of(type(coin)))
         }
@@ -58,7 +59,7 @@ class Changes:
         if name in maps_of(type(coin)):
             return vars(coin)[name]._written_at is not None
         key = id(coin), name
-        return not self._terms[key] == _terms(self._first[key]) == _terms(getattr(coin, name))
+        return not self._terms[key] == _terms(self._first[key]) == _terms(raw(coin, name))
 
     def of_holdings(self, *, sats: bool) -> bool:
         """Whether the action may have changed the pool's sats, or else one of its tokens."""

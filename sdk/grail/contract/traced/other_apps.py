@@ -26,7 +26,11 @@ from grail.contract.bytes32.halves import high_fields, input_names
 from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import STATE, checked_result
 from grail.contract.declarations.list_parameters import ListType, length_input
+from grail.contract.declarations.methods import getter_of
 from grail.contract.description import Description, ExecutionPath
+from grail.contract.forms.containers import raw
+from grail.contract.forms.packed import unpacked
+from grail.contract.forms.passing import incoming
 from grail.contract.functions.text_length import as_len
 from grail.contract.held import (
     CARRIER,
@@ -238,13 +242,16 @@ class OtherCoin:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
+        return reads.as_read(self._held, name, self._flat(name))
+
+    def _flat(self, name: str) -> Any:
         if name in several_of(self._held):
             return self._list(name)
         if name not in fields_of(self._held):
             fields = ", ".join(fields_of(self._held))
             misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
         if changed := self._changed(name):
-            return _foreign(getattr(changed[1], name))
+            return _foreign(raw(changed[1], name))
         vars(self).setdefault("_read_at", location.app_line())
         if issubclass(type_ := fields_of(self._held)[name], Split):
             return type_.of(*map(self._stored, (*high_fields(name, type_.COUNT), name)))
@@ -351,6 +358,9 @@ class _Field:
 
     def value(self, name: str) -> Any:
         """Return a field, a list or a map of the other app."""
+        return reads.as_read(self.other.layout.app, name, self._flat(name))
+
+    def _flat(self, name: str) -> Any:
         app = self.other.layout.app
         if name not in fields_of(app) and name not in maps_of(app) and name not in several_of(app):
             rules.unknown(app, name)
@@ -362,7 +372,7 @@ class _Field:
             return changes.of_field(changes.pool, name)
 
         def now(run: _Inner) -> Any:
-            return getattr(run.pool, name)
+            return raw(run.pool, name)
 
         named = self.newest(changed)
         if name not in maps_of(app) and name not in several_of(app):
@@ -404,8 +414,10 @@ class _Field:
         """Return the answer to a question."""
         fork("a question to another app")
         run = self.newest(Changes.of_pool)
-        asked = partial(self._answer, name, rules.bound(self.other.layout.app, name, given, named))
-        return self.look(run, f"{name}(..)", Changes.of_pool, asked)
+        app = self.other.layout.app
+        bound = {} if getter_of(app, name) else rules.bound(app, name, given, named)
+        asked = partial(self._answer, name, bound)
+        return incoming(self.look(run, f"{name}(..)", Changes.of_pool, asked))
 
     def _answer(self, name: str, given: Mapping[str, tuple[Any, Any]], run: _Inner) -> Any:
         """Run a question on a copy of a run's pool, since it may assign fields."""
@@ -416,9 +428,9 @@ class _Field:
                 rules.beyond_a_read("a coin")
             is_list = isinstance(hint, ListType)
             arguments[each] = (
-                hint.made(self._rows(each, hint, value), lambda _, cell: cell)
+                hint.made(self._rows(each, hint, value), lambda _, n: unpacked(n, is_argument=True))
                 if is_list
-                else FIELD_CLASSES[hint].assigned(_foreign(value))
+                else unpacked(FIELD_CLASSES[hint].assigned(_foreign(value)), is_argument=True)
             )
         pool, was = object.__new__(app), vars(run.pool)
         vars(pool).update({each: was[each] for each in (*fields_of(app), "_units")})
@@ -426,13 +438,13 @@ class _Field:
             vars(pool)[each] = _map(self.name, each, partial(_applied, was[each]))
         for each, third in _other_apps(app).items():
             vars(pool)[each] = _ThirdApp(each, third, was[each])
-        method = getattr(app, name)
+        method = getter_of(app, name) or getattr(app, name)
         own_code = traced_code.installed(run._layout)
         with self.span(name), run.entered(), as_len(run._layout), own_code:
             answer = run.invoke(
                 self.call.plan, method, *[pool][is_static(app, name) :], **arguments
             )
-        return mapped(checked_result(answer, ANSWERS, method, run), _foreign)
+            return mapped(checked_result(answer, ANSWERS, method, run), _foreign)
 
     def _rows(self, name: str, of: ListType, value: Any) -> list[list[Any]]:
         """Return the items of a list argument, each as its values with their declared types."""
@@ -488,7 +500,7 @@ class _Field:
             self.call.gained[ref] = released(run, OWN) + self.call.gained.get(ref, ZERO)
         else:
             settle(self.call, run, self.token, self.name)
-        return mapped(run.answer, _foreign)
+        return incoming(mapped(run.answer, _foreign))
 
     def _passed(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
         """Return the values by the names of the callee's inputs, and the lengths of its lists."""
@@ -577,6 +589,8 @@ class OtherApp:
             return Fields(of.value)
         if name in actions_of(app):
             return partial(of.action, name)
+        if getter_of(app, name):
+            return of.ask(name)
         if name in questions_of(app):
             return partial(of.ask, name)
         if name in fields_of(app) or name in maps_of(app) or name in several_of(app):

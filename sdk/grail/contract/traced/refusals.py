@@ -5,6 +5,7 @@ from __future__ import annotations
 import traceback
 
 from grail.contract.debug.messages import message_of, raised_by_author
+from grail.contract.forms.enums import missing_member
 from grail.contract.language.texts import unmarked
 from grail.zk import location
 
@@ -24,4 +25,6 @@ def refusal_of(error: Exception) -> RefusedHere | None:
         return RefusedHere(unmarked(message_of(error)), frame.f_code.co_filename, line)
     if isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
         return RefusedHere("the value is not in the list", *location.raised_at(error))
+    if message := missing_member(error):
+        return RefusedHere(message, *location.raised_at(error))
     return error if isinstance(error, RefusedHere) else None

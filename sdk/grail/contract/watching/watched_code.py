@@ -17,11 +17,15 @@ import random
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
+from contextvars import copy_context
+from enum import Enum
 from functools import lru_cache
 from types import CodeType, FrameType, FunctionType, MappingProxyType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from grail.contract import source, syntax
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.references import is_tracked
 from grail.contract.functions.text_length import length
 from grail.contract.held import (
     Held,
@@ -34,10 +38,10 @@ from grail.contract.held import (
     questions_of,
 )
 from grail.contract.language.doubts import Doubt
-from grail.contract.language.running import answering
+from grail.contract.language.running import answering, merging, running
 from grail.contract.plain.numbers import PlainNumber
 from grail.contract.reflection import debuggers
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import own_summary, summary
 from grail.contract.reflection.source_text import text_of
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Id, Number, Text
@@ -283,7 +287,7 @@ def _shows(called: object) -> bool:
 def _is_all_read(layout: Layout) -> bool:
     """Return whether the app can reach only data, the SDK, and functions that `syntax` has read."""
     read = layout.code.named
-    if len(layout.code.functions) > len(read):
+    if len(layout.code.functions) > len(read) or layout.code.has_enums:
         return False
     waiting: list[object] = []
     for function in read:
@@ -396,7 +400,8 @@ def _fault(node: ast.AST, scope: Scope) -> Fault | None:
             for a, op, b in zip((left, *others), ops, others, strict=False):
                 if _compares_types(a, b, scope) or _compares_types(b, a, scope):
                     return _wrong_type(node)
-                if isinstance(op, ast.Is | ast.IsNot) and _is_identity(a, b, scope):
+                is_asked = isinstance(op, ast.Is | ast.IsNot) and not _is_of_members(a, b, scope)
+                if is_asked and _is_identity(a, b, scope):
                     return _wrong_identity(node)
         case ast.Call():
             return _wrong_call(node, scope)
@@ -483,9 +488,26 @@ def _wrong_identity(node: ast.AST) -> Fault:
     return f"`{ast.unparse(node):.60}` compares identity, not the value", _BY_VALUE
 
 
+def _is_of_members(a: ast.expr, b: ast.expr, scope: Scope) -> bool:
+    """Return whether `a is b` has a member of an enum, and gets Python's answer."""
+    is_rewritten = "IS_OP" not in own_summary(scope.frame.f_code).opnames
+    run = running.get(None)
+    if not is_rewritten and (merging.get() is not None or (run and run._layout.enums)):  # noqa: SLF001
+        return False  # an unknown member needs `merging.hooks`
+    sides = sorted((a, b), key=lambda side: ast.unparse(side).startswith("self."))  # may branch
+    return any(isinstance(_value(each, scope), Enum | Choice) for each in sides)
+
+
 def _is_identity(a: ast.expr, b: ast.expr, scope: Scope) -> bool:
     """Return whether `a is b` compares a placeholder with what could be its value."""
     x, y = _value(a, scope), _value(b, scope)
+    if x is None or y is None:
+        return False
+    if is_tracked(x) or is_tracked(y) or isinstance(x, Choice) or isinstance(y, Choice):
+        return True
+    enums = run._layout.enums if (run := running.get(None)) else ()  # noqa: SLF001
+    if (x is _UNKNOWN and type(y) in enums) or (y is _UNKNOWN and type(x) in enums):
+        return True
     if isinstance(x, Id) and isinstance(y, Id):  # two fields never hold the same token
         return x is not y and not all(isinstance(each.ref, FieldRef) for each in (x, y))
     return any(
@@ -527,6 +549,8 @@ def _plain(node: ast.expr, scope: Scope) -> list[object]:
 
 
 def _stands_for(value: object) -> list[object]:
+    if isinstance(value, Choice):
+        return [value.member_at(0)]
     is_any = value is _ANY_PLACEHOLDER
     return [plain for kind, plain in PLAIN.items() if is_any or isinstance(value, kind)]
 
@@ -562,8 +586,22 @@ def _value(node: ast.expr, scope: Scope) -> object:
         return scope.result if is_it else _UNKNOWN
     if code := _compiled(node):
         with suppress(Exception):  # such as a name that the line has yet to assign
-            return eval(code, scope.frame.f_globals, dict(scope.frame.f_locals))  # noqa: S307 -- the app's own
+            return copy_context().run(_evaluated, code, scope.frame)
     return _UNKNOWN
+
+
+def _evaluated(code: CodeType, frame: FrameType) -> object:
+    """Reading an `X | None` is a branch. A second look must not add one, and fails instead."""
+    if (run := running.get(None)) and run._layout.forms:  # noqa: SLF001
+        answering.set(_earlier_answer)
+        merging.set(None)
+    return eval(code, frame.f_globals, dict(frame.f_locals))  # noqa: S307 -- the app's own
+
+
+def _earlier_answer(condition: Condition) -> bool:
+    if condition.answer is None:
+        raise LookupError
+    return condition.answer
 
 
 @lru_cache(maxsize=1024)

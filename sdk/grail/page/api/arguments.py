@@ -10,6 +10,7 @@ from msgspec import Meta, Struct
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.contract.abi.composites import Handles, ListOf, Message
+from grail.contract.abi.defined import Defined, RecordType
 from grail.contract.abi.scalars import OWNER, TOKEN
 from grail.contract.abi.types import Kind, Scalar, about
 from grail.contract.description import Method
@@ -35,7 +36,8 @@ class Parameter(Struct):
     unit: Annotated[str, Meta(description="The token that a number counts, if that is known.")]
     default: Value = None
     choices: Annotated[
-        tuple[str, ...], Meta(description="The only tokens that the app accepts here, if known.")
+        tuple[str, ...],
+        Meta(description="The only tokens or members that the app accepts here, if known."),
     ] = ()
     length: Annotated[str, Meta(description="The length of a list, such as `1 to 8 items`.")] = ""
 
@@ -49,6 +51,8 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
         )
         match type_:
             case ListOf(types):
+                if len(types) == 1 and isinstance(record := types[0], RecordType):
+                    types = tuple(record.parts.values())
                 each.kind = types[0].kind if len(types) == 1 else "object"
                 each.type = ":".join(part.written for part in types)
                 each.list, each.length = True, type_.length
@@ -58,6 +62,8 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
                 each.type, each.list = type_.what, type_.is_list
             case Scalar() if name in method.defaults:
                 each.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
+        if isinstance(type_, Defined):
+            each.type, each.choices = f"{type_.written}: {type_.pasted}", type_.choices
         if type_ is TOKEN and takes_only_own_tokens(method, name):
             each.choices = tuple(own_tokens(app))
         found.append(each)

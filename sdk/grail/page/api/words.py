@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from enum import Enum
 from typing import Any
 
 from grail.client.app_coins import CoinView
@@ -27,6 +28,8 @@ def shown(value: object) -> str:
     """A value as text. A hash is an `Id`, which the page shortens."""
     if isinstance(value, bool):
         return "yes" if value else "no"
+    if isinstance(value, Enum):
+        return text_of(value)
     if isinstance(value, Digest | HexBytes):
         return Id(repr(value))
     if isinstance(value, Record):

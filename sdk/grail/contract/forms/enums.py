@@ -1,0 +1,319 @@
+"""A member of an enum or a flag that is unknown when the app is compiled.
+
+Equality and the operators of flags work on its number. All else is computed for each member, in
+merged branches. `is` cannot be overloaded, so the methods of an app with such values always merge:
+that rewrite passes each comparison to `merging.hooks`.
+"""
+
+from __future__ import annotations
+
+import operator
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from enum import Enum, Flag
+from functools import cache, partial, reduce
+from types import FunctionType
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
+
+from grail.contract.abi import defined
+from grail.contract.abi.defined import MAX_MEMBERS, EnumType, FlagType
+from grail.contract.action_spec import FieldType
+from grail.contract.forms import runs
+from grail.contract.language.public_names import described
+from grail.contract.language.running import guard, merging
+from grail.contract.language.texts import formatted
+from grail.contract.values import Condition, Id, Number, as_number, mark_used, misused, state_that
+from grail.errors import InvalidInput
+from grail.zk.circuit import Field, circuit_of, enforce_zero
+from grail.zk.gadgets.bits import Bool, equal, to_bits
+
+_ZERO = Field.constant(0)
+
+
+def no_member(enum: str) -> str:
+    """Return the message for a value that is no member of this enum."""
+    return f"the value is no member of {enum}"
+
+
+def missing_member(error: Exception) -> str:
+    """Return that message if the error comes from a call such as `Stage(9)`, and else ""."""
+    steps = traceback.walk_tb(error.__traceback__) if isinstance(error, ValueError) else ()
+    calls = (frame for frame, _ in steps if frame.f_code is type(Enum).__call__.__code__)
+    return next((no_member(frame.f_locals["cls"].__name__) for frame in calls), "")
+
+
+class Choice(Id):
+    """A member of `ENUM`. `choice_of` makes a subclass for each enum."""
+
+    TYPE: ClassVar[FieldType] = "u64"
+    ENUM: ClassVar[Any]
+    ABI: ClassVar[EnumType]
+    ZERO: ClassVar[int] = 0
+    """What a missing entry reads as: the member with the value 0, or else the first."""
+
+    _known: Enum | None = None
+
+    @classmethod
+    def number_of(cls, member: Any) -> int:
+        """Return the stored number of a member. Raises `InvalidInput` for other values."""
+        if not isinstance(member, Enum) or not runs.is_instance(member, cls.ENUM):
+            example = f"{cls.ABI.written}.{next(iter(cls.ABI.members))}"
+            misused(
+                f"got {described(member)}, expected a {cls.ABI.written}",
+                f"give a member, such as {example}; {cls.ABI.written}(value) finds one",
+            )
+        return cls.ABI.from_python(member)
+
+    @classmethod
+    def member_at(cls, number: int) -> Any:
+        """The reverse of `number_of`."""
+        return [*cls.ENUM][number]
+
+    @classmethod
+    def stored_numbers(cls) -> Sequence[int]:
+        """Return the stored numbers of all values."""
+        return range(len(cls.ENUM))
+
+    @classmethod
+    def read(cls, field: Field) -> Self:
+        """Return a value that the transaction provides, with the rule that it is a member."""
+        if (circuit := circuit_of(field)) is not None:
+            with circuit.typing(), circuit.statement(no_member(cls.ABI.written), value=field):
+                cls._check(field)
+        return cls(field)
+
+    @classmethod
+    def _check(cls, field: Field) -> None:
+        product = reduce(operator.mul, (field - n for n in cls.stored_numbers()))
+        enforce_zero(product, no_member(cls.ABI.written))
+
+    @classmethod
+    def assigned(cls, value: object) -> Self:
+        """Convert a member."""
+        if isinstance(value, Choice) and value.ABI == cls.ABI:
+            return cast(Self, value)
+        return cls(Field.constant(cls.number_of(value)))
+
+    @classmethod
+    def with_value(cls, value: Any) -> Self:
+        """`ENUM(value)` for a number or a text of the app."""
+        if isinstance(value, Choice):
+            return cls.assigned(value)
+        if _overrides(cls.ENUM, "_missing_"):
+            misused(f"{cls.ABI.written} has its own `_missing_`", "compare the value with `==`")
+        tests = {n: (value == cls.member_at(n).value).element for n in cls.stored_numbers()}
+        state_that(Condition(Bool(sum(tests.values(), _ZERO))), no_member(cls.ABI.written))
+        return cls(sum((test * n for n, test in tests.items()), _ZERO))
+
+    def _is(self, number: Field | int) -> Condition:
+        test = Condition(equal(self.field, number))
+        mark_used(test.element)
+        return test
+
+    def _cases(self, compute: Callable[[Any], Any]) -> Any:
+        """Return `compute(member)`."""
+        if self.field.is_constant or (flow := merging.get()) is None:
+            return compute(self._member())
+        *first, last = self.stored_numbers()
+
+        def leave(number: int) -> None:
+            flow.jump("member", compute(self.member_at(number)))
+
+        def search() -> Any:
+            for number in first:
+                runs.branch(self._is(number), partial(leave, number), lambda: None)
+            return compute(self.member_at(last))
+
+        return flow.scope("member", search)
+
+    def _member(self) -> Any:
+        """Return the member, on an execution path for each."""
+        if self.field.is_constant:
+            return self.member_at(self.field.value)
+        if self._known is None:
+            *first, last = self.stored_numbers()
+            self._known = self.member_at(next((n for n in first if self._is(n)), last))
+        return self._known
+
+    def _is_alike(self, other: object) -> bool:
+        if isinstance(other, Choice):
+            return other.ABI == self.ABI
+        return isinstance(other, Enum) and runs.is_instance(other, self.ENUM)
+
+    def _as_number(self) -> Any:
+        """Return the value of an `IntEnum`'s member, and else the member."""
+        return self._cases(int) if issubclass(self.ENUM, int) else self
+
+    def _truth(self) -> Any:
+        return all(map(bool, self.ENUM)) or self._cases(bool)
+
+    def _to_hash(self) -> list[Any]:
+        is_value = issubclass(self.ENUM, int | str)
+        return [self._cases(operator.attrgetter("value")) if is_value else Id(self.field)]
+
+    def __format__(self, spec: str = "") -> str:
+        name = self.field.name
+        return formatted(name if name.isidentifier() else f"this {self.ABI.written}")
+
+    if not TYPE_CHECKING:
+        __str__ = __repr__ = __format__
+
+        def __eq__(self, other: object) -> Any:
+            if self._is_alike(other):
+                return self._is(self.assigned(other).field)
+            return other is not None and self._cases(lambda member: member == other)
+
+        def __ne__(self, other: object) -> Any:
+            return runs.branch(self == other, lambda: False, lambda: True)
+
+        def __bool__(self) -> bool:
+            return bool(self._truth())
+
+        def __hash__(self) -> int:
+            return hash(self._member())
+
+        def __index__(self) -> int:
+            return operator.index(self._member())
+
+        def __getattr__(self, name: str) -> Any:
+            if name.startswith("_") or not hasattr(self.member_at(0), name):
+                raise AttributeError(f"{self.ABI.written!r} object has no attribute {name!r}")
+            return self._cases(operator.attrgetter(name))
+
+
+def _for_each_member(name: str, *, is_reflected: bool = False) -> Callable[..., Any]:
+    apply = getattr(operator, f"__{name}__")
+    if is_reflected:
+        return lambda self, other: self._cases(partial(apply, other))
+    return lambda self, *other: self._cases(lambda member: apply(member, *other))
+
+
+def _add_operators() -> None:
+    binary = "add", "sub", "mul", "floordiv", "mod", "pow", "lshift", "rshift", "and", "or", "xor"
+    for name in (*binary, "lt", "le", "gt", "ge", "neg", "pos", "abs", "invert"):
+        setattr(Choice, f"__{name}__", _for_each_member(name))
+    for name in binary:
+        setattr(Choice, f"__r{name}__", _for_each_member(name, is_reflected=True))
+
+
+_add_operators()
+
+
+def _of_bits(name: str, combine: Callable[[Field, Field], Field]) -> Callable[..., Any]:
+    """`combine` gets the sum of both sides, and the bits that they share."""
+
+    def apply(self: Flags, other: object) -> Any:
+        if not self._is_alike(other):
+            return _for_each_member(name)(self, other)
+        right = self.assigned(other)
+        pairs = enumerate(zip(self._bits(self.field), self._bits(right.field), strict=True))
+        shared = sum((a * b * (1 << at) for at, (a, b) in pairs), _ZERO)
+        return type(self)(combine(self.field + right.field, shared))
+
+    return apply
+
+
+class Flags(Choice):
+    """A combination of the members of a `Flag`."""
+
+    ABI: ClassVar[FlagType]
+
+    @classmethod
+    def member_at(cls, number: int) -> Any:
+        """Return the flags with these bits."""
+        return cls.ENUM(number)
+
+    @classmethod
+    def stored_numbers(cls) -> Sequence[int]:
+        """Return the bits of all combinations. Raises `InvalidInput` if they are too many."""
+        if 1 << cls.ABI.mask.bit_count() > MAX_MEMBERS:
+            misused(
+                f"this needs a branch for each combination of {cls.ABI.written}",
+                "use `in`, `==`, `|`, `&`, `^` and `~` on flags",
+            )
+        numbers = [0]
+        for member in cls.ENUM:
+            numbers += [n | member.value for n in numbers]
+        return numbers
+
+    @classmethod
+    def _bits(cls, field: Field) -> list[Field]:
+        count = cls.ABI.mask.bit_length()
+        if (circuit := circuit_of(field)) is None:
+            return [each.field for each in to_bits(field, count)]
+        with circuit.guarded(None):  # flags are valid also on a side that the call does not take
+            return [each.field for each in to_bits(field, count)]
+
+    @classmethod
+    def _check(cls, field: Field) -> None:
+        unnamed = (bit for at, bit in enumerate(cls._bits(field)) if not cls.ABI.mask >> at & 1)
+        enforce_zero(sum(unnamed, _ZERO), no_member(cls.ABI.written))
+
+    @classmethod
+    def with_value(cls, value: Any) -> Self:
+        """`ENUM(value)` for a number of the app."""
+        if not isinstance(value, Number):
+            return cls.assigned(value)
+        if getattr(cls.ENUM._boundary_, "name", "") != "STRICT":
+            misused(f"{cls.ABI.written} takes any number", "take the flags as a parameter")
+        bits = as_number(value) & cls.ABI.mask
+        state_that(bits == value, no_member(cls.ABI.written))
+        return cls(bits.element if (when := guard()) is None else when * bits.element)
+
+    def _truth(self) -> Any:
+        return ~self._is(0)
+
+    __and__ = __rand__ = _of_bits("and", lambda _, shared: shared)
+    __or__ = __ror__ = _of_bits("or", operator.sub)
+    __xor__ = __rxor__ = _of_bits("xor", lambda both, shared: both - 2 * shared)
+
+    def __invert__(self) -> Self:
+        if (~self.ENUM(0)).value != self.ABI.mask:
+            misused(f"`~` would set bits that {self.ABI.written} lacks", "write a ^ (a & b)")
+        return type(self)(self.ABI.mask - self.field)
+
+    def __contains__(self, other: object) -> Any:
+        return self & self.assigned(other) == other
+
+    def __iter__(self) -> Iterator[Any]:
+        return (member for member in self.ENUM if member in self)
+
+    def __len__(self) -> int:
+        return len(self._member())
+
+
+def _overrides(enum: type[Enum], name: str) -> bool:
+    method = getattr(enum, name, None)
+    function = getattr(method, "__func__", method)
+    return isinstance(function, FunctionType) and function.__module__ != "enum"
+
+
+def choice_of(enum: type[Enum]) -> type[Choice]:
+    """Return the class of an enum's values in a circuit. Raises `InvalidInput`."""
+    choice = _choice(enum, tuple(enum.__members__))
+    defined.enum_classes[choice.__name__] = enum
+    return choice
+
+
+@cache
+def _choice(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
+    def refuse(what: str, hint: str) -> NoReturn:
+        raise InvalidInput(f"the enum {enum.__name__} {what}", hint=hint)
+
+    is_flag, members = issubclass(enum, Flag), [*enum]
+    if not members or len(names) > MAX_MEMBERS or not defined.are_names([enum.__name__, *names]):
+        refuse(f"needs 1 to {MAX_MEMBERS} members, with identifiers as names", "or use a U64")
+    of_flags = "and", "or", "xor", "invert", "contains", "bool", "iter"
+    for name in ("eq", "ne", *(of_flags if is_flag else ())):
+        if _overrides(enum, f"__{name}__"):
+            refuse(f"defines __{name}__", "give that method an ordinary name")
+    abi: EnumType
+    if is_flag:
+        abi, zero = FlagType(enum.__name__, {name: enum[name].value for name in names}), 0
+        if abi.mask != sum(each.value for each in members) or abi.mask >> 64:
+            refuse("has a bit without a name, or more than 64 bits", "give each flag auto()")
+    else:
+        abi = EnumType(enum.__name__, {name: members.index(enum[name]) for name in names})
+        zero = next((at for at, each in enumerate(members) if each.value == 0), 0)
+    about = {"ENUM": enum, "ABI": abi, "ZERO": zero, "__module__": __name__}
+    return type(abi.name, (Flags if is_flag else Choice,), about)
