@@ -55,12 +55,12 @@ def pack(raw: bytes | Sequence[Part]) -> bytes:
     parts: Sequence[Part] = [raw] if isinstance(raw, bytes) else raw
     _check_size("description", size := sum(map(len, parts)), MAX_UNPACKED)
     option = zstd.CompressionParameter
-    options = {
+    options: dict[int, int] = {
         option.compression_level: 5,
         option.window_log: _WINDOW_BITS,
         option.checksum_flag: 1,
     }
-    writer: Any = zstd.ZstdCompressor(options={**options})
+    writer: Any = zstd.ZstdCompressor(options=options)
     writer.set_pledged_input_size(size)
     packed = b"".join([*filter(None, map(writer.compress, map(bytes, parts))), writer.flush()])
     for bits in (_WINDOW_BITS - 1, _WINDOW_BITS):  # xz takes eight times its window in memory

@@ -180,7 +180,7 @@ class ShortBytes(CircuitBytes):
         self.folded = compact.Folded.of(program) if isinstance(program, bytes) else program
 
     @property
-    def short(self) -> compact.Short:  # type: ignore[override]
+    def short(self) -> compact.Short:
         """The form in which the description of an app with a journal has the circuit."""
         return self._parts, self.folded.pieces()
 

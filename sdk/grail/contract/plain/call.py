@@ -187,7 +187,7 @@ class PlainCall(Call):
     # ---- shortcuts for the commonest payments: between the sender and the pool, and not refused
 
     @wraps(Call.pay_in)
-    def pay_in(self, token: Any, amount: Any, to: Any = None) -> None:  # noqa: D102
+    def pay_in(self, token: Any, amount: Any, to: Any = None) -> None:  # type: ignore[override]  # noqa: D102
         if to is None and type(amount) is Unsigned and type(self.places) is Places:
             units, place = self._units(self.pool), self.places[token]
             if (
@@ -199,7 +199,7 @@ class PlainCall(Call):
         super().pay_in(token, amount, to)
 
     @wraps(Call.pay_out)
-    def pay_out(  # noqa: D102
+    def pay_out(  # type: ignore[override]  # noqa: D102
         self,
         token: Any,
         amount: Any,
