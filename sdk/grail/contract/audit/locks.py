@@ -22,6 +22,12 @@ from grail.contract.audit.simulation import Chain, Deed, Refusal, State
 CALLS = 24
 """Number of random calls of each action that are tried in one state."""
 
+ORDINARY = 1, 10**3, 10**6, 10**9, 10**12
+"""An overflow is a lock only if it also meets a call whose numbers are capped at one of these."""
+
+LAST_HEIGHT = 500_000_000
+"""Bitcoin's lock times count blocks below this number."""
+
 
 def no_lock(
     players: Players, refused: Deed, *, exits: Collection[str], accepted: Sequence[Deed] = ()
@@ -32,8 +38,7 @@ def no_lock(
     `accepted` are calls of the action that have worked in some state.
     """
     chain = players.chain
-    smallest = replace(refused, given={name: _small(each) for name, each in refused.given.items()})
-    known = refused, smallest, *accepted[:CALLS]
+    known = refused, _capped(refused, 1), *accepted[:CALLS]
 
     def works(state: State) -> bool:
         """Return whether the app allows the action, with these arguments or with others."""
@@ -43,18 +48,33 @@ def no_lock(
         state = step.state
         if _overflow(chain, refused, state) is None or works(state):
             return True
-        later = [state.at(state.height + blocks) for blocks in WAITS]
-        others = [*_next_states(players, state)]
+        if not any(_overflow(chain, _capped(refused, most), state) for most in ORDINARY):
+            return True  # only a huge argument overflows, and another rule refuses the others
+        later = _later_states(state)
+        others = [*_next_states(players, state)] or _after_waiting(players, state)
         if others and refused.action not in exits:
             return True
         return any(map(works, (*later, *others)))
 
     def explain(step: Step) -> str:
         why = _overflow(chain, refused, step.state)
-        what = refused.action if any(_next_states(players, step.state)) else "every action"
+        has_other = any(_next_states(players, step.state)) or _after_waiting(players, step.state)
+        what = refused.action if has_other else "every action"
         return f"from now on, {what} is refused for ever: {why}"
 
     return Promise(NO_LOCK, "No overflow locks the app", holds, explain=explain)
+
+
+def _later_states(state: State) -> list[State]:
+    """Return the state after some waits, and after each height that the app stores."""
+    ends = {n + 1 for coin in (state.pool, *state.coins) for n in coin.fields if n < LAST_HEIGHT}
+    heights = {*ends, *(state.height + blocks for blocks in WAITS)}
+    return [state.at(height) for height in sorted(heights) if height > state.height]
+
+
+def _after_waiting(players: Players, state: State) -> list[State]:
+    """Return the next states at the first later height at which some action works."""
+    return next(filter(None, ([*_next_states(players, s)] for s in _later_states(state))), [])
 
 
 def _overflow(chain: Chain, deed: Deed, state: State) -> Refusal | None:
@@ -65,13 +85,17 @@ def _overflow(chain: Chain, deed: Deed, state: State) -> Refusal | None:
     return None
 
 
-def _small(value: Any) -> Any:
-    """Return an argument with 1 for each of its numbers, also in lists and messages."""
-    if isinstance(value, Message):
-        return replace(value, values=_small(value.values))
-    if type(value) in {list, tuple}:
-        return type(value)(map(_small, value))
-    return 1 if type(value) is int else value
+def _capped(deed: Deed, most: int) -> Deed:
+    """Return a call whose numbers are at most `most` in size, also in lists and messages."""
+
+    def capped(value: Any) -> Any:
+        if isinstance(value, Message):
+            return replace(value, values=capped(value.values))
+        if type(value) in {list, tuple}:
+            return type(value)(map(capped, value))
+        return most if type(value) is int and (most == 1 or abs(value) > most) else value
+
+    return replace(deed, given={name: capped(each) for name, each in deed.given.items()})
 
 
 def _next_states(players: Players, state: State) -> Iterator[State]:

@@ -299,6 +299,8 @@ class State:
     messages: tuple[Message, ...] = ()
     others: Mapping[str, OtherState] = field(default_factory=dict)
     waiting: Waiting = field(default_factory=dict)
+    in_a_row: Mapping[int, Numbers] | None = field(default=None, init=False)
+    """By the last sender, what he has got since a block has passed or somebody else has called."""
     seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
     """The last result of `Chain.now`."""
     view: Any = field(default=None, init=False, repr=False)
@@ -459,6 +461,8 @@ class Chain:
         self.units = ("shares", *(token.name for token in self.tokens), "sats")
         """What each number of `Coin.holds` counts."""
         keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
+        if not keys and any(OracleKey in each.values() for each in self.types):
+            keys = ["an oracle", "another oracle"]  # each coin names its own
         self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
         ids = {Owner: OWNERS, Token: self.tokens, OracleKey: self.keys, PublicKey: KEYS}
         self.id_types: Mapping[int, type] = {each: type_ for type_ in ids for each in ids[type_]}
@@ -627,6 +631,8 @@ class Chain:
     def arguments(self, deed: Deed, state: State) -> list[Any]:
         """Return a deed's arguments in the form of `PlainApp.run`. Raises `Refusal`."""
         given, height = deed.given, state.height - deed.late
+        if state.coins and len(coins := [*refs(deed)]) > 1 and len({*coins}) < len(coins):
+            raise Refusal("one coin is given twice")
         return [read(given[name], state, height) for name, read in self._readers[deed.action]]
 
     def _items(self, of: ListType) -> Reader:
@@ -722,6 +728,8 @@ class Chain:
         used: Any = [deed.given[name] for name, each in tx.arguments.items() if was_used(each)]
         after = State(state.height, pool, coins, got, state.prices, maps, traded, state.messages)
         after.others, after.waiting = state.others, state.waiting
+        earlier = state.in_a_row and state.in_a_row.get(by)
+        after.in_a_row = {by: tuple(map(add, earlier, gets[by])) if earlier else gets[by]}
         if used and (any(map(any, gets.values())) or self._stored(state) != self._stored(after)):
             after.messages, after.seen = (*state.messages, *used), None
         return Done(after, gets, paid, tx.events, has_found, taken, made, used)

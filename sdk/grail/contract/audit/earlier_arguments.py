@@ -1,0 +1,43 @@
+"""Calls that build on an earlier one: a timelock's `execute`, or a trade that undoes another."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from grail.contract.audit.random_steps import Players
+from grail.contract.audit.simulation import Chain, Deed, State
+
+
+def matching(chain: Chain, action: str, earlier: str) -> dict[str, str]:
+    """Pair the parameters of two actions: by name and type, and the rest by type, in order."""
+    wanted, offered = chain.types_of(action), {**chain.types_of(earlier)}
+    pairs = {name: name for name, type_ in wanted.items() if offered.get(name) == type_}
+    for name, type_ in wanted.items():
+        free = (n for n, other in offered.items() if other == type_ and n not in pairs.values())
+        if name not in pairs and (match := next(free, None)):
+            pairs[name] = match
+    return pairs
+
+
+def repeating(players: Players, action: str, earlier: Deed, state: State) -> Deed:
+    """Return a call with an earlier call's arguments, and in half of the cases its sender."""
+    call, pairs = players.use(action, state), matching(players.chain, action, earlier.action)
+    given = {name: earlier.given[other] for name, other in pairs.items()}
+    sender = players.random.choice((call.by, earlier.by))
+    return replace(call, by=sender, given={**call.given, **given})
+
+
+def giving_back(players: Players, trade: Deed, amount: int, state: State) -> Deed:
+    """Return a call by a trade's sender, with the amount that he got as one of its numbers."""
+    call = players.use(players.random.choice([*players.actions]), state)
+    types = players.chain.types_of(call.action)
+    names = [n for n, value in call.given.items() if type(value) is int and types[n] is not bool]
+    given = {players.random.choice(names): amount} if names else {}
+    return replace(call, by=trade.by, given={**call.given, **given})
+
+
+def sources(chain: Chain, action: str, among: Sequence[str]) -> list[str]:
+    """Return the other actions that share the most parameters with this one."""
+    counts = {name: len(matching(chain, action, name)) for name in among if name != action}
+    return [name for name, count in counts.items() if 0 < count == max(counts.values())]

@@ -1,0 +1,105 @@
+"""Proposes invariants for a class that has none, by what its calls were seen to do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
+from typing import NamedTuple
+
+from grail.contract.audit.simulation import Chain, Deed, Moment, State
+from grail.contract.held import is_invariant, several_of
+from grail.contract.values import Number, Token, Wide
+
+SAMPLE = 100
+"""The calls of each action that are looked at."""
+
+BACKED = '''\
+@grail.invariant
+def {name}_are_backed(self, step):
+    """The pool can pay all of `{name}`."""
+    return sum(self.{name}.values()) <= self.holds({token})
+'''
+
+PRODUCT = '''\
+@grail.invariant
+def the_product_never_falls(self, step):
+    """No trade lowers the product of the reserves."""
+    old, new = (p.holds({x}) * p.holds({y}) for p in (step.before, self))
+    return step.action not in {actions} or new >= old
+'''
+
+ROUND_TRIP = '''\
+@grail.invariant
+def a_round_trip_gains_nothing(self, step):
+    """Nobody gets something for nothing from several calls in a row."""
+    return min(step.flows_in_a_row) < 0 or max(step.flows_in_a_row) == 0
+'''
+
+
+class _Call(NamedTuple):
+    action: str
+    before: State
+    after: State
+    gets: Sequence[int]
+
+    def growth(self, place: int) -> int:
+        return self.after.pool.holds[place] - self.before.pool.holds[place]
+
+
+def proposed(chain: Chain, accepted: Mapping[str, Sequence[tuple[Moment, Deed]]]) -> list[str]:
+    """Return the code of each invariant that fits the app. It need not hold."""
+    if any(is_invariant(getattr(chain.app, name, None)) for name in dir(chain.app)):
+        return []
+    calls = []
+    for action in (name for name in chain.plain.methods if name in accepted):
+        for moment, deed in accepted[action][:SAMPLE]:
+            done = chain.act(deed, moment.state)
+            gets = done.gets.get(deed.by or 0, chain.nothing)
+            calls.append(_Call(action, moment.state, done.state, gets))
+    tokens, gains = _tokens(chain), [call for call in calls if max(call.gets) > 0]
+    only_trades = bool(gains) and all(
+        _often([min(call.gets) < 0 for call in gains if call.action == name])
+        for name in {call.action for call in gains}
+    )
+    return [*_backed(chain, tokens, calls), *_product(tokens, calls), *[ROUND_TRIP] * only_trades]
+
+
+def _tokens(chain: Chain) -> dict[int, str]:
+    """Return how an invariant names each of the pool's tokens, by its place in `Coin.holds`."""
+    lists = several_of(chain.app).items()
+    items = {item: f"{name}[{at}]" for name, of in lists for at, item in enumerate(of.names)}
+    fields = [name for name, type_ in chain.types[0].items() if type_ is Token]
+    return {at: f"self.{items.get(n, n)}" for at, n in enumerate(fields, 1)} | {-1: "grail.SATS"}
+
+
+def _backed(chain: Chain, tokens: Mapping[int, str], calls: Sequence[_Call]) -> Iterator[str]:
+    """A map fits if its sum has often grown by just what a call has paid in."""
+    for at, each in enumerate(chain.plain.maps):
+        if each.record or len(each.keys) > 1 or [*each.of.values] not in ([Number], [Wide]):
+            continue
+        sums = [[sum(n for [n] in s.maps[at].values()) for s in (c.before, c.after)] for c in calls]
+        grown = [(c, new - old) for c, (old, new) in zip(calls, sums, strict=True) if new > old]
+        for place, token in tokens.items():
+            if _often([c.growth(place) == n for c, n in grown if c.growth(place) > 0]):
+                yield BACKED.format(name=each.name, token=token)
+                break
+
+
+def _product(tokens: Mapping[int, str], calls: Sequence[_Call]) -> Iterator[str]:
+    """Two tokens fit if even the trades that double a reserve often keep their product."""
+    for x, y in combinations(tokens, 2):
+        trades = [call for call in calls if call.growth(x) * call.growth(y) < 0]
+        products = [
+            [state.pool.holds[x] * state.pool.holds[y] for state in (call.before, call.after)]
+            for call in trades
+            if any(0 < call.before.pool.holds[at] < call.growth(at) for at in (x, y))
+            and min(call.after.pool.holds[at] for at in (x, y)) > 100  # else rounding decides
+        ]
+        if _often([10 * abs(new - old) < old for old, new in products]):
+            actions = sorted({call.action for call in trades})
+            yield PRODUCT.format(x=tokens[x], y=tokens[y], actions=str(actions).replace("'", '"'))
+            return
+
+
+def _often(cases: Sequence[bool]) -> bool:
+    return 3 * sum(cases) > len(cases)
