@@ -617,7 +617,7 @@ class TracedCall(Call):
             coin, units = held.__new__(held), rest[: 2 * len(refs) : 2]
             if not exact:
                 there = Bool.checked(present).field
-                vars(coin)["_carrier"] = Number(UInt(there * CARRIER, CARRIER))
+                vars(coin)["@carrier"] = Number(UInt(there * CARRIER, CARRIER))
             for ref, each in zip(refs, units, strict=True):
                 units_of(coin)[ref] = _left(each, self._what(ref, where))
             if self._layout.holds_own:

@@ -230,12 +230,26 @@ def test_a_field_may_have_a_name_that_the_sdk_uses(name, load):
 
 
 @pytest.mark.parametrize(
-    "name", ["start", "before", "holds", "shares", "_units", "_carrier", "_kind", "_stored"]
+    "name", ["start", "before", "holds", "shares", "_units", "_kind", "_stored"]
 )
 def test_another_name_of_the_sdk_is_refused_with_its_line(name, load):
     app, line = load(FIELD.replace("NAME", name))
     with pytest.raises(InvalidInput, match=f"^{line}"):
         deploy(app)
+
+
+def test_a_field_called_carrier_is_not_taken_for_the_sats_of_its_coin(load):
+    text = """
+        class App(PooledApp):
+            _carrier: U64 = 7
+            @action
+            def go(self, tx, sats: U64):
+                tx.pay_in(grail.SATS, sats)
+                self._carrier = self.holds(grail.SATS)
+    """
+    sim = grail.simulate()
+    sim.wallet("alice").deploy(load(text)[0])
+    assert len(sim.check()) == 1  # it compares the circuits with Python
 
 
 def test_a_simulation_reports_a_crash_of_the_compiler(load, monkeypatch):
