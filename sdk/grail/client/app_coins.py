@@ -354,3 +354,23 @@ def coin_told(coin: CoinView) -> str:
 def flow_rows(gets: Mapping[str, int]) -> list[Sequence[Cell]]:
     """What a sender receives and pays, with a row for each token."""
     return [("gets" if n > 0 else "pays", amount(abs(n), token)) for token, n in gets.items()]
+
+
+def pool_changes(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:
+    """The old and the new text of each field and holding that differs, apart from maps.
+
+    Without `before`, these are all of them, except `last_block` and the SDK's unused counters.
+    """
+    tokens = {**(before.holds if before else {}), **after.holds}
+
+    def values(pool: CoinView) -> dict[str, Any]:
+        return {**pool.fields, **{f"holds {token}": pool.holds.get(token, 0) for token in tokens}}
+
+    new = values(after)
+    unused = {"last_block": new.get("last_block"), "shares": 0, "opened": 0}
+    old = values(before) if before else unused
+    return {
+        name: (text_of(_cell(old.get(name))), text_of(_cell(value)))
+        for name, value in new.items()
+        if not isinstance(value, MapView | SetView) and (name not in old or old[name] != value)
+    }

@@ -261,7 +261,15 @@ class SimulatedPreview(_Result, Preview):
         _ = self._maps_after, self.called, self.coins  # later calls change what these read
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"called": ()} | state)
+        vars(self).update({"called": (), "earlier": False} | state)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return super().__getstate__() | {"_before": self._pool_before()}
+
+    def _pool_before(self) -> CoinView | None:
+        if "plan" not in vars(self):  # a pickle
+            return super()._pool_before()
+        return self._views.coin(self.plan.tx.before[0])
 
     @property
     def what(self) -> str:
