@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from grail.calls.open_payments import settle
+from grail.calls.shared_help import help_from
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection, Wallet
 from grail.connection.network_kinds import SavedState
@@ -36,6 +37,7 @@ class DevnetSnapshot(SavedState):
     paused: tuple[str, ...] = field(repr=False)
 
 
+@help_from(Connection, "On a devnet")
 class DevnetConnection(Connection):
     """A connection to a devnet on this machine. `network` is the `Devnet`."""
 
@@ -86,7 +88,10 @@ class DevnetConnection(Connection):
         return snapshot
 
     def save(self, name: str) -> None:
-        """Save the state on the disk, for `net.revert(name)` and for `grail devnet load NAME`."""
+        """Save the state under a name.
+
+        The state is on the disk, so `grail devnet load NAME` finds it too.
+        """
         settle()  # or else the state would record finished payments as unfinished
         with locked(self._folder):
             self.network.save(name)
@@ -145,7 +150,10 @@ class DevnetConnection(Connection):
         return Account.find(*self._place(name)) or super().new_account(name)
 
     def close(self) -> None:
-        """Close the connection. The devnet goes on."""
+        """Close the connection.
+
+        The devnet goes on.
+        """
         _OPEN.discard(self)
         self._detach()
         super().close()

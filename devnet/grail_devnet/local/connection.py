@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from grail.calls.shared_help import help_from
 from grail.connection.connection import Connection, check_history
 from grail.connection.network_kinds import SavedState
 from grail.display import notebook
@@ -35,6 +36,7 @@ class Snapshot(SavedState):
     receipts: Mapping[Client, tuple[Receipt, ...]] = field(repr=False)
 
 
+@help_from(Connection, "On a local network")
 class LocalConnection(Connection):
     """A connection like that of `grail.connect()`, which can also undo changes.
 
@@ -70,12 +72,16 @@ class LocalConnection(Connection):
         return Snapshot(moment.bitcoin.chain.tip.height, moment, receipts)
 
     def save(self, name: str) -> None:
-        """Keep the state for `net.revert(name)`, in memory, until the network ends."""
+        """Save the state under a name.
+
+        The state stays in memory, until the network ends.
+        """
         self._saved[name] = self.snapshot()
 
     def revert(self, to: SavedState | str) -> None:
-        """Return to a snapshot or to a saved state's name. It may be older or newer than now.
+        """Return to a snapshot or to a saved state's name.
 
+        The state may be older or newer than the present one.
         Wallets and tokens in variables stay valid. Calls that are running at this moment fail.
         """
         if isinstance(to, str):
@@ -108,9 +114,6 @@ class LocalConnection(Connection):
     def without(self, *rules: str) -> Iterator[None]:
         """Switch off rules of the operators and of the wallets during the `with` block.
 
-            with net.undo(), net.without("ProofInvalid"):
-                mallory.steal(pool)
-
         Name a rule by the error with which operators refuse when it fails. Transactions that were
         signed in the `with` block stay valid after it, so put an `undo()` around it. Raises
         `InvalidInput` for a rule that cannot be switched off.
@@ -123,8 +126,9 @@ class LocalConnection(Connection):
             self.network.switch_off(before)
 
     def corrupt(self, operators: int) -> None:
-        """Have this many operators ignore the apps' rules, and vote for double spends.
+        """Have this many operators ignore the apps' rules.
 
+        These operators also vote for double spends.
         The other operators are honest. With 0, all operators are honest again. Raises
         `InvalidInput`.
         """
@@ -133,8 +137,9 @@ class LocalConnection(Connection):
     # ---- inside the operators
 
     def trace(self, which: Any = None) -> RequestTrace:
-        """As on every network; and each operator's checks, with times in ms and refusals.
+        """Show what a call did.
 
+        The trace also has each operator's checks, with times in ms and refusals.
         Without an argument, this traces the newest transaction that the operators checked, even if
         they refused it. Raises `InvalidInput` if no operator checked it and no app has acted.
         """
@@ -173,7 +178,10 @@ class LocalConnection(Connection):
         return self.height
 
     def close(self) -> None:
-        """Close the connection. The network ends with its last connection."""
+        """Close the connection.
+
+        The network ends with its last connection.
+        """
         super().close()
         if self in self.network.connections:
             self.network.connections.remove(self)

@@ -52,6 +52,9 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
 
         Anybody who has the words can spend the wallet's coins. Raises `InvalidInput` if the wallet
         has no words, as is the case for wallets from early versions of Grail Pro.
+
+        Example:
+            words = alice.words()
         """
         return self.inner.account.words()
 
@@ -61,15 +64,32 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         return self.inner.network_id
 
     def note(self, app: DeployedApp | typed.Deployed, number: int) -> Note:
-        """This wallet's secret note number 0, 1, .. in an app. See `AsyncWallet.note`."""
+        """This wallet's secret note number 0, 1, .. in an app (docs/privacy.md).
+
+        A note is derived from the wallet's key, so nothing is saved: the seed words restore it.
+
+        Example:
+            note = alice.note(shop, 0)
+        """
         return self.inner.note(app, number)
 
     def public_key(self, app: DeployedApp | typed.Deployed | type) -> str:
-        """The key with which this wallet signs for an app. See `AsyncWallet.public_key`."""
+        """The key with which this wallet signs messages for an app, or for the apps of a class.
+
+        Example:
+            alice.deploy(Shop(signer=alice.public_key(Shop)))
+        """
         return self.inner.public_key(app)
 
     def sign(self, app: DeployedApp | typed.Deployed, message: object, /, **fields: object) -> str:
-        """Sign a message for an app, off the chain. See `AsyncWallet.sign`."""
+        """Sign a message for an app, off the chain. Returns the argument for a `Signed` parameter.
+
+        `message` is an instance of the message's `NamedTuple`, or that class's name with `fields`.
+
+        Example:
+            coupon = alice.sign(shop, "Coupon", percent=10)
+            bob.use(shop.redeem(coupon))
+        """
         return self.inner.sign(app, message, **fields)
 
     def keep_key(self) -> None:
@@ -147,7 +167,8 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         `KeysRefused` if the network does not accept the app's keys.
 
         Example:
-            market = alice.deploy(Exchange, asset_a="zkBTC", asset_b="TOK", fee=5, a=20000, b=20000)
+            pool = grail.Pool(asset_a="zkBTC", asset_b="TOK", fee=5)
+            market = alice.deploy(pool, a=20_000, b=20_000, name="MARKET")
         """
         inner = self.portal.call(
             app_calls.deploy,
@@ -192,9 +213,9 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         The other arguments are those of `use`.
 
         Example:
-            with zoe.together(at_least={"USD": 1}) as t:
-                seized = t.use(bank.liquidate(1, price))
-                t.use(pool.swap(seized.gets["GOLD"], a_to_b=True))
+            with alice.together(at_least={"zkBTC": 1}) as t:
+                bought = t.use(cheap.swap(1_000, a_to_b=True))
+                t.use(market.swap(bought.gets["TOK"], a_to_b=False))
         """
         inner = self.inner.together(
             at_least=at_least,
@@ -213,7 +234,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         replaces the notebook's earlier one.
 
         Example:
-            keeper = dora.keep()
+            keeper = alice.keep()
         """
         from grail.keeper.keeper import Keeper
         from grail.keeper.on_chain import OnChain

@@ -103,20 +103,39 @@ class NetworkControl(StaysHere):
         raise self._lacks("network")
 
     def snapshot(self) -> SavedState:
-        """Save the state of the network: chain, mempool, operators and wallets."""
+        """Save the state of the network: chain, mempool, operators and wallets.
+
+        Example:
+            before = net.snapshot()
+        """
         raise self._lacks("snapshot")
 
     def save(self, name: str) -> None:  # noqa: ARG002
-        """Save the state of the network under a name, for `net.revert(name)`."""
+        """Save the state of the network under a name, for `net.revert(name)`.
+
+        Example:
+            net.save("funded")
+        """
         raise self._lacks("save")
 
     def revert(self, to: SavedState | str) -> None:  # noqa: ARG002
-        """Return to a snapshot, or to the state that `save` gave this name."""
+        """Return to a snapshot, or to the state that `save` gave this name.
+
+        Example:
+            before = net.snapshot()
+            alice.pay(50_000, bob)
+            net.revert(before)
+        """
         raise self._lacks("revert")
 
     @contextlib.contextmanager
     def undo(self) -> Iterator[None]:
-        """Undo everything that happens in the `with` block, when the block ends."""
+        """Undo everything that happens in the `with` block, when the block ends.
+
+        Example:
+            with net.undo():
+                alice.pay(50_000, bob)
+        """
         if type(self).snapshot is NetworkControl.snapshot:
             raise self._lacks("undo")
         before = self.snapshot()
@@ -126,11 +145,20 @@ class NetworkControl(StaysHere):
             self.revert(before)
 
     def without(self, *rules: str) -> AbstractContextManager[None]:  # noqa: ARG002
-        """On a local network: switch off rules of operators and wallets in a `with` block."""
+        """On a local network: switch off rules of operators and wallets in a `with` block.
+
+        Example:
+            with net.undo(), net.without("ProofInvalid"):
+                bob.steal("POOL")
+        """
         raise self._lacks("without")
 
     def corrupt(self, operators: int) -> None:  # noqa: ARG002
-        """On a local network: have this many operators ignore the apps' rules."""
+        """On a local network: have this many operators ignore the apps' rules.
+
+        Example:
+            net.corrupt(1)
+        """
         raise self._lacks("corrupt")
 
     def trace(self, which: object = None) -> Trace:
@@ -139,6 +167,9 @@ class NetworkControl(StaysHere):
         `which` is a receipt, a txid, a preview, or the `Unsatisfied` of a refusal. By default, it
         is the last transaction. The lines need the app's class, and this connection must have made
         the call. Raises `InvalidInput` if no app has acted.
+
+        Example:
+            net.trace(alice.use(market.swap(1_000, a_to_b=True)))
         """
         from grail.client.tracing.traces import trace_of  # loads plain Python's evaluator
 

@@ -37,6 +37,19 @@ class PooledApp(Pooled):
 
     - `shares`: units of the app's own token.
     - `opened`: number of guarded coins that the app has opened so far.
+
+    Example:
+        class Jar(grail.PooledApp):
+            tips: grail.U64 = 0
+
+            @grail.action
+            def tip(self, tx: grail.Call, sats: grail.U64):
+                tx.pay_in(grail.SATS, sats)
+                self.tips += 1
+
+        alice = grail.simulate().wallet("alice")
+        jar = alice.deploy(Jar())
+        alice.use(jar.tip(5_000))
     """
 
     def __init_subclass__(cls, *, any_token: bool = False) -> None:

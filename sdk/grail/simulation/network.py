@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, Self
 
 from grail.calls.block_hooks import BlockHooks
+from grail.calls.shared_help import help_from
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
 from grail.contract.interfaces.signatures import check_offers, interface_in
@@ -53,6 +54,7 @@ class SimulatedState:
     world: World = field(repr=False)
 
 
+@help_from(Connection, "In a simulation")
 class Simulation(MarketViews, Renderable):
     """A network whose apps run as plain Python. Its calls are those of `grail.Connection`.
 
@@ -109,11 +111,17 @@ class Simulation(MarketViews, Renderable):
         return receipts_of(self.world, is_funded=bool(self.funds))
 
     def lost(self) -> Listed[Any]:
-        """No transactions: a simulation loses none."""
+        """See `Connection.lost`.
+
+        The list is always empty.
+        """
         return Listed("lost transactions", ("txid", "lost to"), tuple, ())
 
     def connect(self, *, history: HistoryKind = "full") -> Self:
-        """The simulation itself, which serves every part of a program."""
+        """See `Connection.connect`.
+
+        This returns the simulation itself.
+        """
         check_history(history)
         return self
 
@@ -227,10 +235,7 @@ class Simulation(MarketViews, Renderable):
         return blocks
 
     def mine_to(self, height: int) -> int:
-        """Mine until the chain has this height, as in `net.mine_to(auction.state.ends_at)`.
-
-        A chain that is that far already stays as it is. Returns the chain's height.
-        """
+        """Mine until the chain has this height. Returns the chain's height."""
         blocks = whole(height, "blocks") - self.height
         return self.mine(blocks) if blocks > 0 else self.height
 
@@ -242,7 +247,10 @@ class Simulation(MarketViews, Renderable):
         return self.height
 
     def wait(self, receipt: Any, confirmations: int = 1, seconds: float | None = None) -> int:  # noqa: ARG002
-        """The confirmations of a receipt. Raises `Unavailable` at once if there are fewer."""
+        """The confirmations of a receipt.
+
+        This does not wait. It raises `Unavailable` at once if there are too few confirmations.
+        """
         block, _ = getattr(receipt, "_sent_at", (0, 0))
         if not block:
             raise InvalidInput(
@@ -294,7 +302,12 @@ class Simulation(MarketViews, Renderable):
     # ---- what only a simulation has
 
     def copy(self) -> Simulation:
-        """A simulation that goes on by itself from here. Take its wallets and apps by name."""
+        """A simulation that goes on by itself from here. Take its wallets and apps by name.
+
+        Example:
+            other = sim.copy()
+            other.wallet("alice").pay(50_000, "bob")
+        """
         made = Simulation(self.world.copy(), self.funds)
         made._saved = {**self._saved}
         return made
@@ -308,6 +321,9 @@ class Simulation(MarketViews, Renderable):
         """Compile the apps. Raises `InvalidInput` with each app and line that cannot be deployed.
 
         The fault of an app that a newer one has replaced only stands in its row.
+
+        Example:
+            sim.check().unreached
         """
         return check(self.world)
 
@@ -321,11 +337,18 @@ class Simulation(MarketViews, Renderable):
         It compares payments, results, events, writes and states; after a whole history, also
         guarded coins and the wallets' tokens. Raises `SimulationDiffers` at the first difference,
         or the network's own error if the node or too many operators are down.
+
+        Example:
+            with grail.local(1, 1, automine=True) as net:
+                sim.replay(net, first=3)
         """
         return replay(self.world, net, None if first is None else whole(first, "calls"), simulate)
 
     def close(self) -> None:
-        """Stop the keepers. A simulation has nothing else to close."""
+        """See `Connection.close`.
+
+        This only stops the keepers.
+        """
         self.hooks.stop(self)
 
     def __enter__(self) -> Self:

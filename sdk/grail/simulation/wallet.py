@@ -11,6 +11,7 @@ from hashlib import sha256
 from typing import Any, TypeVar
 
 from grail.bitcoin.script import dust_limit
+from grail.calls.shared_help import help_from
 from grail.calls.sync_calls import check_arguments
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
@@ -122,6 +123,7 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
     return cls
 
 
+@help_from(Wallet, "In a simulation")
 @_like_a_wallet
 class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     """A `grail.Wallet` in a simulation."""
@@ -177,7 +179,10 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         return SimulatedHoldings(self.name, balance, labels, names=world.labels)
 
     def note(self, app: Any, number: int) -> ToyNote:
-        """This wallet's note number 0, 1, .. in an app. Anybody can compute it: it is a toy."""
+        """This wallet's note number 0, 1, .. in an app.
+
+        A note is not secret: anybody can compute it from the wallet's name.
+        """
         contract = bytes(deployed_of(self, app).contract)
         if not 0 <= (number := whole(number, "")) < 1 << 32:
             hint = "write wallet.note(app, 0)"
@@ -241,7 +246,10 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     def issue(
         self, supply: int, name: str | None = None, *, once: str | None = None, **options: object
     ) -> SimulatedIssue:
-        """Issue a new token to this wallet. An older token of this name becomes `NAME.1`."""
+        """Issue a new token to this wallet.
+
+        An older token of this name becomes `NAME.1`.
+        """
         ignore(options, "issue")
         supply = whole(supply, "units")
         if not 0 < supply < 1 << 64:
@@ -283,7 +291,10 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     # ---- a simulation has no coins to merge, and no call stays unfinished
 
     def merge(self, token: Any = None, *, once: str | None = None, **options: object) -> Receipts:
-        """Do nothing, as `Wallet.merge` does for a wallet with one coin."""
+        """See `Wallet.merge`.
+
+        This does nothing, because a wallet has no separate coins.
+        """
         ignore(options, "merge")
         if once is not None:
             read_key(once)
@@ -301,11 +312,17 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         return Receipts([told])
 
     def retry(self) -> Receipts:
-        """Do nothing: an interrupted call has taken place as a whole, or not at all."""
+        """See `Wallet.retry`.
+
+        This does nothing, because an interrupted call has taken place as a whole, or not at all.
+        """
         return Receipts()
 
     def give_up(self, **options: object) -> Receipts:
-        """Do nothing, for the same reason as `retry`."""
+        """See `Wallet.give_up`.
+
+        This does nothing, because an interrupted call has taken place as a whole, or not at all.
+        """
         ignore(options, "give_up")
         return Receipts()
 
@@ -436,10 +453,9 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
 
     def keep(self) -> Keeper:
-        """Start a keeper, as `Wallet.keep` does. A copy or a pickle of the simulation has none.
+        """Start a keeper, as `Wallet.keep` does.
 
-        Example:
-            keeper = dora.keep()
+        A copy or a pickle of the simulation has no keepers.
         """
         return Keeper(self, InSimulation(self))
 
