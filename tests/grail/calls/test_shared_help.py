@@ -3,7 +3,7 @@
 import inspect
 import linecache
 import re
-from textwrap import dedent
+from textwrap import dedent, indent
 from typing import NamedTuple
 
 import pytest
@@ -143,6 +143,35 @@ def test_the_examples_that_a_simulation_lacks_run_on_a_chain():
         run_examples(net, skipped=calls(SimulatedWallet) | calls(grail.Simulation))
 
 
-def test_the_example_of_an_app_runs():
+APP = """
+class App(grail.PooledApp):
+    gold: grail.Token
+    usd: grail.Token
+    keeper: grail.Owner
+    pool: grail.Pool
+
+    class Locker(grail.Guarded):
+        owner: grail.Owner
+
+    def start(self, tx, owner: grail.Owner):
+        tx.pay_in(self.gold, 10_000)
+        tx.mint(10_000)
+        tx.open(self.Locker(owner=owner))
+
+"""
+
+
+def test_the_examples_of_an_app_an_action_and_tx_run():
     run(example(grail.PooledApp), names := {"grail": grail})
     assert names["jar"].state.tips == 1
+    head = "@grail.action\ndef do_{}(self, tx, amount: grail.U64, locker: Locker):\n"
+    actions = [head.format(n) + indent(example(f), "    ") for n, f in calls(grail.Call).items()]
+    run(APP + indent("".join([example(action), *actions]), "    "), names)
+    alice = (sim := grail.simulate()).wallet("alice")
+    gold, usd = (alice.issue(10**9).token for _ in range(2))
+    pool = alice.deploy(grail.Pool(asset_a=gold, asset_b=usd, fee=30), a=10**6, b=10**6)
+    app = alice.deploy(names["App"](gold=gold, usd=usd, keeper=alice, pool=pool), owner=alice)
+    assert alice.use(app.tip(5_000)).gets == {"sats": -5_000}
+    for name in calls(grail.Call):
+        with sim.undo():
+            alice.use(app.action(f"do_{name}")(500, app.positions[0]))
