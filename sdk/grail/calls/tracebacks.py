@@ -1,4 +1,4 @@
-"""Shortens the traceback of a broken rule to the caller's lines and the app's lines."""
+"""Shortens the traceback of a broken rule or a wrong input to the caller's and the app's lines."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from types import FrameType, FunctionType, TracebackType
 
-from grail.errors import Unsatisfied
+from grail.errors import InvalidInput, Unsatisfied
 
 LIBRARIES = frozenset({"grail", "grail_devnet", "anyio", "contextlib", "concurrent"})
 """The packages whose frames are not the user's."""
@@ -17,8 +17,10 @@ def shorten(error: BaseException) -> None:
 
     Without the app's class, one frame stands for the line of its rule. `python -X dev` keeps the
     SDK's frames too. So do notebooks, which show errors in their own way.
+
+    A plain `InvalidInput`, such as a mistake in an app's class, only loses the SDK's frames.
     """
-    if not isinstance(error, Unsatisfied):
+    if not isinstance(error, Unsatisfied) and type(error) is not InvalidInput:
         return
     own, keeps_all = app_steps(error), sys.flags.dev_mode or _in_notebook()
     frames, kept, step = {each.tb_frame for each in own}, [], error.__traceback__
@@ -28,8 +30,9 @@ def shorten(error: BaseException) -> None:
             kept.append(step)
         step = step.tb_next
     places = [(each.tb_frame.f_code.co_filename, each.tb_lineno) for each in kept]
-    if not own and not keeps_all and error.file and (error.file, error.line) not in places:
-        own = [TracebackType(None, _frame_at(error.file, error.line), 0, error.line)]
+    file, line = (error.file, error.line) if isinstance(error, Unsatisfied) else ("", 0)
+    if not own and not keeps_all and file and (file, line) not in places:
+        own = [TracebackType(None, _frame_at(file, line), 0, line)]
     error.__traceback__ = chained([*kept, *own])
 
 

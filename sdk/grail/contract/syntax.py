@@ -113,6 +113,14 @@ _LIBRARY = frozenset(
 )
 """Standard modules whose functions only compute."""
 
+_UNSUPPORTED = {
+    "bisect": "count the items instead: sum(limit <= n for limit in LIMITS)",
+    "heapq": "use min, max or sorted",
+    "statistics": "compute it with sum, sorted and //",
+    **dict.fromkeys(("decimal", "fractions"), "compute with whole numbers: amount * 3 // 100"),
+}
+"""Standard modules that only compute too, but are refused; each with what to write instead."""
+
 CHANGING = frozenset({"random", "secrets", "time", "datetime", "uuid", "os"})
 """Standard modules whose results change from one run to the next."""
 
@@ -344,8 +352,10 @@ class _Checked:
         is_constant = called is bytes and all(isinstance(each, ast.Constant) for each in node.args)
         if name in _CALLS and called is getattr(builtins, name, None) and not is_constant:
             self._refuse(node, f"{name}() cannot see the value of an app's number", _CALLS[name])
-        if source.library_of(called) not in _LIBRARY:
+        if (library := source.library_of(called)) not in _LIBRARY:
             text = ast.unparse(node.func)
+            if instead := _UNSUPPORTED.get(library.lstrip("_")):
+                self._refuse(node, f"{text}() is not supported in an app's method", instead)
             self._refuse(
                 node,
                 f"{text}() would return the same for ever: {FROZEN}",

@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 from grail.bitcoin.script import dust_limit
 from grail.calls.shared_help import help_from
 from grail.calls.sync_calls import check_arguments
+from grail.calls.tracebacks import shorten
 from grail.client.app_coins import CoinView
 from grail.client.app_escrows import chosen_terms
 from grail.client.apps import messages
@@ -110,6 +111,9 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
             except TypeError:
                 check_arguments(method, example, *args, **kwargs)
                 raise
+            except InvalidInput as error:
+                shorten(error)
+                raise
 
         return call
 
@@ -118,8 +122,8 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
             continue
         if (own := getattr(cls, name)) is real:
             setattr(cls, name, property(lambda _, name=name: lacks(f"wallet.{name}")))  # type: ignore[misc]
-        elif hasattr(real, "example"):
-            setattr(cls, name, checked(own, real.example))
+        elif hasattr(real, "example") or name == "deploy":
+            setattr(cls, name, checked(own, getattr(real, "example", "")))
     return cls
 
 

@@ -23,7 +23,12 @@ from grail.zk.refusal_kinds import kind_of
 
 _LANGUAGE = ("grail.zk.", "grail.contract.", "collections.abc")  # the last has methods of lists
 
-_BELOW_ZERO = "subtract no more than there is; in an app, I64(a) - b may be negative"
+_HINTS = {
+    RefusalKind.UNDERFLOW: "subtract no more than there is; in an app, I64(a) - b may be negative",
+    RefusalKind.UNKNOWN_TOKEN: "give a token that a field of the app names: its pool holds no "
+    "others, even with any_token=True. To hold another token, such an app needs a guarded coin "
+    "with a Token field: tx.open(self.Box(token=token), {token: amount})",
+}
 
 _deferred: ContextVar[tuple[str, int] | None] = ContextVar("deferred", default=None)
 
@@ -113,7 +118,7 @@ def unsatisfied(
     text = f"{place(file, line)}: {message}" if file else message
     if shown:
         text += f" ({', '.join(shown)})"
-    hint = _BELOW_ZERO if kind is RefusalKind.UNDERFLOW else ""
+    hint = _HINTS.get(kind, "")
     error = Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
     error.kind = kind
     return error

@@ -26,7 +26,6 @@ from grail.contract.held import (
     given_defaults,
     parameter_names,
     parameter_type,
-    place,
     questions_of,
     taken_names,
 )
@@ -181,8 +180,6 @@ def _wrong_fields(held: type[Held]) -> Iterator[tuple[type, str, InvalidInput]]:
             limits.check_fields(type(held.__name__, (kind,), members))
         except InvalidInput as error:
             yield base, name, error
-        except NameError as error:
-            yield base, name, InvalidInput(f"{held.__name__}.{name}: {error}")
 
 
 def _wrong_parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[InvalidInput]:
@@ -193,8 +190,6 @@ def _wrong_parameters(method: Callable[..., object], app: type[Pooled]) -> Itera
                 types[name] = parameter_type(method, app, name)
             except InvalidInput as error:
                 yield error
-            except NameError as error:
-                yield InvalidInput(f"{place(method)}: parameter {name}: {error}")
         if len(types) == len(names):
             given_defaults(method, types)
     except InvalidInput as error:

@@ -7,8 +7,9 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from grail.calls.user_warnings import PrivacyWarning
 from grail.contract import source
-from grail.contract.checks import branch_advice
+from grail.contract.checks import branch_advice, revealing_rules
 from grail.contract.held import Pooled, code_of, parameters
 from grail.contract.interfaces.signatures import offered_by
 from grail.contract.language.doubts import Doubt
@@ -29,12 +30,13 @@ def warn(
         (d.line, f"{d.what}. No check found a wrong rule. To be sure: {d.instead}") for d in doubts
     ]
     report([*_where(app), *_payments(runs), *_payees(runs), *swapped_names(app), *open_])
+    report(revealing_rules.findings(app, runs), PrivacyWarning)
 
 
-def report(findings: Iterable[Finding]) -> None:
-    """Issue one `UserWarning` for each finding, at its line."""
+def report(findings: Iterable[Finding], category: type[Warning] = UserWarning) -> None:
+    """Issue one warning for each finding, at its line."""
     for (file, line), text in dict.fromkeys(findings):
-        warnings.warn_explicit(f"{location.place(file, line)}: {text}", UserWarning, file, line)
+        warnings.warn_explicit(f"{location.place(file, line)}: {text}", category, file, line)
 
 
 def _where(app: type[Pooled]) -> Iterator[Finding]:

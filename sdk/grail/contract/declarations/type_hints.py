@@ -7,6 +7,7 @@ import annotations`, a name that only annotations use is not among them.
 from __future__ import annotations
 
 import dataclasses
+import re
 import sys
 import typing
 from collections.abc import Mapping
@@ -15,6 +16,7 @@ from typing import Any
 
 from grail.contract.bytes32.long_texts import sized
 from grail.contract.language.texts import MAX_LONG_TEXT, MaxBytes
+from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 
 
@@ -96,14 +98,32 @@ def _evaluated(
     while True:
         try:
             return typing.get_type_hints(annotated, outer, inner, include_extras=True)
+        except AttributeError as exc:
+            raise _misspelt(annotated, exc) from None
         except NameError as exc:
             name = exc.name or ""
             if name in more or name not in ("grail", *package.__all__):
-                exc.add_note(
-                    "If this class was pickled, as for Dask or joblib, import it from a module, "
-                    "or leave out `from __future__ import annotations`."
-                )
-                raise
+                raise _misspelt(annotated, exc) from None
             more[name] = package if name == "grail" else getattr(package, name)
         own = vars(annotated) if isinstance(annotated, type) else {}
         inner = {**{n: v for n, v in own.items() if isinstance(v, type)}, **(inner or {}), **more}
+
+
+def _misspelt(annotated: object, error: NameError | AttributeError) -> InvalidInput:
+    """Return the error for an unknown name in a quoted or postponed annotation."""
+    name, where = error.name or "", getattr(annotated, "__name__", "an annotation")
+    fields = (
+        field
+        for base in reversed(getattr(annotated, "__mro__", ()))
+        for field, text in vars(base).get("__annotations__", {}).items()
+        if name in re.findall(r"\w+", str(text))
+    )
+    if field := next(fields, ""):
+        where = f"{where}.{field}"
+    guess = nearest(name, sys.modules["grail"].__all__) or "is it misspelt?"
+    return InvalidInput(
+        f"{where}: {error}",
+        hint=f"{guess} Else define or import it at the top level of the file. If this class was "
+        "pickled, as for Dask or joblib, import it from a module, or leave out "
+        "`from __future__ import annotations`",
+    )
