@@ -341,6 +341,9 @@ def test_a_quorum_that_is_not_safe_leaves_nothing() -> None:
 def test_deploy_as_a_step_of_its_own() -> None:
     with Devnet(deploy=False, **FEW) as net:
         assert [operator.epoch for operator in net.status().operators] == [None] * 2
+        with pytest.raises(InvalidInput) as early:
+            connect(net.file)
+        assert "grail devnet up" in early.value.hint
         # The faucet never spends the grail outpoint, which only the deploy may take.
         net.faucet(ALICE.address, 9_000_000_000)
         deployed = net.deploy()

@@ -108,6 +108,11 @@ def deploy_arguments(
             )
         own[name] = FIELD_CLASSES[hint]
     wanted, given = fields | own, defaults | given
+    if fixed := sorted((given.keys() - wanted.keys()) & defaults_of(app).keys()):
+        misused(
+            f"{what}: {fixed[0]} has its first value in the class",
+            f"leave it out here, or declare {app.__name__}.{fixed[0]} without a value",
+        )
     if wrong := sorted(wanted.keys() ^ given.keys()):
         misused(f"{what}: {', '.join(wrong)} missing or unknown", f"give: {', '.join(wanted)}")
     for name, other in apps_of(app).items():

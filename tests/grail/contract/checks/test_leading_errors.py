@@ -63,6 +63,27 @@ def test_a_token_that_the_pool_cannot_hold_leads_to_a_guarded_coin(app_of):
     assert "tx.open" in error.value.hint
 
 
+class Child(grail.PooledApp):
+    fee: grail.U64 = 30
+
+    @grail.action
+    def buy(self, tx):
+        tx.mint(self.fee)
+
+
+class Factory(grail.PooledApp):
+    @grail.action
+    def create(self, tx):
+        tx.deploy(Child(fee=5))
+
+
+def test_a_value_for_a_childs_field_that_has_one_leads_to_its_declaration():
+    alice = grail.simulate().wallet("alice")
+    with pytest.raises(InvalidInput) as error:
+        alice.use(alice.deploy(Factory).create())
+    assert "Child.fee" in error.value.hint
+
+
 def test_the_hint_for_bisect_compiles(app_of):
     with pytest.raises(InvalidInput) as error:
         check_without_keys(app_of("self.n = bisect.bisect((1, 5), n)", parameters="n: U64"))
