@@ -31,6 +31,7 @@ CALLS = [
     "net.token('GOLD'); net.token('TIN'); net.contract('M'); net.app('M'); net.app('GOLD')",
     "net.app('O', Other); net.app('M', Other)",
     "net.mine(3); net.mine(0); net.travel(0); net.travel(144); net.travel(-1)",
+    "net.mine_to(net.height + 2); net.mine_to(5)",
     "(moment := net.snapshot()).height; net.mine(); net.revert(moment); net.revert('never')",
     "net.save('before the crash'); net.mine(); net.revert('before the crash')",
     "net.wait(paid := bob.pay(5_000, alice)); net.mine(2); net.wait(paid, 3); net.wait(5)",
