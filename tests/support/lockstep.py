@@ -96,7 +96,12 @@ class Lockstep:
         if hint is grail.Note:
             owner, number = random.choice(self.people), random.randrange(3)
             return lambda net, app: net.wallet(owner).note(app, number)
-        if hint is grail.Hash:
+        if getattr(hint, "RECORD", None):
+            parts = [self._argument(*each) for each in hint.PARTS.items()]
+            return lambda net, app: [part(net, app) for part in parts]
+        if hasattr(hint, "ENUM"):
+            value = hint.member_at(random.choice(hint.stored_numbers()))
+        elif hint is grail.Hash:
             value = grail.hash(random.randrange(3))
         elif hint is grail.Owner:
             value = random.choice(self.people)

@@ -19,7 +19,7 @@ GIVEN = re.compile(
     | (signer|height|self|net|fresh|received|external)\(.*
     | (call|read|invoke|created)\(.*  # the other app's circuit fixes these
     | row\[\d+\]\.(present|sats_in|units_in\(.*|term\[\d+\])
-    | (?!row\[)\w[\w.\[\]]*(\#high|\#low|'s\ secret)?  # an argument, or a part of one
+    | (?!row\[)\w[\w.\[\]]*(\#high\d*|\#low|'s\ secret)?  # an argument, or a part of one
     | @salt
     """,
     re.VERBOSE,

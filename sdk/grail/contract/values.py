@@ -29,6 +29,7 @@ from grail.contract.language.texts import text_number as text_number  # noqa: PL
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
+from grail.runtime.copying import Immutable
 from grail.runtime.old_names import old_members
 from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
@@ -86,7 +87,7 @@ def _bitwise(sign: str) -> Callable[[object, object], Number]:
     return apply
 
 
-class Condition:
+class Condition(Immutable):
     """A boolean that is unknown when the app is compiled.
 
     Combine conditions with `and`, `or` and `not`, or with `&`, `|` and `~`.
@@ -158,7 +159,7 @@ class Condition:
 
 
 @old_members("left_over")
-class Number:
+class Number(Immutable):
     """A whole number. The transaction is refused if a result is negative or too large.
 
     Intermediate results may have up to 252 bits. A `U64` and an amount have at most 64 bits.
@@ -439,7 +440,7 @@ def loaded(type_: type[Number], element: int) -> int:
     return location.centered((element + type_.RANGE.start) % MODULUS)
 
 
-class Id:
+class Id(Immutable):
     """A value that apps compare but do not compute with: an owner, a token, a key.
 
     Methods cannot assign a field that holds an id, unless it is a `Text` or an owner of the pool.
@@ -485,11 +486,10 @@ class Id:
             return ~(self == other)
 
         def __bool__(self) -> bool:
-            what = (
-                f"{described(self)} is not a condition",
-                "compare it with another value, using ==",
+            instead = "compare it with another value, using =="  # but an X of `X | None` is true
+            return "_is_true" in vars(self) or misused(
+                f"{described(self)} is not a condition", instead
             )
-            return "_is_true" in vars(self) or misused(*what)  # the X of an `X | None` is true
 
         def __hash__(self) -> int:
             """Only tokens in the app's fields can be dict keys, as in `{self.token: 5}`."""

@@ -13,7 +13,8 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
+from enum import Enum
 from functools import lru_cache
 from types import CodeType, FrameType, ModuleType
 from typing import Any
@@ -21,6 +22,7 @@ from typing import Any
 from grail.contract.call import Call
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import hook, is_hook, placed, recompiled
+from grail.contract.forms.packed import is_record
 from grail.contract.list_fields import Cells
 from grail.contract.maps.hashes import Note
 from grail.contract.other_apps.rules import Pending
@@ -28,6 +30,7 @@ from grail.contract.plain.brought import PlainSecret
 from grail.contract.plain.coins import PlainHeld
 from grail.contract.plain.maps import PlainEntries
 from grail.contract.plain.numbers import Quotient, Truth
+from grail.display import text_of
 
 MAX_ITEMS = 16
 """Maximum number of items that are shown of a list."""
@@ -231,6 +234,8 @@ class Recorder:
             return HIDDEN
         if isinstance(value, Truth | bool):
             return Said(bool(value))
+        if isinstance(value, Enum):
+            return Said(text_of(value))
         if isinstance(value, int):
             return value
         parts = _parts(value)
@@ -252,6 +257,9 @@ def _parts(value: Any) -> tuple[str, list[tuple[str, object]], str] | None:
         return f"{type(value).__name__}(", [*vars(value).items()], ")"
     if isinstance(value, tuple) and hasattr(value, "_asdict"):
         return f"{type(value).__name__}(", [*value._asdict().items()], ")"
+    if not isinstance(value, tuple) and is_record(value.__class__):
+        parts = [(each.name, getattr(value, each.name, None)) for each in fields(value)]
+        return f"{type(value).__name__}(", parts, ")"
     if isinstance(value, dict):
         return "{", [(repr(key), item) for key, item in value.items()], "}"
     if isinstance(value, list | tuple | Cells):

@@ -24,6 +24,8 @@ def outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool = Fal
     A member of an `IntEnum` or a `StrEnum` stays a number or a text, unless its enum is among the
     app's `enums`, or these are None. In a result, a `NamedTuple` stays a tuple.
     """
+    if isinstance(value, int | str) and type(type(value)) is type:  # the commonest case
+        return value
     kind = runs.original(type(value))
     if isinstance(value, Enum):
         if isinstance(value, int | str) and enums is not None and kind not in enums:

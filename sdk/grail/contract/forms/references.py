@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
-from functools import cache, partial
+from functools import lru_cache, partial
 from typing import Any, Protocol
 
 from grail.contract.bytes32.traced import Split
@@ -151,13 +151,15 @@ class References:
 
 def references() -> References:
     """Return those of the running method."""
-    run = vars(in_python.get() or running.get())
-    return run.get("_references") or run.setdefault("_references", References())  # type: ignore[no-any-return]
+    run = in_python.get() or running.get()
+    own = run._references = getattr(run, "_references", None) or References()  # noqa: SLF001
+    return own
 
 
 def release(run: object) -> None:
     """End a run's references, if it has any."""
-    if (own := vars(run).pop("_references", None)) is not None:
+    if (own := getattr(run, "_references", None)) is not None:
+        delattr(run, "_references")
         own.release()
 
 
@@ -166,7 +168,7 @@ def is_tracked(value: object) -> bool:
     return type(value).__module__ == __name__
 
 
-@cache
+@lru_cache(256)
 def _tracking(kind: type, form: type[Packed]) -> type:
     """Return the subclass whose objects report their changes. It passes for the class itself."""
 

@@ -17,6 +17,7 @@ from grail.contract.maps.hashes import Digest
 from grail.contract.plain.numbers import NO, YES
 from grail.contract.plain.refusal import Refusal, is_looking
 from grail.contract.values import NOBODY, misused, text_number
+from grail.runtime.copying import Immutable
 
 NameOf = Callable[[str, int], str]
 """Returns the name of an id, given its type (such as "Owner") and its number; or an empty text."""
@@ -27,7 +28,7 @@ def unnamed(_type: str, _number: int) -> str:
     return ""
 
 
-class PlainId:
+class PlainId(Immutable):
     """A value that methods only compare. `number` is its element in a circuit.
 
     It prints as its name. In a debugger it also equals that name.

@@ -22,6 +22,7 @@ from typing import Any, NoReturn
 from grail.contract import values
 from grail.contract.language.public_names import mistyped
 from grail.contract.plain.refusal import Compared, Refusal, is_looking
+from grail.runtime.copying import Immutable
 from grail.zk import location
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import BY_ZERO, MOST, TOO_LARGE
@@ -104,7 +105,7 @@ _EXACT = {"add", "subtract", "multiply", "floor_divide", "remainder", "minimum",
 """The functions of NumPy whose results can be an app's numbers."""
 
 
-class PlainNumber(int):
+class PlainNumber(int, Immutable):
     """Base class of an app's numbers. `Unsigned` has shortcuts for the common cases."""
 
     __slots__ = ()

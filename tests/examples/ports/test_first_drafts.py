@@ -1,0 +1,28 @@
+"""Apps in ordinary Python run as they were first written. Their amounts were computed by hand."""
+
+import importlib
+import pkgutil
+
+import first_drafts
+import pytest
+
+import grail
+
+NAMES = [each.name for each in pkgutil.iter_modules(first_drafts.__path__)]
+
+
+def simulated(name):
+    importlib.import_module(f"first_drafts.{name}").story(sim := grail.simulate())
+    return sim
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_the_story_holds_and_the_app_compiles(name):
+    simulated(name).check()
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", NAMES)
+def test_a_network_with_real_proofs_agrees(name):
+    with grail.local(1, 1, automine=True) as chain:
+        assert "the network agrees" in str(simulated(name).replay(chain))

@@ -1,0 +1,1 @@
+"""Well-known apps as a Python developer first writes them, each with a `story`. None is audited."""
