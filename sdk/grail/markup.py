@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum
+from typing import TypeGuard
 
 
 class Id(str):
@@ -185,11 +186,16 @@ def page(*parts: Html) -> str:
     return tag("div", STYLE, *parts, class_="grail mathjax_ignore tex2jax_ignore")
 
 
+def is_member(value: object) -> TypeGuard[Enum]:
+    """Whether a value is a member of an enum. An owner's name only passes for one."""
+    return isinstance(value, Enum) and hasattr(value, "_name_")
+
+
 def text_of(cell: Cell) -> str:
     """The text of a cell. Integers have thousands separators, and None is empty."""
     if cell is None:
         return ""
-    if isinstance(cell, Enum):
+    if is_member(cell):
         return cell.name or str(cell.value)
     if isinstance(cell, int) and not isinstance(cell, bool):
         return f"{cell:,}"

@@ -11,7 +11,7 @@ import sys
 import textwrap
 import warnings
 from collections import Counter, defaultdict
-from dataclasses import replace
+from dataclasses import astuple, replace
 from random import Random
 from types import ModuleType, SimpleNamespace
 
@@ -33,7 +33,7 @@ Tone = Enum("Tone", "RED GREEN BLUE")
 Size = IntEnum("Size", dict(S=1, M=2, L=5))
 Role = Flag("Role", dict(A=1, B=2, C=8))
 
-@dataclass
+@dataclass(slots={slots})
 class Rec:
     n: int = 0
     m: int = 3
@@ -44,6 +44,9 @@ class Rec:
         if by > 1:
             self.n += by
         self.m += 1
+
+    def twin(self):
+        return type(self)(self.m)
 
     @property
     def total(self):
@@ -82,10 +85,10 @@ GRAMMAR = {
     "self.one; self.row[{key} % 2]",
     "name": "p; q",
     "old": "{name}; {name}; {place}",
-    "record": "{old}; {old}; Rec({number}); replace({old}, m={number}); replace({name});"
+    "record": "{old}; {old}; Rec({number}); replace({old}, m={number}); {name}.twin();"
     "self.some.setdefault({key}, Rec(c)); self.some.pop({key}, Rec(9))",
     "number": "a; c; x; 2; {old}.n; {old}.m; {old}.total",
-    "test": "a == b; c > 0; {old}.n > {key}; {old}.o is None; {key} in self.some",
+    "test": "a == b; c > 0; {old}.n > {key}; {old}.o is None; a == {old}.o; {key} in self.some",
     "line": "{old}.n += {number}; {old}.m = {number}; {name} = {record}; {place} = {record};"
     "{place} = {name}; self.some[{key}] = {record}; move({old}, {old}); {old}.grow({number});"
     "{old}.o = {number}; {old}.o = None; x += {number}; x += {old}.o or 7; assert {test};"
@@ -127,7 +130,9 @@ class Writer:
 def module_of(seed, has_enums):
     writer, module = Writer(seed, has_enums), ModuleType(f"records_{seed}")
     parts = {"first": writer["place"], "second": writer["place"], "body": writer.block(4)}
-    module.text = SOURCE.format(**parts, **{n: v * has_enums for n, v in WITH_ENUMS.items()})
+    module.text = SOURCE.format(
+        slots=seed % 7 == 4, **parts, **{n: v * has_enums for n, v in WITH_ENUMS.items()}
+    )
     file, sys.modules[module.__name__] = f"{module.__name__}.py", module
     linecache.cache[file] = len(module.text), None, module.text.splitlines(keepends=True), file
     exec(compile(module.text, file, "exec", dont_inherit=True), vars(module))
@@ -169,7 +174,7 @@ def number(value):
 
 
 def columns(record):
-    n, m, o, *tone = vars(record).values()
+    n, m, o, *tone = astuple(record)
     return n, m, 0 if o is None else 1 << 128 | o, *map(number, tone)
 
 

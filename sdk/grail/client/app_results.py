@@ -12,7 +12,6 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
-from enum import Enum
 from typing import Any, cast
 
 from grail.bitcoin.tx import Tx
@@ -38,6 +37,7 @@ from grail.display import Cell, Renderable
 from grail.draft.app_call import NO_COIN, only_carrier
 from grail.draft.draft import CARRIER
 from grail.errors import escaped
+from grail.markup import is_member
 from grail.payments.block_state import charms_at
 from grail.payments.flow import Flow, Part
 from grail.payments.receipt import Receipt
@@ -263,7 +263,7 @@ def _stored(value: Answer) -> object:
         return {"record": {name: _stored(part) for name, part in vars(value).items()}}
     if isinstance(value, tuple):
         return [*map(_stored, value)]
-    if isinstance(value, Enum):
+    if is_member(value):
         choice = choice_of(type(value))
         return {"type": choice.__name__, "number": choice.number_of(value)}
     if isinstance(value, HexBytes):

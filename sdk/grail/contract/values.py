@@ -8,7 +8,6 @@ line and a suggestion.
 
 from __future__ import annotations
 
-import linecache
 from collections.abc import Callable, Mapping
 from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
@@ -53,12 +52,6 @@ DIVISION = "a division by zero, or by too small a number"
 def misused(what: str, instead: str) -> NoReturn:
     """Raise `InvalidInput` with the app's line that is running now, and a suggestion."""
     raise InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
-
-
-def _for_a_root() -> str:
-    """Return a suggestion if the app's line takes a square root with `math`, or else ""."""
-    line = linecache.getline(*location.app_line())
-    return "write grail.isqrt(n) for the whole part of a square root" if "sqrt(" in line else ""
 
 
 def _no_key(_: object) -> NoReturn:
@@ -140,6 +133,8 @@ class Condition(Immutable):
     __rand__, __ror__ = __and__, __or__
 
     def __eq__(self, other: object) -> Condition:  # type: ignore[override]
+        if other is None:
+            return as_condition(False)
         right = as_condition(other).yes
         return Condition(named(self.yes.equal(right), "({} == {})", self.yes, right))
 
@@ -331,7 +326,7 @@ class Number(Immutable):
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
         needs_value(
             "range(), an index or int() needs a number that is known when the app is compiled",
-            _for_a_root() or "loop over a fixed number of steps, and use where() in each",
+            powers.for_a_root() or "loop over a fixed number of steps, and use where() in each",
         )
 
     __int__ = __index__
@@ -339,7 +334,7 @@ class Number(Immutable):
     def __float__(self) -> NoReturn:
         misused(
             "float() does not work on an app's numbers",
-            _for_a_root() or "compute with whole numbers: amount * 3 // 100",
+            powers.for_a_root() or "compute with whole numbers: amount * 3 // 100",
         )
 
     def __round__(self, *_: object) -> NoReturn:
@@ -478,6 +473,8 @@ class Id(Immutable):
         __str__ = __repr__ = __format__
 
         def __eq__(self, other: object) -> Condition:
+            if other is None:
+                return as_condition(False)
             if not isinstance(other, type(self)):
                 misused(*mistyped(other, type_name(type(self))))
             return Condition(equal(self.field, other.field))
@@ -793,6 +790,8 @@ _HOLDS: Mapping[str, tuple[str, Callable[[UInt | SInt, UInt | SInt], Bool]]] = {
 
 
 def _compared(left: Number, expected: str, right: object) -> Condition:
+    if right is None and expected in {"", "other than"}:
+        return as_condition(bool(expected))
     with_sign = _any_signed(left, right)
     a, b = (as_signed(each) if with_sign else as_number(each).uint for each in (left, right))
     written, holds = _HOLDS[expected]

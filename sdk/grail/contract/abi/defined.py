@@ -20,6 +20,7 @@ from grail.contract.abi.names import NameOf, Names, Resolver
 from grail.contract.abi.record import Record, in_line
 from grail.contract.abi.types import Kind, Scalar, about
 from grail.errors import InvalidInput
+from grail.markup import is_member
 
 PREFIX = "Type_"
 MAX_MEMBERS = 256
@@ -51,19 +52,24 @@ class Defined(Scalar):
 
 
 class EnumType(Defined):
-    """An enum. A member is stored as its position."""
+    """An enum. A member is stored as its position.
+
+    `digest` tells it from an enum with the same names and other values. `has_zero` says whether a
+    member has the value 0, as which a missing entry then reads.
+    """
 
     stored_as, bits = "u64", 64
     _TAG = "enum"
 
-    def __init__(self, title: str, members: Mapping[str, int]) -> None:
-        super().__init__(self._TAG, title, members)
+    def __init__(self, title: str, members: Mapping[str, int], digest: str, has_zero: bool) -> None:
+        super().__init__(self._TAG, title, members, digest, has_zero)
+        self.has_zero = has_zero
         self.written, self.members, self.choices = title, members, tuple(members)
         self.expected = self.given_as = self.pasted = f"one of {', '.join(members)}"
 
     def from_python(self, value: object, resolver: Resolver | None = None) -> int:
         """Take a member, or its name. With the enum's class, also its value."""
-        if isinstance(value, Enum):
+        if is_member(value):
             is_own = type(value).__name__ == self.written
             number = self._number(value.name or str(value.value)) if is_own else None
         else:
@@ -103,8 +109,8 @@ class FlagType(EnumType):
 
     _TAG = "flag"
 
-    def __init__(self, title: str, members: Mapping[str, int]) -> None:
-        super().__init__(title, members)
+    def __init__(self, title: str, members: Mapping[str, int], digest: str, has_zero: bool) -> None:
+        super().__init__(title, members, digest, has_zero)
         self.mask, self.choices = reduce(or_, members.values()), ()
         self.expected = self.given_as = self.pasted = f"any of {'|'.join(members)}, or 0"
 
@@ -260,10 +266,10 @@ def _defined(definition: object, known: Known, depth: int) -> Scalar:
     match definition:
         case str() if not definition.startswith(PREFIX) and (type_ := known(definition)):
             return type_
-        case ["enum" | "flag" as tag, str(title), dict(members)] if are_names([title, *members]):
+        case ["enum" | "flag" as tag, str(title), dict(members), str(digest), bool(has_zero)]:
             fit = all(type(n) is int and 0 <= n < 1 << 64 for n in members.values())
-            if fit and 0 < len(members) <= MAX_MEMBERS:
-                return (EnumType if tag == "enum" else FlagType)(title, members)
+            if fit and are_names([title, *members]) and 0 < len(members) <= MAX_MEMBERS:
+                return (EnumType if tag == "enum" else FlagType)(title, members, digest, has_zero)
         case [tag, str(title), dict(parts)] if are_names([title, *parts]) and depth < MAX_WORDS:
             types = {name: _defined(each, known, depth + 1) for name, each in parts.items()}
             compound = (RecordType if tag == "record" else OptionalType)(title, types)

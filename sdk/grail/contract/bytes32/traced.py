@@ -83,6 +83,8 @@ class Split(Id):
         __hash__ = Id.__hash__
 
         def __eq__(self, other: object) -> Condition:
+            if other is None:
+                return Condition.assigned(False)
             return Condition(reduce(and_, [*map(equal, self.pieces, self.assigned(other).pieces)]))
 
 

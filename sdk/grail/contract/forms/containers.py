@@ -18,7 +18,7 @@ from grail.contract.language.running import in_python, running
 from grail.contract.list_fields import Cells
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.entries import Entries
-from grail.contract.values import Number, misused
+from grail.contract.values import Number, misused, state_that
 
 raw = object.__getattribute__
 """Returns a coin's field as it is stored."""
@@ -199,6 +199,20 @@ class PackedList(MutableSequence[Any]):
         """As `list.index`."""
         return [*self].index(value, *span)
 
+    def sort(self, **how: Any) -> None:
+        """Sort the items in place."""
+        self[:] = sorted(self, **how)
+
+    def copy(self) -> list[Any]:
+        """Return a new list with the same items."""
+        return [*self]
+
+    def __add__(self, other: Sequence[Any]) -> list[Any]:
+        return [*self, *other]
+
+    def __radd__(self, other: list[Any]) -> list[Any]:
+        return [*other, *self]
+
     def __eq__(self, other: object) -> bool:
         return [*self] == ([*other] if isinstance(other, PackedList) else other)
 
@@ -299,6 +313,9 @@ class FormedMap:
         if self._has_maps:
             return FormedMap(self._of, self._entries, self._parts(key))
         place = self._place(at := self._flat(key, ""))
+        if enum := self._of.without_zero:
+            name = self._of.shape.name
+            state_that(self.has(key), f"the key is not in {name}, and no member of {enum} is 0")
         return self._entries[at] if place is None else place.value()
 
     def __setitem__(self, key: object, value: object) -> None:
@@ -326,8 +343,7 @@ class FormedMap:
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent."""
-        if self._has_maps and type(default) in {dict, set} and not default:
-            return self[key]
+
         at, of = self._flat(key, "look for"), self._of
         is_number = type(default) is not bool and isinstance(default, int | Number)
         if is_number and not of.record and issubclass(of.values[0], Number):
@@ -336,8 +352,8 @@ class FormedMap:
 
     def setdefault(self, key: object, default: Any = None) -> Any:
         """Store `default` if the key is absent, and return the key's value."""
-        if self._has_maps:
-            return self.get(key, default)
+        if self._has_maps and type(default) in {dict, set} and not default:
+            return self[key]
         runs.branch(self.has(key), _same, partial(self.__setitem__, key, default))
         return self[key]
 

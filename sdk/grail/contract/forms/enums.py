@@ -7,6 +7,8 @@ that rewrite passes each comparison to `merging.hooks`.
 
 from __future__ import annotations
 
+import hashlib
+import json
 import operator
 import traceback
 from collections.abc import Callable, Iterator, Sequence
@@ -49,7 +51,7 @@ class Choice(Id):
     ENUM: ClassVar[Any]
     ABI: ClassVar[EnumType]
     ZERO: ClassVar[int] = 0
-    """What a missing entry reads as: the member with the value 0, or else the first."""
+    """What a missing entry reads as: the member with the value 0, if there is one."""
 
     _known: Enum | None = None
 
@@ -90,7 +92,7 @@ class Choice(Id):
     @classmethod
     def assigned(cls, value: object) -> Self:
         """Convert a member."""
-        if isinstance(value, Choice) and value.ABI == cls.ABI:
+        if isinstance(value, Choice) and runs.is_instance(value.member_at(0), cls.ENUM):
             return cast(Self, value)
         return cls(Field.constant(cls.number_of(value)))
 
@@ -136,9 +138,7 @@ class Choice(Id):
         return self._known
 
     def _is_alike(self, other: object) -> bool:
-        if isinstance(other, Choice):
-            return other.ABI == self.ABI
-        return isinstance(other, Enum) and runs.is_instance(other, self.ENUM)
+        return (other.ENUM if isinstance(other, Choice) else type(other)) is self.ENUM
 
     def _as_number(self) -> Any:
         """Return the value of an `IntEnum`'s member, and else the member."""
@@ -171,6 +171,9 @@ class Choice(Id):
 
         def __hash__(self) -> int:
             return hash(self._member())
+
+        def __len__(self) -> int:
+            return len(self._member())
 
         def __index__(self) -> int:
             return operator.index(self._member())
@@ -278,9 +281,6 @@ class Flags(Choice):
     def __iter__(self) -> Iterator[Any]:
         return (member for member in self.ENUM if member in self)
 
-    def __len__(self) -> int:
-        return len(self._member())
-
 
 def _overrides(enum: type[Enum], name: str) -> bool:
     method = getattr(enum, name, None)
@@ -307,13 +307,16 @@ def _choice(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
     for name in ("eq", "ne", *(of_flags if is_flag else ())):
         if _overrides(enum, f"__{name}__"):
             refuse(f"defines __{name}__", "give that method an ordinary name")
-    abi: EnumType
-    if is_flag:
-        abi, zero = FlagType(enum.__name__, {name: enum[name].value for name in names}), 0
-        if abi.mask != sum(each.value for each in members) or abi.mask >> 64:
-            refuse("has a bit without a name, or more than 64 bits", "give each flag auto()")
-    else:
-        abi = EnumType(enum.__name__, {name: members.index(enum[name]) for name in names})
-        zero = next((at for at, each in enumerate(members) if each.value == 0), 0)
-    about = {"ENUM": enum, "ABI": abi, "ZERO": zero, "__module__": __name__}
+    for name in {*dir(Flags), "field", "ref", "ENUM", "ABI"}.difference(names):
+        if name[0] != "_" and hasattr(members[0], name):
+            refuse(f"has an attribute {name!r}, which the compiler needs", "choose another name")
+    values = [enum.__qualname__.rpartition(">.")[2], *(each.value for each in members)]
+    text = json.dumps(values, skipkeys=True, default=lambda each: type(each).__name__)
+    digest = hashlib.sha256(text.encode()).hexdigest()[:16]
+    zeros = [0] if is_flag else [at for at, each in enumerate(members) if each.value == 0]
+    numbers = {n: enum[n].value if is_flag else members.index(enum[n]) for n in names}
+    abi = (FlagType if is_flag else EnumType)(enum.__name__, numbers, digest, bool(zeros))
+    if isinstance(abi, FlagType) and (abi.mask != sum(n.value for n in members) or abi.mask >> 64):
+        refuse("has a bit without a name, or more than 64 bits", "give each flag auto()")
+    about = {"ENUM": enum, "ABI": abi, "ZERO": sum(zeros), "__module__": __name__}
     return type(abi.name, (Flags if is_flag else Choice,), about)

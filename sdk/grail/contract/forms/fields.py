@@ -39,7 +39,12 @@ def wrappers(
         elif issubclass(form, Packed):
             result[name] = PackedField(name, form, partial(check_part, name, form))
     for name, of in maps.items():
-        if of.form or len(of.shape.levels) > 1 or issubclass(of.values[0], Packed):
+        if (
+            of.form
+            or of.without_zero
+            or len(of.shape.levels) > 1
+            or issubclass(of.values[0], Packed)
+        ):
             result[name] = MapField(of)
     return result
 

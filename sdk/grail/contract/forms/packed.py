@@ -7,12 +7,13 @@ and the X.
 from __future__ import annotations
 
 import dataclasses
+import operator
 import typing
 from collections import namedtuple
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from enum import Enum
-from functools import cache
+from functools import cache, cached_property
 from itertools import islice
 from types import NoneType, UnionType
 from typing import Any, ClassVar, NoReturn, Self, cast
@@ -27,12 +28,13 @@ from grail.contract.declarations.type_hints import type_hints
 from grail.contract.forms import runs
 from grail.contract.forms.enums import Choice, choice_of
 from grail.contract.language.public_names import described
-from grail.contract.language.running import guard, in_python
+from grail.contract.language.running import guard, in_python, merging, running
 from grail.contract.maps.hashes import checked_elements
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.reflection.instructions import summary
 from grail.contract.values import Condition, Id, Text, misused
 from grail.errors import InvalidInput
+from grail.zk import location
 from grail.zk.circuit import Circuit, Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, decompose_whole
 from grail.zk.gadgets.integers import UInt
@@ -62,6 +64,9 @@ class Packed(Split):
             return None if value is None else [True, value]
         if not runs.is_instance(value, cls.RECORD):
             misused(f"got {described(value)}", f"give {cls.ABI.expected}")
+        for name in sorted(getattr(value, "__dict__", {}).keys() - cls.PARTS.keys()):
+            what = f"{cls.ABI.written}.{name} is not a field, so it would not be stored"
+            misused(what, f"give it a type in the class: `{name}: U64 = 0`")
         return [object.__getattribute__(value, name) for name in cls.PARTS]
 
     @classmethod
@@ -109,8 +114,11 @@ class Packed(Split):
 
     def is_none(self) -> bool:
         """Branch on whether an `X | None` is None; once on an execution path."""
-        is_set = self.pieces[0]
-        return not _once(is_set, "is set", lambda: bool(Condition(Bool(is_set))))
+        is_set, flow = Condition(Bool(self.pieces[0])), merging.get()
+        if flow is None or is_set.element.is_constant:
+            return not _once(is_set.element, "is set", lambda: bool(is_set))
+        why = f"a {self.ABI.written}, unlike a value such as 0, NOBODY or a member EMPTY"
+        return not _once(is_set.element, "is set", lambda: flow.decide(is_set, why))
 
     def check(self) -> None:
         """Prove that each part of a value that a deployer gives fits its type."""
@@ -164,8 +172,30 @@ def unpacked(value: Any, name: str = "", *, is_argument: bool = False) -> Any:
         return inner
     record = form.record(parts)
     if is_argument and hasattr(record, "__post_init__"):
-        record.__post_init__()
+        _validate(form, record)
     return record
+
+
+def _validate(form: Any, record: Any) -> None:
+    """Run `__post_init__`. It has also run for the caller, so it must change nothing."""
+    before, check = form.parts_of(record), record.__post_init__
+    if in_python.get() is None:
+        running.get().invoke(running.get().plan, check)
+    else:
+        check()
+    if not all(map(operator.is_, before, form.parts_of(record))):
+        at = location.place(check.__code__.co_filename, check.__code__.co_firstlineno)
+        raise InvalidInput(f"{at}: __post_init__ of an argument sets a part", hint=_ONLY_CHECK)
+
+
+_ONLY_CHECK = "only check the parts in __post_init__, and compute others in properties"
+
+
+def validate_given(value: Packed | PlainPacked) -> None:
+    """Run each `__post_init__` of a field that the deployer gives, as for an argument."""
+    if any(hasattr(getattr(n, "RECORD", None), "__post_init__") for n in with_parts([value.form])):
+        check_parameter([value.form])
+        unpacked(value, is_argument=True)
 
 
 def _name(form: Any, whole: str, part: str) -> str:
@@ -297,6 +327,11 @@ def _packed(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
     for name in ("__getattribute__", *["__setattr__"] * is_mutable) if options else ():
         if getattr(record, name) is not getattr(object, name):
             raise InvalidInput(f"the record {abi.written} defines {name}", hint="use a property")
+    if options and record.__eq__ is object.__eq__:
+        what = f"the record {abi.written} compares identity, which a chain does not store"
+        raise InvalidInput(what, hint="leave out eq=False")
+    if options and any(isinstance(getattr(record, n, None), cached_property) for n in dir(record)):
+        raise InvalidInput(f"the record {abi.written} has a cached_property", hint="use a property")
     row = namedtuple("Row", [*types], rename=True)  # type: ignore[misc]  # noqa: PYI024
     about = {"ABI": abi, "PARTS": dict(parts), "RECORD": record, "ROW": row}
     about |= {"IS_MUTABLE": is_mutable, "COUNT": abi.pieces, "BITS": abi.bits}
@@ -324,10 +359,7 @@ def check_parameter(types: Iterable[Any]) -> None:
     """Raise `InvalidInput` for a record whose constructor does what a caller could leave out."""
 
     def refuse(what: str) -> NoReturn:
-        raise InvalidInput(
-            f"a caller need not run {what}",
-            hint="only check the parts in __post_init__, and compute others in properties",
-        )
+        raise InvalidInput(f"a caller need not run {what}", hint=_ONLY_CHECK)
 
     for record in filter(None, (getattr(each, "RECORD", None) for each in with_parts(types))):
         for name in ("__new__", "__init__"):

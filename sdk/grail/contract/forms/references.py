@@ -90,7 +90,7 @@ class References:
     def put(self, place: Place, form: type[Packed], record: Any, write: Callable[[], None]) -> None:
         """Let `write` put a record into a place; or with None, empty it."""
         tracked, flow = self._tracked.get(id(record)), merging.get()
-        if flow is not None and record is not None and flow.has_saved(record):
+        if flow is not None and record is not None and tracked is None and flow.may_have(record):
             fork("a dataclass that is made before a condition, and stored under it")
         write()
         if tracked is not None and _is_at(tracked.slot, place):
@@ -184,6 +184,7 @@ def _tracking(kind: type, form: type[Packed]) -> type:
     members = {
         "__getattribute__": get,
         "__setattr__": lambda record, name, value: references().change(record, name, value),
+        "__new__": lambda _, /, *given, **named: kind(*given, **named),  # `type(self)(..)`
         "__copy__": copy,
         "__deepcopy__": copy,
         "__slots__": (),

@@ -27,7 +27,8 @@ def in_this_run(kind: type) -> Any:
 
 def is_instance(value: object, kind: type) -> bool:
     """Return whether a value has this class, or a copy or an earlier definition of it."""
-    return type(value).__name__ == kind.__name__
+    own = original(type(value))
+    return own is kind or (own.__module__, own.__qualname__) == (kind.__module__, kind.__qualname__)
 
 
 def assigned(type_: Any, value: object) -> Any:

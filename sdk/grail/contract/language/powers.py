@@ -5,6 +5,7 @@ So they have one meaning in circuits and in plain Python, and need no constraint
 
 from __future__ import annotations
 
+import linecache
 from collections.abc import Callable
 from typing import Any, NoReturn, TypeGuard
 
@@ -86,3 +87,9 @@ def _constant(value: object, operator: str) -> int:
 
 def _refuse(what: str, instead: str) -> NoReturn:
     raise InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+
+
+def for_a_root() -> str:
+    """Return a suggestion if the app's line takes a square root with `math`, or else ""."""
+    line = linecache.getline(*location.app_line())
+    return "write grail.isqrt(n) for the whole part of a square root" if "sqrt(" in line else ""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import typing
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import MISSING, dataclass, fields, is_dataclass, replace
 from functools import cache
 from types import EllipsisType
@@ -164,6 +164,8 @@ class Declared:
     record: Any
     is_given: bool
     form: Any = None
+    without_zero: str = ""
+    """An enum in the value that has no empty member. Reading a missing entry is then refused."""
 
     def removing(self) -> Declared:
         """Return this map as one whose keys can leave."""
@@ -232,9 +234,8 @@ def declared(
                 hint="use numbers, bool, str, Owner, Token, Seal, Hash, Bytes32, enums and "
                 "records; a tuple of these as the key; a Map or a Set as the value",
             )
-    for each in (each for each in keys if getattr(classes[each], "IS_MUTABLE", False)):
-        hint = "declare it with @dataclass(frozen=True)"
-        raise InvalidInput(f"{what}: a {each.__name__} can change, so it is no key", hint=hint)
+    for each in keys:
+        _check_key(what, classes[each])
     columns = tuple(column_of(part, classes[each]) for part, each in values.items())
     names = (f"key{at or ''}" for at, level in enumerate(levels) for _ in level)
     shape = MapShape(
@@ -251,7 +252,15 @@ def declared(
         )
     parts = [tuple(classes[each] for each in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
-    found = Declared(shape, parts[0], parts[1], record, is_given, form)
+    found = Declared(
+        shape,
+        parts[0],
+        parts[1],
+        record,
+        is_given,
+        form,
+        next(_without_zero(value, dict(zip(values, parts[1], strict=True))), ""),
+    )
     return found.removing() if isinstance(default, _Default) and default.removes else found
 
 
@@ -266,6 +275,34 @@ def _levels(what: str, hint: Any) -> tuple[list[tuple[Any, ...]], Any]:
                 f"{what}: the key is a tuple of one part", hint="use the part itself"
             )
     return levels, hint
+
+
+def _check_key(what: str, type_: Any) -> None:
+    """Raise `InvalidInput` for a record that a dict would not compare by all its parts."""
+    for part in getattr(type_, "PARTS", {}).values():
+        _check_key(what, part)
+    if (record := getattr(type_, "RECORD", None)) is not None:
+        code = getattr(record.__eq__, "__code__", None)
+        has_own = code is not None and "__create_fn__" not in code.co_qualname
+        skips = is_dataclass(record) and not all(each.compare for each in fields(record))
+        if type_.IS_MUTABLE or has_own or skips:
+            raise InvalidInput(
+                f"{what}: a {type_.ABI.written} can change or has its own `==`, so it is no key",
+                hint="use a plain NamedTuple, or a plain @dataclass(frozen=True)",
+            )
+
+
+def _without_zero(record: Any, parts: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the enums among these parts that have neither a member 0 nor a default."""
+    listed = fields(record) if is_dataclass(record) else ()
+    defaults = {
+        n.name for n in listed if n.default is not MISSING or n.default_factory is not MISSING
+    }
+    for name, part in parts.items():
+        if name not in defaults and hasattr(part, "ENUM") and not part.ABI.has_zero:
+            yield part.ABI.written
+        elif name not in defaults and getattr(part, "RECORD", None):
+            yield from _without_zero(None, part.PARTS)
 
 
 def _with_defaults(columns: tuple[Column, ...], form: Any) -> tuple[Column, ...]:

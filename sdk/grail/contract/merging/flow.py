@@ -185,9 +185,9 @@ class Flow:
         known = filter(None, (self.guard, *self.log.taken))
         return guard is None or any(each.implies(guard) for each in known)
 
-    def has_saved(self, thing: object) -> bool:
-        """Return whether a waiting state has the attributes of one of the author's objects."""
-        return self.guard is not None and id(getattr(thing, "__dict__", None)) in self._saved
+    def may_have(self, thing: object) -> bool:
+        """Return whether a waiting state may refer to one of the author's objects."""
+        return states.is_opaque(thing) or id(vars(thing)) in self._saved
 
     def has_effect(self, block: Block, *used: object) -> tuple[bool, Any]:
         """Run a block. Returns whether it may have changed anything, and its result."""

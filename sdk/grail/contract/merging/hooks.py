@@ -14,7 +14,7 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import recompiled, text_of_file
 from grail.contract.description import OPPOSITE
-from grail.contract.forms.containers import FormedMap
+from grail.contract.forms.containers import FormedMap, PackedList
 from grail.contract.forms.enums import Choice, Flags, choice_of
 from grail.contract.forms.references import is_tracked
 from grail.contract.functions.text_length import length
@@ -449,7 +449,7 @@ def merged(called: Any) -> Any:
         owner = called.__self__
         if getattr(called, "__name__", "") == "cache_clear":
             _flow().leak()
-        is_list = type(owner) in {list, tuple, Cells}
+        is_list = type(owner) in {list, tuple, Cells, PackedList}
         methods = _OF_LISTS if is_list else _OF_MAPS if isinstance(owner, Entries) else {}
         if own := methods.get(getattr(called, "__name__", "")):
             return partial(own, owner)

@@ -19,7 +19,7 @@ from grail.contract.debug.replay import Replay
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.declarations.methods import getter_of
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
-from grail.contract.forms.packed import Packed, PlainPacked, unpacked
+from grail.contract.forms.packed import Packed, PlainPacked, unpacked, validate_given
 from grail.contract.forms.references import release
 from grail.contract.held import (
     FIELD_CLASSES,
@@ -210,6 +210,12 @@ class PlainApp:
     def _argument(self, type_: type, number: int) -> Any:
         return unpacked(self.types[type_].read(number), is_argument=True)
 
+    def _validate_fields(self, pool: Coin) -> None:
+        kind = self.kinds[0]
+        for (name, type_), number in zip(kind.classes.items(), pool.fields, strict=True):
+            if issubclass(type_, Packed) and name not in kind.defaults:
+                validate_given(PlainPacked(type_, number))
+
     def _take(self, coin: Coin) -> Any:
         tx = in_python.get()
         found = self.kinds[coin.kind].opened(coin, tx.places)
@@ -291,6 +297,8 @@ class PlainApp:
             if around is not None:
                 tx.around = around
                 other_apps.open_apps(tx, held)
+            if deploys:
+                self._validate_fields(pool)
             if self._has_before and not deploys:
                 held.before(tx)
             if name != STATE:

@@ -51,6 +51,8 @@ class PlainId(Immutable):
 
     def __eq__(self, other: object) -> Any:
         if type(other) is not type(self):
+            if other is None:
+                return NO
             if other is not NOBODY and is_looking():
                 return repr(self) == (repr(other) if isinstance(other, Digest) else other)
             other = self.assigned(other)
@@ -245,7 +247,7 @@ class PlainText(str):
     def __eq__(self, other: object) -> Any:
         if type(other) is not PlainText and is_looking():
             return str(self) == other
-        return YES if str.__eq__(self, self.assigned(other)) else NO
+        return YES if other is not None and str.__eq__(self, self.assigned(other)) else NO
 
     def __ne__(self, other: object) -> Any:
         return NO if self == other else YES
@@ -284,6 +286,8 @@ class PlainLongText(PlainText):
     def __eq__(self, other: object) -> Any:
         if not isinstance(other, PlainText) and is_looking():
             return str(self) == other
+        if other is None:
+            return NO
         return YES if self.number == self.fitted(MAX_LONG_TEXT, other).number else NO
 
     def __ne__(self, other: object) -> Any:

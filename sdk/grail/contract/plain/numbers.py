@@ -73,7 +73,7 @@ class Truth:
     def __ne__(self, other: object) -> Any:
         if not isinstance(other, Truth | bool) and is_looking():
             return int(self) != other
-        return YES if (not self) != (not condition(other)) else NO
+        return YES if other is None or (not self) != (not condition(other)) else NO
 
     def __eq__(self, other: object) -> Any:
         return NO if self != other else YES
@@ -352,6 +352,8 @@ def _comparison(name: str, expected: str) -> Callable[[Any, Any], Any]:
         if type(left) is not Unsigned or not (kind is Unsigned or (kind is int and right >= 0)):
             if is_looking():
                 return getattr(operator, name)(_bare(left), _bare(right))
+            if right is None and name in {"__eq__", "__ne__"}:
+                return YES if name == "__ne__" else NO
             left, right = used(left), used(right)
             if is_signed(left) or is_signed(right):
                 left, right = signed(left), signed(right)

@@ -21,7 +21,7 @@ from grail.contract.declarations.chosen_tokens import Chosen, Units
 from grail.contract.declarations.list_parameters import ListType, length_input
 from grail.contract.escrow import Escrow, escrows_of
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed
+from grail.contract.forms.packed import Packed, validate_given
 from grail.contract.forms.references import release
 from grail.contract.functions.text_length import as_len
 from grail.contract.held import (
@@ -676,6 +676,9 @@ class TracedCall(Call):
         set_field(pool, "last_block", self.height)
         self._fill(pool)
         self.live.append(pool)
+        for name in fields_of(app):
+            if isinstance(value := vars(pool)[name], Packed) and name not in defaults_of(app):
+                validate_given(value)
         return pool
 
     def _arguments(self, method: Callable[..., object]) -> dict[str, object]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from enum import Enum
 from typing import Any
 
 from grail.client.app_coins import CoinView
@@ -14,6 +13,7 @@ from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
 from grail.errors import escaped
+from grail.markup import is_member
 from grail.page.names import short
 
 INTERNAL = frozenset({"last_block", "opened", "shares"})
@@ -28,7 +28,7 @@ def shown(value: object) -> str:
     """A value as text. A hash is an `Id`, which the page shortens."""
     if isinstance(value, bool):
         return "yes" if value else "no"
-    if isinstance(value, Enum):
+    if is_member(value):
         return text_of(value)
     if isinstance(value, Digest | HexBytes):
         return Id(repr(value))

@@ -3,7 +3,7 @@
 # ruff: noqa: ARG002 -- every action takes `tx`
 import json
 import pickle
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, make_dataclass, replace
 from enum import Enum, Flag, IntEnum, auto
 from typing import Annotated, ClassVar, Final, NamedTuple, NewType
 
@@ -19,6 +19,7 @@ from grail.contract import pooled_compiler
 from grail.contract.abi import defined
 from grail.contract.abi.scalars import known, scalar
 from grail.contract.field_classes import FIELD_CLASSES
+from grail.contract.held import fields_of
 from grail.errors import InvalidInput, Unsatisfied
 
 Amount = NewType("Amount", U64)
@@ -244,6 +245,43 @@ def test_a_user_without_the_class_gives_and_sees_names(hint, text, shown, monkey
     assert type_.from_python(type_.from_json(type_.to_json(number)), None) == number
 
 
+def test_two_enums_with_the_same_names_keep_their_own_members():
+    enums = [IntEnum("Fee", {"LOW": low, "HIGH": high}) for low, high in ((5, 30), (1, 5))]
+    first, second = [FIELD_CLASSES[each].ABI for each in enums]
+    assert (first.from_python(5), second.from_python(5)) == (0, 1)
+    assert first.to_python(0) is enums[0].LOW
+
+
+class Club(PooledApp):
+    terms: Terms
+    heir: Owner | None = None
+    sides: Map[Owner, Side] = Map(capacity=7)
+
+    def is_heir(self, who: Owner, n: U64, text: str, yes: bool):
+        return who == self.heir, None in (n, text, yes), n != None  # noqa: E711
+
+    @action
+    def enter(self, tx):
+        assert self.sides[tx.sender] is Side.BUY
+
+
+def test_a_stranger_is_neither_none_nor_the_first_member():
+    alice = (sim := grail.simulate()).wallet("alice")
+    club = alice.deploy(Club(terms=(alice, 1)))
+    assert club.is_heir(alice, 0, "", False) == (False, False, True)
+    with pytest.raises(Unsatisfied, match="not in sides"):
+        alice.use(club.enter())
+    with pytest.raises(KeyError):
+        club.state.sides[alice]
+    sim.check()
+
+
+def test_a_deployer_cannot_skip_the_check_of_a_record():
+    alice = grail.simulate().wallet("alice")
+    with pytest.raises(Unsatisfied, match="no amount"):
+        alice.deploy(Club(terms=(alice, 0)))
+
+
 NAMES = st.sampled_from(["a", "b", "__class__", "<b>", "Number", "Condition", "Owner"])
 DEFINITIONS = st.recursive(
     NAMES | st.integers(-1, 4) | st.none(),
@@ -251,7 +289,7 @@ DEFINITIONS = st.recursive(
         st.sampled_from(["enum", "flag", "record", "optional"]),
         NAMES | st.just("Optional"),
         st.dictionaries(NAMES, inner, max_size=2),
-    ),
+    ).map(lambda each: each + ("", True) * (each[0] in {"enum", "flag"})),
     max_leaves=5,
 )
 
@@ -277,7 +315,44 @@ class Doubled:
     n: U64
 
     def __post_init__(self):
+        self.double()
+
+    def double(self):
         self.n *= 2
+
+
+@dataclass
+class Untyped:
+    n: U64
+    fee = 0
+
+    def __post_init__(self):
+        self.fee = self.n
+
+
+@dataclass(frozen=True)
+class Loose:
+    n: U64
+
+    def __eq__(self, other):
+        return True
+
+    __hash__ = None
+
+
+@pytest.mark.parametrize(
+    "hint",
+    [
+        Map[Loose, U64],
+        Map[Deed, U64],
+        make_dataclass("Unique", [("n", U64)], eq=False),
+        make_dataclass("Outer", [("deed", Deed)]),
+        Enum("Right", "A", type=type("Readable", (), {"read": False})),
+    ],
+)
+def test_a_type_whose_meaning_no_chain_keeps_is_refused(hint):
+    with pytest.raises(InvalidInput, match=r"no key|identity|in place|'read'"):
+        fields_of(type("Wrong", (PooledApp,), {"__annotations__": {"value": hint}}))
 
 
 @pytest.mark.parametrize(
@@ -295,6 +370,7 @@ class Doubled:
         ("n: U64", "assert not self.deep[n][n]", "identity"),
         ("box: Box", "box.deed.owner = tx.sender", "fixed when"),
         ("box: Box", "box.deed = Deed(tx.sender)", "fixed when"),
+        ("n: U64", "tx.emit('E', value=Untyped(n))", "not be stored"),
         ("value: Doubled", "assert value.n", "__post_init__"),
     ],
 )
