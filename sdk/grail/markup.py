@@ -188,7 +188,7 @@ def page(*parts: Html) -> str:
 
 def is_member(value: object) -> TypeGuard[Enum]:
     """Whether a value is a member of an enum. An owner's name only passes for one."""
-    return isinstance(value, Enum) and hasattr(value, "_name_")
+    return isinstance(value, Enum) and bool(type(value).__members__)
 
 
 def text_of(cell: Cell) -> str:

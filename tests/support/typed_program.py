@@ -3,7 +3,9 @@
 `make check` runs mypy on it, which fails for a needless comment. test_typed.py runs pyright.
 """
 
-from typing import NamedTuple, Protocol, assert_type
+from dataclasses import dataclass
+from enum import Enum
+from typing import Final, NamedTuple, Protocol, assert_type
 
 import grail
 from grail import U64, Call, Guarded, Owner, PooledApp, Token, action
@@ -186,3 +188,37 @@ def interfaces(alice: grail.Wallet, lockers: Lockers) -> None:
     alice.use(vault.save(lender))
     alice.use(vault.save(lockers))  # type: ignore[call-overload]
     alice.deploy(Vault(usd="USD", strategy=lockers))  # type: ignore[arg-type]
+
+
+class Phase(Enum):
+    OPEN = 0
+    CLOSED = 1
+
+
+@dataclass
+class Loan:
+    debt: U64 = 0
+    phase: Phase = Phase.OPEN
+
+
+class Credit(PooledApp):
+    MOST: Final = 1_000
+    limit: U64 | None = None
+    loans: grail.Map[U64, grail.Map[Owner, Loan]] = grail.Map()
+
+    @property
+    def room(self) -> U64:
+        return self.limit or self.MOST
+
+    @action
+    def borrow(self, tx: Call, wish: Loan) -> Phase:
+        loan = self.loans[1][tx.sender]
+        loan.debt += min(wish.debt, self.room)
+        loan.phase = 1  # type: ignore[assignment]
+        return loan.phase
+
+
+def borrows(alice: grail.Wallet) -> None:
+    credit = alice.deploy(Credit())
+    assert_type(alice.use(credit.borrow(Loan(credit.room))).returned, Phase)
+    assert_type(credit.state.loans[1][alice].debt, int)

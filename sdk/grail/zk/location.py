@@ -63,7 +63,7 @@ def raised_at(error: BaseException) -> tuple[str, int]:
 def is_of_language(frame: FrameType) -> bool:
     """Return whether a frame belongs to the SDK's language, and not to an app."""
     name: str = frame.f_globals.get("__name__", "")
-    return name.startswith(_LANGUAGE) or name == "copy"
+    return name.startswith(_LANGUAGE) or name in {"copy", "enum"}
 
 
 def place(file: str, line: int) -> str:

@@ -343,7 +343,6 @@ class FormedMap:
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent."""
-
         at, of = self._flat(key, "look for"), self._of
         is_number = type(default) is not bool and isinstance(default, int | Number)
         if is_number and not of.record and issubclass(of.values[0], Number):

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache, partial
+from inspect import getattr_static
 from typing import Any, Protocol
 
 from grail.contract.bytes32.traced import Split
@@ -109,7 +110,8 @@ class References:
     def change(self, record: Any, name: str, value: object) -> None:
         """`record.name = value`."""
         own = self._tracked.get(id(record))
-        if own is None or isinstance(getattr(type(record), name, None), property):
+        has_setter = hasattr(getattr_static(type(record), name, None), "fset")
+        if own is None or has_setter:
             object.__setattr__(record, name, value)
             return
         if (type_ := own.form.PARTS.get(name)) is None:
@@ -178,13 +180,16 @@ def _tracking(kind: type, form: type[Packed]) -> type:
         value = object.__getattribute__(record, name)
         return unpacked(value, name) if name in form.PARTS and _is_running() else value
 
+    def new(_: type, /, *given: object, **named: object) -> object:
+        return kind(*given, **named)  # the result of `type(self)(..)` is not stored yet
+
     def copy(record: Any, _memo: object = None) -> Any:
         return form.record(getattr(record, name) for name in form.PARTS)
 
     members = {
         "__getattribute__": get,
-        "__setattr__": lambda record, name, value: references().change(record, name, value),
-        "__new__": lambda _, /, *given, **named: kind(*given, **named),  # `type(self)(..)`
+        "__setattr__": _assign,
+        "__new__": new,
         "__copy__": copy,
         "__deepcopy__": copy,
         "__slots__": (),
@@ -192,6 +197,10 @@ def _tracking(kind: type, form: type[Packed]) -> type:
         runs.ORIGINAL: runs.original(kind),
     }
     return type(kind.__name__, (kind,), members)
+
+
+def _assign(record: object, name: str, value: object) -> None:
+    references().change(record, name, value)
 
 
 def _is_running() -> bool:

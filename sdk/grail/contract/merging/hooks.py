@@ -30,6 +30,7 @@ from grail.contract.merging.numbers import Kind, Mixed, parts_of, unmasked
 from grail.contract.merging.plan import ITERATORS, CannotMerge, Exact, origins_of
 from grail.contract.merging.rewrite import rewrite
 from grail.contract.other_apps.reads import OtherMap
+from grail.contract.reflection import traced_code
 from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import Condition, Id, Number, Signed, Text, misused, state_that
 from grail.contract.watching import set_order
@@ -459,6 +460,8 @@ def merged(called: Any) -> Any:
         return by_value.BUILT_IN[id(called)]
     if isinstance(called, EnumType) and _flow().plan.by_value:
         return partial(_member, called)
+    if isinstance(called, type) and hasattr(called, "__post_init__") and _flow().plan.enums:
+        return partial(_constructed, called)
     if type(called) is partial:
         return partial(merged(called.func), *called.args, **called.keywords)
     if isinstance(called, MethodType):
@@ -481,6 +484,13 @@ def merged(called: Any) -> Any:
     made = FunctionType(new, called.__globals__, None, called.__defaults__, called.__closure__)
     made.__kwdefaults__, made.__dict__ = called.__kwdefaults__, called.__dict__
     return made
+
+
+def _constructed(kind: Any, /, *given: object, **named: object) -> object:
+    """Make a dataclass with its `__post_init__` rewritten, which may compare members with `is`."""
+    check = kind.__post_init__
+    with traced_code.swapped({check: getattr(merged(check), "__code__", check.__code__)}):
+        return kind(*given, **named)
 
 
 def is_rewritten(code: CodeType) -> bool:

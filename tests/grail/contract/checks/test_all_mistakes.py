@@ -21,7 +21,7 @@ class App(PooledApp):
 """
 DECLARATIONS = """
     rate: float = 0.5  # wrong
-    keeper: Owner | None  # wrong
+    keeper: Owner | U64  # wrong
     prices: Map[U64, float] = {}  # wrong
     low: U64 = -1  # wrong
     class Box(Guarded):

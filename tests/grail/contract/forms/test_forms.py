@@ -3,6 +3,7 @@
 # ruff: noqa: ARG002 -- every action takes `tx`
 import json
 import pickle
+from contextlib import nullcontext
 from dataclasses import asdict, dataclass, make_dataclass, replace
 from enum import Enum, Flag, IntEnum, auto
 from typing import Annotated, ClassVar, Final, NamedTuple, NewType
@@ -12,6 +13,8 @@ import random_records
 import unique_apps
 from hypothesis import given
 from hypothesis import strategies as st
+from page_world import Served
+from shell import told
 
 import grail
 from grail import I64, U64, Guarded, Length, Map, Owner, PooledApp, Set, action, invariant
@@ -168,12 +171,27 @@ def story(net):
 
 def test_all_forms_in_a_simulation():
     state = story(sim := grail.simulate()).state
-    assert pickle.loads(pickle.dumps(sim)).wallet("alice").app("DESK").state.main == state.main
+    assert pickle.loads(pickle.dumps(sim)).app("DESK").state.main == state.main
 
 
-def test_all_forms_on_a_chain():
-    with grail.local(1, 1, automine=True, proofs=False) as net:
+def test_all_forms_on_a_chain(monkeypatch):
+    with grail.local(1, 1, automine=True, proofs=False) as net, Served(net) as served:
         story(net)
+        monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(net))
+        monkeypatch.setattr(defined, "enum_classes", {})
+        booked = told("app", "use", "DESK", "book", "alice:5", "buy", "-w", "bob")
+        assert booked["returned"] == {"balance": 5, "stage": "OPEN", "heir": "alice"}
+        assert told("app", "use", "DESK", "note", "BUY:2", "-w", "bob")["wrote"]
+        assert told("app", "show", "DESK")["state"]["stage"] == "DONE"
+        call = {"wallet": "bob", "arguments": {"terms": {"to": "bob", "amount": "1"}}}
+        assert served.post("apps/DESK/use/book", **call)["returned"]["balance"] == "7"
+        assert served.post("apps/DESK/use/note", wallet="bob", arguments={"pairs": [["BUY", "4"]]})
+        page = served.http.get(served.url + "apps/DESK").text
+        assert 'value="SELL"' in page
+        assert "to:amount" in page
+        assert (
+            defined.PREFIX not in f"{page} {served.get('apps/DESK')} {told('app', 'show', 'DESK')}"
+        )
 
 
 def test_invariants_see_records_and_inner_maps():
