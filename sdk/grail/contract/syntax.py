@@ -307,6 +307,8 @@ class _Checked:
     def check_raise(self, node: ast.Raise) -> None:
         if node.exc is None or isinstance(node.exc, ast.Constant | ast.JoinedStr):
             self._refuse(node, "`raise` needs an exception", 'write raise ValueError("why not")')
+        if self._named(getattr(node.exc, "func", node.exc)) is StopIteration:
+            self._refuse(node, "StopIteration may end a loop instead of the call", "write `break`")
 
     def check_delete(self, node: ast.Delete) -> None:
         if not all(isinstance(each, ast.Subscript) for each in node.targets):

@@ -6,6 +6,7 @@ import ast
 import re
 import traceback
 import warnings
+from collections.abc import Mapping
 from functools import lru_cache
 
 from grail.contract import source
@@ -55,7 +56,7 @@ def written_message(node: ast.AST) -> list[ast.expr]:
 
 
 def _is_computed(part: ast.expr) -> bool:
-    return not isinstance(part, ast.Constant) and not getattr(part, "id", "").isupper()
+    return not isinstance(part, ast.Constant)
 
 
 @lru_cache(64)
@@ -74,16 +75,19 @@ def computed_lines(text: str) -> frozenset[int]:
     )
 
 
-def without_values(message: str, statement: ast.AST | None) -> str:
-    """Return a message with ".." for each value that its statement has put into it."""
-    if statement is not None:
-        parts = [part for node in ast.walk(statement) for part in written_message(node)]
-        if not any(map(_is_computed, parts)):
-            return message
-        for part in (each for each in parts if isinstance(each, ast.JoinedStr)):
-            pieces = [str(n.value) if isinstance(n, ast.Constant) else None for n in part.values]
-            pattern = "".join(".*" if each is None else re.escape(each) for each in pieces)
-            name = r"(\w+: )?" if isinstance(statement, ast.Raise) else "()"
-            if match := re.fullmatch(name + pattern, message, re.DOTALL):
-                return (match[1] or "") + "".join(".." if n is None else n for n in pieces)
-    return re.sub(r"\w*\d[\w,]*", "..", message)
+def without_values(message: str, statement: ast.AST, module: Mapping[str, object]) -> str:
+    """Return the part of a message that its statement spells out, with ".." for all else."""
+    parts = [part for node in ast.walk(statement) for part in written_message(node)]
+    if not isinstance(statement, ast.Raise) and not any(map(_is_computed, parts)):
+        return message
+    for part in parts:
+        pieces = [_spelled(each, module) for each in getattr(part, "values", [part])]
+        pattern = "".join(".*" if each is None else re.escape(each) for each in pieces)
+        if re.fullmatch(pattern, message, re.DOTALL):
+            return "".join(".." if each is None else each for each in pieces)
+    return ".."
+
+
+def _spelled(node: ast.AST, module: Mapping[str, object]) -> str | None:
+    value = node.value if isinstance(node, ast.Constant) else module.get(getattr(node, "id", ""))
+    return value if isinstance(value, str) else None

@@ -5,6 +5,7 @@ Such a run decides nothing. Where it disagrees with the circuit, the circuit is 
 
 from __future__ import annotations
 
+import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -161,7 +162,13 @@ class Replay:
         if run.failed and not run.recorder.hides_all and not any(s.is_secret for s in sources):
             return None
         again = run.refusal or refusal  # pytest has not rewritten the `assert` of this one
-        return without_values(again.words, run.failed[-1].node if run.failed else None)
+        name, colon, text = again.words.partition(": ") if again.raised else ("", "", again.words)
+        if again.values or not text:  # the SDK's own message, or only the name of a class
+            return again.words
+        if not run.failed:
+            return name + colon + (".." if name else re.sub(r"\d[\d,_]*", "..", text))
+        last = run.failed[-1]
+        return name + colon + without_values(text, last.node, last.frame.f_globals)
 
     def fill_message(self, error: Unsatisfied) -> None:
         """Give a circuit's refusal the values in its message, and the author's exception.

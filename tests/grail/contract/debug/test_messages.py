@@ -53,6 +53,10 @@ class Stall(grail.PooledApp):
     @action
     def show(self, _, offer: Offer, secret: Secret):
         assert secret.opens(offer.seal)
+        if secret.number == 1:
+            raise ValueError(("rock", "paper")[secret.number])
+        if secret.number == 2:
+            raise SoldOut(secret.number)
         if secret.number > 5:
             raise ValueError(f"{secret.number:x} is too high")
 
@@ -91,6 +95,14 @@ def test_no_message_shows_a_secret(stall):
     shown = "".join(traceback.format_exception(refusal.value)).replace(",", "")
     assert refusal.value.__cause__ is None
     assert not [each for each in ("facade", str(0xFACADE)) if each in shown]
+
+
+@pytest.mark.parametrize(("number", "name"), [(1, "ValueError"), (2, "SoldOut")])
+def test_a_text_that_is_computed_from_a_secret_is_hidden_whole(stall, number, name):
+    (alice, app), secret = stall, Secret(number)
+    [offer] = alice.use(app.offer(secret)).opened
+    with pytest.raises(Unsatisfied, match=rf"{name}: \.\.$"):
+        alice.use(app.show(offer, secret))
 
 
 def test_an_error_of_python_is_a_mistake_and_no_refusal():
