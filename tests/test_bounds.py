@@ -95,6 +95,8 @@ NOT_MADE = {
     "Coverage": "it goes only from pytest's workers to their parent",
     "ClassNames": "its file has round trips in grail_devnet/test_class_register.py",
     "Manifest": "its file has a round trip and damaged forms in the ceremony's tests",
+    "Progress": "its file has a round trip and damaged forms in keeper/test_keeper.py",
+    "ProgressFile": "the same",
     "TimedLines": "it writes a program's lines to a log",
     "Program": "the crate alone reads it, whose provers run it",
 }

@@ -51,6 +51,7 @@ from grail.protocol.founding.statement import Statement
 from grail.protocol.keystore import entry as kept
 from grail.protocol.keystore.passkey import Answer, Passkey
 from grail.protocol.requests import frames, link_frames
+from grail.protocol.requests.apps import File, Sizes, Stock
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import DeployRecord, HistoryPart, SigningRequest, TxEvidence
@@ -691,6 +692,15 @@ def snarkjs_json(
     return Codec(objects, read, lambda made: write(made).rstrip().encode())
 
 
+_NAMES, _SIZE = st.binary(min_size=32, max_size=32), st.integers(0, 2**40)
+STOCKS = st.builds(
+    Stock,
+    st.builds(Sizes, _SIZE, _SIZE, _SIZE),
+    st.frozensets(st.builds(File, st.integers(0, 2), _NAMES), max_size=4),
+    st.lists(_NAMES, max_size=4).map(tuple),
+    _SIZE,
+)
+
 MADE: dict[str, Codec] = {
     "transaction": Codec(TXS, Tx.parse),
     "psbt": Codec(psbts(), Psbt.parse),
@@ -700,6 +710,7 @@ MADE: dict[str, Codec] = {
     "group key": Codec(GROUP_KEYS, GroupKey.parse),
     "header": Codec(HEADERS, Header.parse),
     "inclusion": value(INCLUSIONS, Inclusion),
+    "stock": Codec(STOCKS, Stock.parse),
     "bundle": Codec(bundles(), Bundle.parse),
     "spell": Codec(
         spells(),

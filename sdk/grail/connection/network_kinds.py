@@ -29,7 +29,7 @@ OPENED_BY = {
 }
 
 _CALLS = {
-    (LOCAL, DEVNET, SHARED, REMOTE): "faucet mine travel",
+    (LOCAL, DEVNET, SHARED, REMOTE): "faucet mine mine_to travel",
     (LOCAL, DEVNET, REMOTE): "reorg",
     (LOCAL, DEVNET): "snapshot revert undo save network",
     (LOCAL,): "without corrupt",
@@ -46,6 +46,7 @@ CALLS: dict[str, tuple[str, ...]] = {
 INSTEAD = {
     "faucet": "pay the wallet's address from another wallet",
     "mine": "wait for the chain's miners: net.wait(receipt)",
+    "mine_to": "wait for the chain's miners",
     "travel": "wait for the chain's miners",
 }
 """What to do on a joined network, instead of a call that it lacks."""

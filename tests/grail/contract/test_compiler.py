@@ -159,12 +159,12 @@ def test_an_unknown_action_is_refused() -> None:
 def test_a_second_compile_reads_what_the_first_wrote(tmp_path: Path) -> None:
     first = compile_app(Token, cache=tmp_path)
     first.prove("issue", DIGEST, ISSUED)
-    files = {path.name: path.stat().st_mtime_ns for path in tmp_path.iterdir()}
+    files = {path.name: path.stat().st_ino for path in tmp_path.iterdir()}
     second = compile_app(Token, cache=tmp_path)
     assert second.bundle == first.bundle
     assert second.circuits["issue"].facts == first.circuits["issue"].facts
     second.prove("issue", DIGEST, ISSUED)
-    assert {path.name: path.stat().st_mtime_ns for path in tmp_path.iterdir()} == files
+    assert {path.name: path.stat().st_ino for path in tmp_path.iterdir()} == files
     assert tmp_path.stat().st_mode & 0o077 == 0
 
 

@@ -75,7 +75,7 @@ def plant_rounding(monkeypatch):
     """Make the simulation's divisions give one too little."""
     describe(Notes)  # else the compiler finds the fault, before any replay
     low = lambda a, b: divmod(int(a) - int(b), int(b))  # noqa: E731
-    monkeypatch.setattr("grail.contract.plain.numbers._divmod", low)
+    monkeypatch.setattr("grail.contract.plain.numbers.divmod", low, raising=False)
 
 
 def test_heights_ids_and_unnamed_apps_may_differ(sim, alice, net):

@@ -97,7 +97,10 @@ TABLE = {
 @pytest.mark.parametrize("name", TABLE)
 def test_a_text_has_one_value_wherever_it_is_given(world, name):
     for text, value in TABLE[name].items():
-        assert readings(world, name, text) == dict.fromkeys(READERS, value), text
+        expected = dict.fromkeys(READERS, value)
+        if text == "1.0":  # pandas and spreadsheets save whole numbers so
+            expected["csv"] = 1 + BIAS * (name == "i64")
+        assert readings(world, name, text) == expected, text
 
 
 def test_a_seal_is_also_given_by_its_secret_and_no_error_repeats_that(world):

@@ -21,7 +21,7 @@ class Base(PooledApp):
 
 
 def counts(self, tx):
-    return len(self.a)
+    return len(self.a.keys())
 
 
 def loops(self, tx):
@@ -133,10 +133,10 @@ def test_an_action_that_publishes_too_much_is_refused():
     class App(Base):
         @action
         def spread(self, tx):
-            for i in range(8):
+            for i in range(17):
                 self.s.add((tx.sender, i))
 
-    with pytest.raises(InvalidInput, match=r"spread publishes 32 words.* 22 words"):
+    with pytest.raises(InvalidInput, match=r"spread publishes 68 words in 17 .* 118 words in 16"):
         describe(App)
 
 

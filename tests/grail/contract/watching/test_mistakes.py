@@ -70,7 +70,7 @@ MISTAKES = [  # the mistake; the code in its hint; the line in which that code s
     ("tx.require(n)", "n != 0", "tx.require({})"),
     ("tx.require(who != 0)", "grail.NOBODY", "tx.require(who != {})"),
     ("self.flag = 1", "True", "self.flag = {}"),
-    ("self.total += n > 3", "where(condition, 1, 0)", "self.total += {}"),
+    ("self.total = n > 3", "where(condition, 1, 0)", "self.total += {}"),
     ("self.loans[n].debt += 5", REPLACED, "{}"),
     ("tx.open(self.Locker(who))", "self.Locker(owner=tx.sender)", "tx.open({})"),
     ("tx.open(coin := self.Locker(owner=who), token, n)", "tx.open(coin, {token: amount})", None),
