@@ -1,0 +1,211 @@
+"""One call on terms. Payments, shares and coins follow the rules in `Call` itself."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from grail.contract.call import DEPLOY, STATE, Call
+from grail.contract.values import Owner
+from grail.protocol.charms.fact_list import OWN
+from grail.verification import numbers, objects
+from grail.verification import terms as t
+from grail.verification.arguments import parameters_of
+from grail.verification.coins import Coin
+from grail.verification.containers import container
+from grail.verification.interpreter import call
+from grail.verification.model import GOT, Model, Record, State, running
+from grail.verification.numbers import Num
+from grail.verification.paths import Unreadable, need, need_limit
+from grail.verification.stored import AMOUNTS, IDS
+from grail.verification.terms import Term, Terms
+from grail.verification.values import (
+    Builtin,
+    Id,
+    Modelled,
+    id_term,
+    is_dataclass,
+    is_sequence,
+    is_true,
+    parts_of,
+)
+
+_IN_BEFORE = frozenset({"height", "blocks_since_last", "require"})
+_IN_ACTIONS = _IN_BEFORE | {"sender", "pay_in", "pay_out", "leave", "open", "close", "give", "emit"}
+_IN_ACTIONS |= {"mint", "burn", "buy_shares", "mint_share", "burn_share", "collect"}
+
+
+def sender_of(prefix: str = "") -> Term:
+    """Return the unknown sender of a call."""
+    return t.variable(f"{prefix}tx.sender", IDS[1:])
+
+
+class TermCall(Call):
+    """Runs `start` (as `DEPLOY`), `before` (as `STATE`), or an action without its `before`.
+
+    It turns the state `was` into `state`. `taken` and `left` are its guarded coins in the two.
+    The names of its unknowns begin with `prefix`.
+    """
+
+    pool: Any
+    live: list[Any]
+    ever: list[Any]
+
+    def __init__(self, model: Model, name: str, was: State, block: Term, prefix: str = "") -> None:
+        """Raises `Refused` and `Unreadable`."""
+        self._begin()
+        self.model, self.name, self.was, self.block, self._prefix = model, name, was, block, prefix
+        self._deploys, self.in_action = name == DEPLOY, name not in {DEPLOY, STATE}
+        self.by, self.minted, self.burned = sender_of(prefix), Num(t.ZERO), Num(t.ZERO)
+        self.taken: list[Record] = []
+        self.events: list[tuple[str, Mapping[str, object]]] = []
+        self.collected: dict[int, Term] = {}
+        self.parameters = {} if name == STATE else parameters_of(model.chain, name)
+        self.rows = {n: each.unknown(prefix + n) for n, each in self.parameters.items()}
+        with running(model) as run:
+            tables = {**was.tables}
+            self.pool = self._add(Coin(was.pool, lambda: block, tables))
+            given = {n: each.value(self.rows[n], self) for n, each in self.parameters.items()}
+            method = {DEPLOY: "start", STATE: "before"}.get(name, name)
+            call(objects.attribute(call, self.pool, method), _Tx(self), **given)
+            if name == STATE and run.references.is_shared:
+                raise Unreadable("a `before` that puts one list or record into two places")
+            pool, *self.left = (each.record() for each in self.live)
+        for coin in (pool, *self.left):
+            for amount in coin.holds:
+                need_limit(t.at_most(amount, t.integer(AMOUNTS[-1])))
+        for coin, cells in [*((c, None) for c in self.taken), *((c, c.cells) for c in self.left)]:
+            tables[coin.kind] = tables[coin.kind].put(coin.fields["serial"], cells)
+        self.state = State(pool, tables)
+        for who in () if name == STATE else (self.by, *(to for to, _, _ in self.paid)):
+            had = was.tables[GOT].row((who,))[1:]
+            tables[GOT] = tables[GOT].put((who,), [*map(t.add, had, self.flows(who))])
+
+    def _add(self, coin: Coin) -> Coin:
+        self.live.append(coin)
+        self.ever.append(coin)
+        return coin
+
+    def coin_at(self, kind: int, serial: Terms) -> Coin:
+        """Take a coin. A transaction cannot spend one twice."""
+        need(self.was.tables[kind].has(serial))
+        for each in self.taken:
+            need(t.not_(t.same(serial, each.fields["serial"])))
+        self.taken.append(self.model.coin(self.was, kind, serial))
+        return self._add(Coin(self.taken[-1], lambda: self.block))
+
+    def flows(self, who: Term) -> Terms:
+        """Return what somebody gets, in the order of `holds`; below zero if he pays."""
+        flows = []
+        for place in range(len(self.model.nothing)):
+            paid = [(to, amount) for to, at, amount in self.paid if at == place]
+            ins = [each.holds[place] for each in (self.was.pool, *self.taken)]
+            outs = [each.holds[place] for each in (self.state.pool, *self.left)]
+            supply = t.ZERO if place else t.sub(self.minted.term, self.burned.term)
+            rest = t.add(*ins, supply, self.collected.get(place, t.ZERO))
+            paid.append((self.by, t.sub(rest, t.add(*outs, *(amount for _, amount in paid)))))
+            flows.append(t.add(*(t.choice(t.equal(who, to), n, t.ZERO) for to, n in paid)))
+        return (*flows,)
+
+    def open(self, coin: Any, holding: Any = None) -> Any:
+        """See `Call.open`."""
+        pairs: Any = None if holding is None else container(holding)
+        return super().open(coin, pairs)
+
+    def emit(self, name: str, /, **values: object) -> None:
+        """See `Call.emit`."""
+        if type(name) is not str:
+            raise Unreadable("the name of this event")
+        _use([*values.values()])
+        self.events.append((name, values))
+
+    # ---- the operations of `Call`
+
+    _amount = staticmethod(numbers.unsigned)
+    _rounded_up = staticmethod(numbers.rounded_up)
+    _set = _give = staticmethod(Coin.assign)
+
+    def _ignore(self, *_: object, **__: object) -> None:
+        """Do nothing: `flows` compares the coins before and after the call."""
+
+    _moved = _counted = _empty = _check_keys = _ignore
+
+    def _require(self, holds: object, _: object) -> None:
+        need(numbers.condition(holds))
+
+    _state = _require
+
+    def _quotient(self, dividend: object, divisor: object) -> Any:
+        quotient = numbers.unsigned(dividend) // divisor
+        need_limit(t.at_most(quotient.term, t.integer(AMOUNTS[-1])))
+        return quotient
+
+    def _height(self) -> Any:
+        return Num(self.block)
+
+    def _sender(self) -> Any:
+        return Id(self.by, Owner)
+
+    def _class_of(self, coin: object) -> type:
+        return coin.held if isinstance(coin, Coin) else type(coin)
+
+    def _ref(self, token: object) -> int:
+        return self.model.place(token)
+
+    def _units(self, coin: Coin) -> list[Num]:
+        return coin.units
+
+    def _carrier(self, _: object) -> int:
+        return 0
+
+    def _fill(self, coin: Coin) -> None:
+        coin.units, coin.height = [*map(Num, self.model.nothing)], lambda: self.block
+
+    def _take_out(self, coin: Coin, _: object, ref: int, amount: Num) -> None:
+        coin.units[ref] -= amount
+
+    def _send(self, _: object, ref: Any, amount: Num, to: object) -> None:
+        if to is not None:
+            owner, units = id_term(Owner, to), numbers.used(amount).term
+            need(t.implies(t.equal(owner, t.ZERO), t.equal(units, t.ZERO)))  # NOBODY has no address
+            self.paid.append((owner, 0 if ref == OWN else ref, units))
+
+    def _keep(self, ref: Any, amount: Num) -> None:
+        self.pool.units[0 if ref == OWN else ref] += amount
+
+    def _collect(self, ref: int) -> Any:
+        if ref in self.collected:
+            return Num(t.ZERO)
+        name = f"{self._prefix}tx.collect({self.model.chain.units[ref]})"
+        self.collected[ref] = t.variable(name, range(1 << 128))
+        self._keep(ref, Num(self.collected[ref]))
+        return Num(self.collected[ref])
+
+
+def _use(value: Any) -> None:
+    if isinstance(value, Num):
+        numbers.used(value)
+    elif is_sequence(value) or is_dataclass(value):
+        for each in value if is_sequence(value) else parts_of(value).values():
+            _use(each)
+
+
+class _Tx(Modelled):
+    """The members of `tx` that the model knows."""
+
+    WHAT = "`tx`"
+
+    def __init__(self, tx: TermCall) -> None:
+        self._tx = tx
+
+    def attribute(self, name: str) -> Any:
+        if name not in (_IN_BEFORE if self._tx.name == STATE else _IN_ACTIONS):
+            raise Unreadable(f"tx.{name}" + " in `before`" * (name in _IN_ACTIONS))
+        member = getattr(self._tx, name)
+
+        def run(*given: object, **named: object) -> object:
+            if "allow_zero" in named and name not in {"emit", "give"}:
+                named["allow_zero"] = is_true(named["allow_zero"])
+            return member(*given, **named)
+
+        return Builtin(run) if callable(member) else member

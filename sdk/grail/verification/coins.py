@@ -1,0 +1,163 @@
+"""The pool, guarded coins and their lists, as a method or an invariant sees them."""
+
+# ruff: noqa: D102 -- `Modelled` explains the methods
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+from grail.contract.forms.packed import mutable_in
+from grail.contract.values import Number
+from grail.verification import loops, numbers, stored
+from grail.verification import terms as t
+from grail.verification.containers import Items, position
+from grail.verification.maps import Entries
+from grail.verification.model import Record, this_run
+from grail.verification.numbers import Num
+from grail.verification.paths import Unreadable, current, own
+from grail.verification.stored import Place, Table
+from grail.verification.terms import Term, Terms
+from grail.verification.values import Id, Modelled, is_sequence
+
+
+class Cells(Modelled):
+    """A list field in a method. If the method has assigned a list, that `source` sees all writes."""
+
+    WHAT = "a list field"
+
+    def __init__(self, type_: Any, rows: list[Terms], source: list[Any] | None = None) -> None:
+        self.type, self.rows, self._source = type_, rows, source
+        self._is_shared = source is not None and current().owned.pop(id(source), None) is None
+
+    def _place(self, key: object) -> tuple[int, Place]:
+        at = position(numbers.used(key), len(self.rows))
+        return at, Place((self, at), (), self.type, partial(self.rows.__setitem__, at))
+
+    def item(self, key: object) -> Any:
+        if isinstance(key, slice):
+            return own([*map(self.item, range(len(self.rows))[key])])
+        at, place = self._place(key)
+        return this_run().references.read(place, self.rows[at])
+
+    def set_item(self, key: object, value: object) -> None:
+        if self._source is not None and (self._is_shared or this_run().references.is_shared):
+            raise Unreadable("a change of a list that several fields may share")
+        at, place = self._place(key)
+        this_run().references.write(place, value)
+        if self._source is not None:
+            self._source[at] = value
+            if numbers.number(key).kind is not numbers.Kind.PLAIN:
+                self._source[:] = self.stream()
+
+    def stream(self) -> Iterator[Any]:
+        return map(self.item, range(len(self.rows)))
+
+    def contains(self, value: object) -> Term:
+        return loops.has_item(self.stream(), value)
+
+    def length(self) -> int:
+        return len(self.rows)
+
+    def do_index(self, value: object) -> Num | int:
+        if len(stored.leaves(self.type)) > 1 or hasattr(self.type, "ENUM"):
+            self.lacks("`.index`")
+        at = Items([*self.stream()]).do_index(value)
+        return Num(t.integer(at)) if isinstance(self.item(at), Id) and self.rows[1:] else at
+
+    def do_copy(self) -> Any:
+        return self.item(slice(None))
+
+
+class Coin(Modelled):
+    """A coin. `objects` finds the methods and constants of its class `held`."""
+
+    WHAT = "a coin"
+
+    def __init__(
+        self,
+        record: Record,
+        height: Callable[[], Term] | None = None,
+        tables: dict[str | int, Table] | None = None,
+    ) -> None:
+        self._model = model = this_run().model
+        self.kind, self.height, self._tables = record.kind, height, tables or {}
+        self.held, self._types = model.classes[self.kind], model.types[self.kind]
+        self._fields, self.units = {**record.fields}, [*map(Num, record.holds)]
+        self._lists = {n: e.of.names for n, e in model.chain.plain.kinds[self.kind].lists.items()}
+        self._cells = {
+            name: Cells(self._types[items[0]], [self._fields.pop(each) for each in items])
+            for name, items in self._lists.items()
+            if self._fields.keys() >= {*items}
+        }
+
+    # `Call` reads these three.
+    shares = property(lambda self: self.attribute("shares"))
+    opened = property(lambda self: self.attribute("opened"))
+    last_block = property(lambda self: self.attribute("last_block"))
+
+    def stores(self, name: str) -> bool:
+        """Return whether a name is that of a field, a list or a map."""
+        return name in self._model.chain.types[self.kind] or name in {*self._lists, *self._tables}
+
+    def _place(self, name: str) -> Place:
+        if name not in self._types or any(name in each for each in self._lists.values()):
+            self.lacks(f"`.{name}`")
+        return Place((self, name), (), self._types[name], partial(self._fields.__setitem__, name))
+
+    def attribute(self, name: str) -> Any:
+        if name in self._tables:
+            return Entries(self._model.maps[name], self._tables)
+        if name in self._cells:
+            return [*self._cells[name].stream()] if current().in_invariant else self._cells[name]
+        return this_run().references.read(self._place(name), self._fields[name])
+
+    def assign(self, name: str, value: Any) -> None:
+        """Set a field or a whole list."""
+        references = this_run().references
+        if name not in self._lists:
+            references.write(self._place(name), value)
+            return
+        items = self._lists[name]
+        type_, is_list = self._types[items[0]], type(value) is list
+        if isinstance(value, Cells) and value.type is type_:
+            cells, references.is_shared = value, True
+        elif is_sequence(value):
+            references.is_shared |= is_list and id(value) not in current().owned
+            rows = [stored.encoded(type_, each) for each in value]
+            cells = Cells(type_, rows, value if is_list else None)
+        else:
+            raise Unreadable("this value as a list field")
+        if current().in_invariant or mutable_in(type_) or len(cells.rows) != len(items):
+            raise Unreadable("this change of a whole list")
+        self._cells[name] = cells
+
+    def record(self) -> Record:
+        """Return what the coin stores now."""
+        fields = {**self._fields}
+        for name, cells in self._cells.items():
+            fields.update(zip(self._lists[name], cells.rows, strict=True))
+        holds = (*(each.term for each in self.units),)
+        return Record(self.kind, {name: fields[name] for name in self._types}, holds)
+
+    def holds(self, token: object) -> Any:
+        return stored.decoded(Number, (self.units[self._model.place(token)].term,))
+
+    def truth(self) -> Term:
+        return t.TRUE
+
+    def compare(self, op: str, other: object) -> Term:
+        return t.FALSE if op == "eq" and other is None else super().compare(op, other)
+
+    def as_owner(self) -> Term:
+        return super().as_owner() if self.kind else t.integer(self._model.chain.owner)
+
+
+def new_coin(kind: int, /, **given: object) -> Coin:
+    """Return a coin that is not opened yet."""
+    if current().in_invariant:
+        raise Unreadable("a new coin in an invariant")
+    coin = Coin(Record(kind, this_run().model.defaults(kind), ()))
+    for name, value in given.items():
+        coin.assign(name, value)
+    return coin

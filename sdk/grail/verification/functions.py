@@ -1,0 +1,262 @@
+"""The functions of Python and of the SDK that the model knows."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import math
+import operator
+import typing
+from collections.abc import Callable, Iterator, Mapping
+from enum import Enum, Flag
+from functools import cache, partial, reduce
+from typing import Any
+
+from grail.contract import values
+from grail.contract.bytes32.traced import Bytes32
+from grail.contract.functions import fixed_point, hashing, text_length
+from grail.contract.maps import hashes
+from grail.contract.plain.brought import hash_of
+from grail.contract.plain.ids import PlainHash
+from grail.crypto.poseidon import MAX_INPUTS
+from grail.errors import Unsatisfied
+from grail.verification import loops, numbers
+from grail.verification import terms as t
+from grail.verification.containers import container, set_of
+from grail.verification.loops import Lazy, each, stream
+from grail.verification.model import this_run
+from grail.verification.numbers import Kind, Num
+from grail.verification.operators import as_plain, binary, compare, plain_bool
+from grail.verification.paths import Refused, Unreadable, current, decide, may_refuse, need, own
+from grail.verification.stored import IDS
+from grail.verification.terms import Term
+from grail.verification.values import Builtin, Id, Namespace, id_term, is_constant, is_true, truth
+from grail.zk.r1cs import MODULUS
+
+_ABSENT: Any = object()
+
+# ---- Python's. The interpreter passes a `key`, and the function of `map`, as a Python function.
+
+
+def _sum(items: object, /, start: object = 0) -> Any:
+    parts = (loops.sum_of([n]) if isinstance(n, loops.Spread) else n for n in stream(items))
+    return reduce(partial(binary, "add"), parts, start)
+
+
+def _all(items: object, test: Callable[[Any], Term]) -> bool:
+    return all(decide(loops.all_of(test, [item])) for item in stream(items))
+
+
+def _is_plain(value: object) -> bool:
+    return type(value) is int or (isinstance(value, Num) and value.kind is Kind.PLAIN)
+
+
+def _extreme(op: str, /, *given: object, key: Any = None, default: object = _ABSENT) -> Any:
+    best = rank = _ABSENT
+    for item in given if given[1:] else each(*given):
+        new = item if key is None else key(item)
+        is_better = best is _ABSENT or compare(op, new, rank)
+        are_plain = key is None and _is_plain(item) and _is_plain(best)
+        if are_plain and isinstance(is_better, numbers.Cond):
+            sides = numbers.used(item).term, numbers.used(best).term
+            best = rank = Num(t.choice(is_better.term, *sides), Kind.PLAIN)
+        elif is_true(is_better):
+            best, rank = item, new
+    if best is _ABSENT is default:
+        raise Refused
+    return default if best is _ABSENT else best
+
+
+class _Ranked:
+    def __init__(self, rank: object) -> None:
+        self.rank = rank
+
+    def __lt__(self, other: _Ranked) -> bool:
+        return is_true(compare("lt", self.rank, other.rank))
+
+
+def _sorted(items: object, /, *, key: Any = None, reverse: object = False) -> list[Any]:
+    def rank(item: object) -> _Ranked:
+        return _Ranked(item if key is None else key(item))
+
+    return own(sorted(each(items), key=rank, reverse=is_true(reverse)))
+
+
+def _map(function: Callable[..., Any], /, *several: object) -> Lazy:
+    if len(several) == 1:
+        return Lazy(loops.flat_map(lambda item: [function(item)], stream(*several)))
+    return Lazy(map(function, *map(each, several)))
+
+
+def _reversed(items: object, /) -> Lazy:
+    whole = container(items)
+    if not whole.WHAT.startswith("a list") or not isinstance(count := whole.length(), int):
+        whole.lacks("the order")
+
+    def item(at: int) -> Any:
+        return whole.item(at) if whole.length() == count else whole.lacks("a change in a loop")
+
+    return Lazy(map(item, range(count)[::-1]))
+
+
+def _next(items: object, default: object = _ABSENT, /) -> Any:
+    if not isinstance(items, Lazy) or (item := next(each(items), default)) is _ABSENT:
+        raise Unreadable("next() without an item or a default")
+    return item
+
+
+def _plain(value: object) -> Num:
+    if not current().in_invariant or numbers.number(value).kind is not Kind.PLAIN:
+        raise Unreadable("a number of the app as Python's int")
+    return numbers.number(value)
+
+
+def _bytes(value: object, /) -> Id:
+    return Id(id_term(Bytes32, value), Bytes32)
+
+
+# ---- the SDK's
+
+
+def _where(condition: object, if_true: object, if_false: object) -> Any:
+    test, sides = numbers.condition(condition), (if_true, if_false)
+    for type_ in (side.type for side in sides if isinstance(side, Id)):
+        if type_ in {hashes.Hash, Bytes32} and not current().in_invariant:
+            return Id(t.choice(test, *(id_term(type_, side) for side in sides)), type_)
+    return numbers.where(test, *sides)
+
+
+def mul_div(a: object, b: object, c: object, *, round_up: object = False) -> Num:
+    """See `grail.mul_div`."""
+    if not current().in_invariant and not this_run().model.chain.layout.has_wide:
+        may_refuse("a quotient above 64 bits")
+    return numbers.mul_div(a, b, c, round_up=is_true(round_up))
+
+
+def _root(value: Num) -> Num:
+    if value.kind is Kind.PLAIN:
+        need(t.at_most(t.ZERO, value.term))
+    return Num(t.root(value.term), value.kind)
+
+
+def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
+    """Yield the elements of a part. Their types keep the model's constants apart from numbers."""
+    if isinstance(part, Enum) and not isinstance(part, int | str) and is_constant(part):
+        part = part.value if isinstance(part, Flag) else [*type(part)].index(part)
+    if numbers.is_number(part):
+        if current().in_invariant:
+            need(t.within(numbers.used(part).term, range(-values.BIAS, 1 << 252)))
+        yield "", numbers.used(part).term
+    elif type(part) is str:
+        yield "", t.integer(values.text_number(part))
+    elif not isinstance(part, Id):
+        yield "Owner", id_term(values.Owner, part)
+    elif part.type is Bytes32:
+        yield from (("", half(part.term, t.integer(1 << 128))) for half in (t.div, t.mod))
+    elif hasattr(part.type, "SIZE"):
+        raise Unreadable("the hash of a long text")
+    else:
+        yield part.type.__name__ * (part.type in {values.Owner, values.Token}), part.term
+
+
+@cache
+def _poseidon(types: tuple[str, ...]) -> t.Function:
+    def compute(*elements: int) -> int:
+        return hash_of([PlainHash(n % MODULUS) for n in elements]).number
+
+    return t.Function(f"hash{types}", 0, IDS[-1], compute=compute)
+
+
+def _hash(*parts: object) -> Id:
+    types, elements = zip(*(pair for part in parts for pair in _hashed(part)), strict=True)
+    if len(elements) >= MAX_INPUTS:
+        raise Unreadable("a hash of so many values")
+    return Id(_poseidon(types)(*elements), hashes.Hash)
+
+
+@cache
+def _sha256_of(sizes: tuple[int, ...]) -> t.Function:
+    def compute(*parts: int) -> int:
+        return int.from_bytes(hashlib.sha256(b"".join(map(int.to_bytes, parts, sizes))).digest())
+
+    return t.Function(f"sha256{sizes}", 0, IDS[-1], compute=compute)
+
+
+def _sha256(*parts: object) -> Id:
+    sizes = (*(len(part) if type(part) is bytes else 32 for part in parts),)
+    terms = (t.integer(int.from_bytes(p)) if type(p) is bytes else _bytes(p).term for p in parts)
+    return Id(_sha256_of(sizes)(*terms), Bytes32)
+
+
+def _fixed_point(function: Callable[..., int], kind: Kind) -> Callable[..., Num]:
+    def compute(round_up: int, *operands: int) -> int:
+        try:
+            return function(*operands, round_up=bool(round_up))
+        except Unsatisfied:
+            return 0
+
+    low = 0 if kind is Kind.UNSIGNED else -t.INFINITY
+    unknown = t.Function(function.__name__, low, compute=compute)
+
+    def apply(*given: object, round_up: object = False) -> Num:
+        may_refuse(f"{function.__name__}()")
+        return Num(unknown(t.bit(truth(round_up)), *(numbers.signed(n).term for n in given)), kind)
+
+    return apply
+
+
+def _length(value: object, /) -> Any:
+    return container(value).length()
+
+
+_MODELS: Mapping[object, Callable[..., Any]] = {
+    sum: _sum,
+    all: lambda items, /: _all(items, truth),
+    any: lambda items, /: not _all(items, lambda item: t.not_(truth(item))),
+    len: _length,
+    min: partial(_extreme, "lt"),
+    max: partial(_extreme, "gt"),
+    sorted: _sorted,
+    map: _map,
+    zip: lambda *several, strict=False: Lazy(zip(*map(each, several), strict=is_true(strict))),
+    enumerate: lambda items, start=0: Lazy(enumerate(each(items), start)),
+    reversed: _reversed,
+    next: _next,
+    list: lambda items=(), /: loops.listed(stream(items)),
+    tuple: lambda items=(), /: loops.listed(stream(items), tuple),
+    set: lambda items=(), /: set_of(each(items)),
+    bool: lambda value, /: plain_bool(truth(value)),
+    int: lambda value, /: numbers.number(value) if type(value) is numbers.Cond else _plain(value),
+    bytes: _bytes,
+    abs: numbers.absolute,
+    divmod: lambda a, b, /: (binary("floordiv", a, b), binary("mod", a, b)),
+    pow: partial(binary, "pow"),
+    math.isqrt: lambda value, /: as_plain(_root(_plain(value))),
+    math.prod: lambda items, /, *, start=1: reduce(partial(binary, "mul"), each(items), start),
+    itertools.pairwise: lambda items, /: Lazy(itertools.pairwise(each(items))),
+    typing.cast: lambda _, value, /: value,
+    hashlib.sha256: lambda data, /: Namespace({"digest": Builtin(lambda: _sha256(data))}),
+    **{getattr(operator, op): partial(binary, op) for op in ("add", "sub", "mul")},
+    text_length.length: _length,
+    values.where: _where,
+    values.isqrt: lambda number: _root(numbers.used(numbers.unsigned(number))),
+    values.ceil_div: lambda left, right: numbers.mul_div(left, 1, right, round_up=True),
+    values.mul_div: mul_div,
+    values.Number: partial(numbers.fitted, values.Number.RANGE),
+    values.Wide: partial(numbers.fitted, values.Wide.RANGE),
+    values.Signed: numbers.signed,
+    hashes.hash: _hash,
+    hashing.sha256: _sha256,
+    fixed_point.fixed_exp: _fixed_point(fixed_point.fixed_exp, Kind.UNSIGNED),
+    fixed_point.fixed_ln: _fixed_point(fixed_point.fixed_ln, Kind.SIGNED),
+    fixed_point.fixed_pow: _fixed_point(fixed_point.fixed_pow, Kind.UNSIGNED),
+}
+_BY_ID = {id(function): model for function, model in _MODELS.items()}
+_ON_CONSTANTS = frozenset(map(id, (range, len, int, bytes, abs, pow, round, math.isqrt, math.comb)))
+
+
+def model_of(function: Any, arguments: list[Any]) -> Callable[..., Any] | None:
+    """Return what computes a known function for these arguments, or None."""
+    if id(function) in _ON_CONSTANTS and all(map(is_constant, arguments)):
+        return typing.cast(Callable[..., Any], function)
+    return _BY_ID.get(id(function))

@@ -1,0 +1,262 @@
+"""The proof. `start` makes the invariants true, and `before` and each action keep them.
+
+An invariant that reads only the state is a *lemma*: it is assumed before each step, but only if it
+is proved itself. Any other invariant is about a step, and must follow from the lemmas.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cache, cached_property
+from typing import NamedTuple
+
+from grail.contract.call import DEPLOY, STATE
+from grail.contract.held import actions_of
+from grail.verification import paths, solver
+from grail.verification import terms as t
+from grail.verification.calls import TermCall
+from grail.verification.model import Model, State
+from grail.verification.paths import Path, Unreadable, explore
+from grail.verification.solver import Answer
+from grail.verification.steps import Step, Still, formula
+from grail.verification.stored import HEIGHTS
+from grail.verification.terms import Term
+
+WAITING = ""
+"""The name of the step in which blocks pass."""
+
+HEIGHT, BLOCKS = t.variable("tx.height", HEIGHTS), t.variable("step.blocks", HEIGHTS)
+
+GAVE_UP = "the solver gave up"
+FAILS = "it fails from a state that the proved invariants allow"
+
+MAX_GOALS = 64
+
+
+class Failure(NamedTuple):
+    """Why a step is not proved. With `FAILS`, the `example` satisfies the `facts`."""
+
+    reason: str
+    facts: Sequence[Term] = ()
+    example: Mapping[Term, int] | None = None
+
+
+Outcome = dict[str, Failure | None]
+"""For one invariant: each step, with None if it is proved."""
+
+
+class Way(NamedTuple):
+    """One path through a step, and the states of which the lemmas are assumed."""
+
+    path: Path
+    step: Still
+    assumed: Sequence[State]
+
+
+class Induction:
+    """The steps of an app from any state, and the proofs about them."""
+
+    def __init__(self, model: Model, invariants: Sequence[str], effort: int = 1) -> None:
+        """Raises `Unreadable` if the model cannot read `before`."""
+        self.model, self.invariants, self.effort = model, invariants, effort
+        self.actions, self.state = [*actions_of(model.chain.app)], model.any_state()
+        self.ways, self._of_state = cache(self._ways), cache(self._lemma)
+        self.goal, self._befores = cache(self._goal), cache(self._run_before)
+        self.unreadable: dict[str, str] = {}
+        """The actions that the model cannot read, and so takes to change anything."""
+        befores = [state for _, state in self._befores(self.state, HEIGHT)]
+        self._only_checks = all(_is_unchanged(self.state, each) is t.TRUE for each in befores)
+        self.present = self.state
+        """Any state in which `before` has just run."""
+        if befores and all(each.pool.fields["last_block"] == (HEIGHT,) for each in befores):
+            fields = {**self.state.pool.fields, "last_block": (HEIGHT,)}
+            self.present = State(self.state.pool._replace(fields=fields), self.state.tables)
+        self.of_state: list[str] = []
+        for name in invariants:
+            with suppress(Unreadable):
+                self._of_state(name, self.state)
+                self.of_state.append(name)
+        self.lemmas = self.of_state
+
+    def _lemma(self, name: str, state: State) -> Term:
+        return formula(self.model, name, Still(state))
+
+    def _goal(self, name: str, way: Way) -> Term:
+        if name in self.of_state:
+            return self._of_state(name, way.step.now)
+        return formula(self.model, name, way.step, way.path.known)
+
+    # ---- steps
+
+    def _run_before(self, state: State, height: Term) -> list[tuple[Path, State]]:
+        return explore(lambda: TermCall(self.model, STATE, state, height).state)
+
+    def seen(self, state: State, height: Term) -> State:
+        """Branch on what users see: the state after `before`; if that refuses, the stored state."""
+        if self._only_checks:
+            return state
+        if paths.either():
+            return TermCall(self.model, STATE, state, height).state
+        exact = [path.facts for path, _ in self._befores(state, height) if path.is_exact]
+        paths.need(t.not_(paths.any_of(exact)))
+        return state
+
+    @cached_property
+    def _is_idle(self) -> bool:
+        """Whether `before` changes nothing when it runs again in the same block."""
+        return all(
+            self.follows(_is_unchanged(self.present, after), path, ()) is None
+            for path, after in self._befores(self.present, HEIGHT)
+        )
+
+    def _step(self, action: str, of_state: bool) -> tuple[Still, tuple[State, ...]]:
+        model, state = self.model, self.state
+        if action == WAITING and of_state:
+            return Still(TermCall(model, STATE, state, HEIGHT).state), (state,)
+        if action == WAITING:
+            later = t.add(HEIGHT, BLOCKS)
+            paths.need(t.at_most(state.pool.fields["last_block"][0], HEIGHT))
+            was, now = self.seen(state, HEIGHT), self.seen(state, later)
+            return Step(now, was, later, blocks=BLOCKS), (state, was, now)
+        was = model.undeployed(state, HEIGHT) if action == DEPLOY else self.present
+        assumed = () if action == DEPLOY else (was,)
+        if action in self.unreadable:
+            return Step(model.any_state("step.after"), was, HEIGHT, action), assumed
+        if self._only_checks and action != DEPLOY:
+            TermCall(model, STATE, was, HEIGHT)
+        tx = TermCall(model, action, was, HEIGHT)
+        now = tx.state if of_state else self.seen(tx.state, HEIGHT)
+        return Step(now, was, HEIGHT, action, tx), assumed
+
+    def _ways(self, action: str, of_state: bool) -> list[Way]:
+        """Return the paths through a step, for the invariants of states or for those of steps."""
+        if action and not of_state and self._is_idle:
+            return self.ways(action, True)
+        try:
+            return [
+                Way(path, *step) for path, step in explore(lambda: self._step(action, of_state))
+            ]
+        except Unreadable as error:
+            if action in {WAITING, *self.unreadable}:
+                raise
+            self.unreadable[action] = str(error)
+        return self._ways(action, of_state)
+
+    # ---- proofs
+
+    def follows(self, goal: Term, path: Path, lemmas: Sequence[Term]) -> Failure | None:
+        """Return None if a goal follows from a path's facts and the lemmas."""
+        rules = t.conjuncts(t.and_(*lemmas, *(f for f in path.facts if f not in path.limits)))
+        limits = [each for each in path.facts if each in path.limits]
+        goal = t.and_(*(each for each in t.conjuncts(goal) if each not in rules))
+        if goal is t.TRUE:
+            return None
+        is_linear = not any(map(_is_nonlinear, t.walk([goal])))
+        for case in [t.not_(goal)] if is_linear else _cases(t.not_(goal)):
+            answer = self._refute(case, rules, limits)
+            if not answer.is_impossible:
+                reason = GAVE_UP if answer.example is None else FAILS
+                return Failure(reason, [case, *rules, *limits], answer.example)
+        return None
+
+    def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> Answer:
+        """Try with few facts first: the solver then has fewer products to get lost in."""
+        own = {*t.walk([case])}
+
+        def near(facts: Sequence[Term], is_hard: Callable[[Term], bool]) -> list[Term]:
+            return [f for f in facts if all(e in own for e in t.walk([f]) if is_hard(e))]
+
+        if t.and_(case, *rules, *limits) is t.FALSE:
+            return Answer(is_impossible=True)
+        whole = [*rules, *limits]
+        tries = [
+            (near(rules, _is_nonlinear), True),
+            (near(rules, _is_rounded), True),
+            (rules, True),
+        ]
+        tries += [(near(whole, _is_nonlinear), False)]
+        tries = tries if any(map(_is_nonlinear, t.walk([case, *whole]))) else []
+        for seed in range(2 * self.effort):
+            for facts, is_loose in [*tries]:
+                answer = solver.ask([*facts, case], self.effort, seed, is_loose=is_loose)
+                if answer.is_impossible:
+                    return answer
+                if answer.example is not None:
+                    tries.remove((facts, is_loose))
+            if (answer := solver.ask([*whole, case], self.effort, seed)) != Answer():
+                return answer
+        return Answer()
+
+    def assumed(self, way: Way) -> list[Term]:
+        """Return what the lemmas say before a step."""
+        return [self._of_state(name, state) for name in self.lemmas for state in way.assumed]
+
+    def _keeps(self, name: str, action: str) -> Failure | None:
+        try:
+            ways = self.ways(action, name in self.of_state)
+            results = (self.follows(self.goal(name, w), w.path, self.assumed(w)) for w in ways)
+            failure = next(filter(None, results), None)
+        except Unreadable as error:
+            failure = Failure(str(error))
+        except (OverflowError, RecursionError):
+            failure = Failure("its formula is too large")
+        return (
+            Failure(self.unreadable[action]) if failure and action in self.unreadable else failure
+        )
+
+    def prove(self, begins: Callable[[str], object] = str) -> dict[str, Outcome]:
+        """Try to prove each invariant. `begins` gets its name before the first try."""
+        outcomes: dict[str, Outcome] = {}
+
+        def attempt(name: str) -> None:
+            if name not in outcomes:
+                begins(name)
+            steps = [*[DEPLOY] * (name in self.of_state), *self.actions, WAITING]
+            outcomes[name] = {action: self._keeps(name, action) for action in steps}
+
+        tried = None
+        while self.lemmas != tried:  # a proof that has assumed an unproved lemma is made again
+            tried = self.lemmas
+            for name in tried:
+                attempt(name)
+            self.lemmas = [name for name in tried if not any(outcomes[name].values())]
+        for name in self.invariants:
+            if name not in outcomes:
+                attempt(name)
+        return outcomes
+
+    def can_succeed(self, action: str) -> bool:
+        """Return whether the solver finds a call that the model and the lemmas allow."""
+        with suppress(Unreadable, OverflowError, RecursionError):
+            queries = ([*way.path.facts, *self.assumed(way)] for way in self.ways(action, True))
+            examples = (solver.ask(each, self.effort).example for each in queries)
+            return action not in self.unreadable and any(each is not None for each in examples)
+        return False
+
+
+def _is_unchanged(was: State, now: State) -> Term:
+    return t.and_(t.boolean(was.tables == now.tables), t.same(was.pool.cells, now.pool.cells))
+
+
+def _is_rounded(term: Term) -> bool:
+    return term.op == "root" or (term.op == "//" and term.args[1].op != "int")
+
+
+def _is_nonlinear(term: Term) -> bool:
+    return _is_rounded(term) or (term.op == "*" and term.args[-2].op != "int")
+
+
+def _cases(whole: Term) -> list[Term]:
+    """Split a condition at its `or`s, so that it holds just if one of the results does."""
+
+    def split(term: Term) -> Iterator[Term]:
+        *first, last = t.conjuncts(term) or (term,)
+        if last.op == "not" and last.args[0].op == "and":
+            for each in last.args[0].args:
+                yield from (t.and_(*first, case) for case in split(t.not_(each)))
+        else:
+            yield term
+
+    cases = [case for case, _ in zip(split(whole), range(MAX_GOALS + 1), strict=False)]
+    return cases if len(cases) <= MAX_GOALS else [whole]

@@ -1,0 +1,173 @@
+"""The shape of an app's state, and what one run of its code works on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from grail.contract.audit.simulation import Chain
+from grail.contract.held import SATS
+from grail.contract.maps.declared import Declared
+from grail.contract.plain.coins import first_value
+from grail.contract.values import Number, Owner, Token
+from grail.verification import stored
+from grail.verification import terms as t
+from grail.verification.numbers import check_ordinary
+from grail.verification.paths import Refused, Unreadable, current, decide
+from grail.verification.stored import AMOUNTS, References, Table
+from grail.verification.terms import Term, Terms
+from grail.verification.values import id_term
+
+GOT = "step.has_got"
+"""The name of the table with what each owner has got so far."""
+
+_ANY = range(-1 << 600, 1 << 600)  # terms take such limits as none
+
+
+class Record(NamedTuple):
+    """A coin between two calls. `holds` is as in a plain `Coin`."""
+
+    kind: int
+    fields: Mapping[str, Terms]
+    holds: Terms
+
+    @property
+    def cells(self) -> Terms:
+        """All its terms."""
+        return (*(term for row in self.fields.values() for term in row), *self.holds)
+
+
+@dataclass(frozen=True, eq=False)
+class State:
+    """The pool, and the tables by the names of maps and by the kinds of coins."""
+
+    pool: Record
+    tables: Mapping[str | int, Table]
+
+
+class Model:
+    """An app's types. Its tokens and its address are constants, since code only compares them."""
+
+    def __init__(self, chain: Chain) -> None:
+        """Raises `Unreadable` for an app whose state the model lacks."""
+        self.chain, self.classes = chain, chain.layout.classes
+        if chain.plain.uses_others or chain.plain.children:
+            raise Unreadable("an app that uses other apps, or has an OwnToken")
+        if chain.layout.any_token:
+            raise Unreadable("an app that takes any token")
+        for each in self.classes:
+            check_ordinary(each)
+        self.maps: dict[str, Declared] = {each.name: each.of for each in chain.plain.maps}
+        hidden = {name for of in self.maps.values() for name in of.fields}
+        self.types: list[dict[str, Any]] = [{**each} for each in chain.types]
+        self.types[0] = {n: type_ for n, type_ in self.types[0].items() if n not in hidden}
+        self.nothing = (t.ZERO,) * len(chain.units)
+        self._holds = [f".holds({name})" for name in ("own_token", *chain.units[1:-1], "SATS")]
+        self.empty: dict[str | int, Table] = {n: _table(of) for n, of in self.maps.items()}
+        self.empty[GOT] = Table((Owner,), dict.fromkeys(self._holds, _ANY), self.nothing)
+        for kind, types in enumerate(self.types[1:], 1):
+            limits = _limits({f".{name}": type_ for name, type_ in types.items()})
+            limits |= dict.fromkeys(self._holds, AMOUNTS)
+            self.empty[kind] = Table((Number,), limits, (t.ZERO,) * len(limits))
+        self.trees: dict[object, Any] = {}
+        """The source of the functions that have been read."""
+
+    def defaults(self, kind: int) -> dict[str, Terms]:
+        """Return the fields that have a first value."""
+        plain = self.chain.plain.kinds[kind]
+        return {
+            name: stored.constant(type_, first_value(plain.fields[name][1], plain.defaults[name]))
+            for name, type_ in self.types[kind].items()
+            if name in plain.defaults
+        }
+
+    def any_state(self, name: str = "self") -> State:
+        """Return a state of which nothing is known. Its unknowns begin with this name."""
+        tokens = map(t.integer, self.chain.tokens)
+        fields = {
+            field: (next(tokens),) if type_ is Token else stored.unknown(type_, f"{name}.{field}")
+            for field, type_ in self.types[0].items()
+        }
+        tables = {
+            key: table.with_any_rows(self.classes[key].__name__, fields["opened"][0])
+            if isinstance(key, int)
+            else table.with_any_rows(GOT if key == GOT else f"{name}.{key}")
+            for key, table in self.empty.items()
+        }
+        holds = (*(t.variable(name + each, AMOUNTS) for each in self._holds),)
+        return State(Record(0, fields, holds), tables)
+
+    def undeployed(self, chosen: State, height: Term) -> State:
+        """Return the state before `start`. What the deployer may choose is as in `chosen`."""
+        fields = {**chosen.pool.fields, **self.defaults(0), "last_block": (height,)}
+        given = {name: chosen.tables[name] for name, of in self.maps.items() if of.is_given}
+        return State(Record(0, fields, self.nothing), self.empty | given)
+
+    def coin(self, state: State, kind: int, serial: Terms) -> Record:
+        """Return a guarded coin, which may not exist."""
+        row, types = state.tables[kind].row(serial)[1:], self.types[kind]
+        fields = dict(zip(types, stored.split(types.values(), row), strict=True))
+        return Record(kind, fields | {"serial": serial}, row[-len(self.nothing) :])
+
+    def place(self, token: object) -> int:
+        """Branch on the place of a token in `holds`. Refuses a token that the app lacks."""
+        if token is SATS:
+            return len(self.nothing) - 1
+        places = [*enumerate(self.chain.tokens, 1)]
+        if self.chain.layout.holds_own or current().in_invariant:
+            places.append((0, self.chain.token))
+        for at, each in places:
+            if decide(t.equal(id_term(Token, token), t.integer(each))):
+                return at
+        raise Refused
+
+
+def _limits(types: Mapping[str, Any]) -> dict[str, range]:
+    parts = (stored.leaves(type_, name) for name, type_ in types.items())
+    return {name: stored.range_of(leaf) for each in parts for name, leaf in each.items()}
+
+
+def _table(of: Declared) -> Table:
+    keys = (*(leaf for each in of.keys for leaf in stored.leaves(each).values()),)
+    names = [f".{each.name}" if of.record else "" for each in of.shape.values]
+    missing = (*map(t.integer, stored.flat(of.values, of.shape.zeros)),)
+    return Table(keys, _limits(dict(zip(names, of.values, strict=True))), missing)
+
+
+class Run(NamedTuple):
+    """One run of a method or an invariant."""
+
+    model: Model
+    references: References
+
+
+_run: ContextVar[Run] = ContextVar("run")
+this_run = _run.get
+
+
+@contextmanager
+def running(model: Model) -> Iterator[Run]:
+    """Begin a run. An error of the model itself decides nothing, so it becomes `Unreadable`."""
+    token = _run.set(Run(model, References()))
+    try:
+        yield _run.get()
+    except (Refused, Unreadable):
+        raise
+    except Exception as error:
+        raise unreadable(error) from error
+    finally:
+        _run.reset(token)
+
+
+def unreadable(error: Exception) -> Unreadable:
+    """Return the `Unreadable` for any error."""
+    if isinstance(error, Unreadable):
+        return error
+    if isinstance(error, OverflowError):
+        return Unreadable(str(error))
+    result = Unreadable(f"this code ({type(error).__name__}: {error!s:.120})")
+    result.__cause__ = error
+    return result

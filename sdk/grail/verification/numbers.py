@@ -1,0 +1,298 @@
+"""Numbers and conditions as terms. This restates `contract.plain.numbers`, and Python's `int`."""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from enum import Enum, IntEnum, auto
+from types import FunctionType
+
+from grail.contract import source
+from grail.contract.language import powers
+from grail.verification import terms as t
+from grail.verification.paths import Unreadable, current, decide, need, need_limit
+from grail.verification.terms import Term
+from grail.zk.gadgets.signed import LIMIT
+from grail.zk.gadgets.wide import MOST
+
+
+class Kind(Enum):
+    """How a number computes: as one of an app's two kinds, or as Python's own `int`."""
+
+    UNSIGNED = auto()
+    SIGNED = auto()
+    PLAIN = auto()
+
+
+@dataclass(eq=False)
+class Cond:
+    """A condition of the app; or if `is_plain`, Python's own `bool`."""
+
+    term: Term
+    is_plain: bool = True
+
+
+@dataclass(eq=False)
+class Num:
+    """A number. Its operators are those that `Call` needs.
+
+    A quotient has `up`, to which `tx.pay_in` rounds it, until its first use. It is `in_doubt` after
+    an operation that may or may not count as a use.
+    """
+
+    term: Term
+    kind: Kind = Kind.UNSIGNED
+    up: Term | None = None
+    in_doubt: bool = False
+
+    def __add__(self, other: object) -> Num:
+        return computed("add", self, other)
+
+    def __sub__(self, other: object) -> Num:
+        return computed("sub", self, other)
+
+    def __mul__(self, other: object) -> Num:
+        return computed("mul", self, other)
+
+    def __floordiv__(self, other: object) -> Num:
+        return computed("floordiv", self, other)
+
+    def __le__(self, other: object) -> Cond:
+        return compared("le", self, other)
+
+    def __ne__(self, other: object) -> Cond:  # type: ignore[override]
+        return compared("ne", self, other)
+
+
+_HARMLESS = frozenset(
+    {"__repr__", "__str__", "__init_subclass__", "__post_init__", "__annotate_func__"}
+    | {"__annotate__"}
+)
+
+
+def check_ordinary(kind: type, *allowed: str) -> None:
+    """Raise `Unreadable` if the author has given a class its own meaning for an operator."""
+    allowed += ("__init__", "__new_member__") if issubclass(kind, Enum) else ()
+    for base in (*kind.__mro__, *type(kind).__mro__):
+        if base.__module__.startswith("grail.contract.") or not base.__flags__ & _HEAP_TYPE:
+            continue
+        for name, member in vars(base).items():
+            is_special = name.startswith("__") or name == "_missing_"
+            if is_special and name not in _HARMLESS and name not in allowed:
+                function = source.function_in(member)
+                if function is None and (not callable(member) or name in _SET_BY_ENUM):
+                    continue
+                if function is None or _is_written(function):
+                    raise Unreadable(f"{kind.__name__}.{name}")
+
+
+_HEAP_TYPE = 1 << 9
+_SET_BY_ENUM = frozenset({"__format__", "__reduce_ex__"})
+
+
+def _is_written(function: FunctionType) -> bool:
+    module = function.__globals__.get("__name__", "")
+    is_pythons = (
+        module.startswith("namedtuple_") or "__create_fn__" in function.__code__.co_qualname
+    )
+    return not is_pythons and not source.is_foreign(module, function.__code__.co_filename)
+
+
+def is_number(value: object) -> bool:
+    """Return whether `number` takes a value."""
+    return type(value) in {Num, Cond, int, bool} or isinstance(value, IntEnum)
+
+
+def number(value: object) -> Num:
+    """Convert a value, without using it."""
+    if isinstance(value, Num):
+        return value
+    if isinstance(value, Cond):
+        return Num(t.bit(value.term), Kind.PLAIN)
+    if not is_number(value) or not isinstance(value, int):
+        raise Unreadable("a float" if type(value) is float else "this value as a number")
+    check_ordinary(type(value))
+    return Num(t.integer(value), Kind.PLAIN)
+
+
+def used(value: object) -> Num:
+    """Convert a value. A quotient is rounded down from now on."""
+    result = number(value)
+    result.up = None
+    return result
+
+
+def glanced(value: object) -> Num:
+    """Return a copy of a number, for an operation that may or may not use it."""
+    original = number(value)
+    original.in_doubt = True
+    return Num(original.term, original.kind)
+
+
+def condition(value: object) -> Term:
+    """Return the term of a condition or a `bool`."""
+    if not isinstance(value, Cond | bool):
+        raise Unreadable("this value as a condition")
+    return value.term if isinstance(value, Cond) else t.boolean(value)
+
+
+def _is_bool(value: object) -> bool:
+    return type(value) is bool or (isinstance(value, Cond) and value.is_plain)
+
+
+def _app_kind(*operands: Num) -> Kind:
+    """Return the kind of a result in the app. A negative `int` counts as a signed number."""
+    is_signed = any(each.kind is Kind.SIGNED for each in operands) or any(
+        each.kind is Kind.PLAIN and decide(t.less(each.term, t.ZERO)) for each in operands
+    )
+    for each in operands:
+        if is_signed or (each.kind is Kind.PLAIN and current().in_invariant):
+            _checked(each.term, Kind.SIGNED if is_signed else Kind.UNSIGNED)
+    return Kind.SIGNED if is_signed else Kind.UNSIGNED
+
+
+def _operands(left: object, right: object) -> tuple[Term, Term, Kind]:
+    if _is_bool(left) and not current().in_invariant:  # Python's `bool` computes this by itself
+        if number(right).kind is Kind.SIGNED:
+            raise Unreadable("a bool before a signed number: swap them")
+        return number(left).term, glanced(right).term, Kind.PLAIN
+    a, b = used(left), used(right)
+    return a.term, b.term, Kind.PLAIN if a.kind is b.kind is Kind.PLAIN else _app_kind(a, b)
+
+
+def _checked(term: Term, kind: Kind) -> Num:
+    if kind is Kind.SIGNED:
+        need_limit(t.within(term, range(-LIMIT, LIMIT)))
+    elif kind is Kind.UNSIGNED:
+        need_limit(t.at_most(term, t.integer(MOST)))
+    return Num(term, kind)
+
+
+def _ceiling(a: Term, b: Term) -> Term:
+    return t.neg(t.div(t.neg(a), b))
+
+
+def _quotient(a: Term, b: Term, kind: Kind) -> Num:
+    result = _checked(t.div(a, b), kind)
+    if kind is not Kind.SIGNED:
+        result.up, result.in_doubt = _ceiling(a, b), kind is Kind.PLAIN
+    return result
+
+
+def _and_facts(result: Term, *sides: Term) -> Term:
+    fits = (t.and_(t.at_most(t.ZERO, result), t.at_most(result, each)) for each in sides)
+    return t.and_(*map(t.implies, (t.at_most(t.ZERO, each) for each in sides), fits))
+
+
+_AND = t.Function("&", facts=_and_facts, compute=operator.and_)
+
+
+def _shared_bits(a: Term, b: Term) -> Term:
+    """Return `a & b`. It is exact if one side is a constant."""
+    a, b = (b, a) if a.op == "int" else (a, b)
+    if b.op != "int":
+        return _AND(a, b)
+    if b.data < 0:
+        return t.sub(a, _shared_bits(a, t.integer(~b.data)))
+    edges = b.data ^ b.data << 1  # where a run of ones begins or ends
+    lows = [t.mod(a, t.integer(1 << at)) for at in range(edges.bit_length()) if edges >> at & 1]
+    return t.sub(t.add(*lows[1::2]), t.add(*lows[::2]))
+
+
+_ARITHMETIC: Mapping[str, Callable[[Term, Term], Term]] = {
+    **{"add": t.add, "sub": t.sub, "mul": t.mul, "mod": t.mod, "and_": _shared_bits},
+    "or_": lambda a, b: t.sub(t.add(a, b), _shared_bits(a, b)),
+    "xor": lambda a, b: t.add(a, b, t.mul(t.integer(-2), _shared_bits(a, b))),
+}
+
+
+def computed(op: str, left: object, right: object) -> Num:
+    """Apply the arithmetic function of this name in the module `operator`."""
+    if op == "truediv":
+        raise Unreadable("a float")
+    if op in {"pow", "lshift", "rshift"}:
+        if type(right) is not int or not 0 <= right <= powers.MOST:
+            raise Unreadable("an exponent or a shift that is no small constant")
+        if op == "pow":
+            return number(powers.power(number(left), right))
+        return number(left) * (1 << right) if op == "lshift" else used(number(left) // (1 << right))
+    a, b, kind = _operands(left, right)
+    if op in {"floordiv", "mod"}:
+        need(t.not_(t.equal(b, t.ZERO)))
+    if op == "floordiv":
+        return _quotient(a, b, kind)
+    if op == "sub" and kind is Kind.UNSIGNED:
+        need(t.at_most(b, a))
+    if op == "and_" and kind is Kind.SIGNED and _app_kind(used(left)) is not _app_kind(used(right)):
+        kind = Kind.UNSIGNED
+    return _checked(_ARITHMETIC[op](a, b), kind)
+
+
+def compared(op: str, left: object, right: object) -> Cond:
+    """Apply the comparison of this name in the module `operator`."""
+    a, b, kind = _operands(left, right)
+    a, b = (b, a) if op in {"ge", "lt"} else (a, b)
+    test = t.equal(a, b) if op in {"eq", "ne"} else t.at_most(a, b)
+    is_of_app = any(isinstance(each, Cond) and not each.is_plain for each in (left, right))
+    is_plain = kind is Kind.PLAIN and not is_of_app
+    return Cond(t.not_(test) if op in {"ne", "lt", "gt"} else test, is_plain)
+
+
+def negated(value: object) -> Num:
+    """Return `-value`."""
+    return Num(t.ZERO, Kind.PLAIN if number(value).kind is Kind.PLAIN else Kind.SIGNED) - value
+
+
+def absolute(value: object) -> Num:
+    """Return `abs(value)`."""
+    if (a := used(value)).kind is Kind.UNSIGNED:
+        raise Unreadable("abs() of an unsigned number")
+    return _checked(t.choice(t.less(a.term, t.ZERO), t.neg(a.term), a.term), a.kind)
+
+
+def signed(value: object) -> Num:
+    """Return `I64(value)`."""
+    return _checked(used(value).term, Kind.SIGNED)
+
+
+def unsigned(value: object) -> Num:
+    """Refuse a negative number. A quotient stays unused."""
+    if (a := number(value)).kind is Kind.UNSIGNED:
+        return a
+    need(t.at_most(t.ZERO, a.term))
+    return Num(_checked(a.term, Kind.UNSIGNED).term, up=a.up, in_doubt=a.in_doubt)
+
+
+def rounded_up(value: object) -> Num:
+    """Round a quotient up, unless it is used already."""
+    if (a := unsigned(value)).up is not None:
+        if a.in_doubt:
+            raise Unreadable("whether this quotient is rounded up: write ceil_div(a, b)")
+        a.term, a.up = a.up, None
+    return a
+
+
+def fitted(allowed: range, value: object) -> Num:
+    """Convert a number to the type of a field, or refuse it."""
+    a = used(value)
+    if a.kind is not Kind.UNSIGNED:
+        (need_limit if allowed.start else need)(t.at_most(t.integer(allowed.start), a.term))
+    need_limit(t.less(a.term, t.integer(allowed.stop)))
+    return Num(a.term, Kind.SIGNED if allowed.start else Kind.UNSIGNED)
+
+
+def where(test: Term, if_true: object, if_false: object) -> Num:
+    """See `grail.where`."""
+    a, b = used(if_true), used(if_false)
+    return Num(t.choice(test, a.term, b.term), _app_kind(a, b))
+
+
+def mul_div(a: object, b: object, c: object, *, round_up: bool) -> Num:
+    """See `grail.mul_div`. The result may have more than 64 bits."""
+    x, y, z = operands = used(a), used(b), used(c)
+    kind, product = _app_kind(*operands), t.mul(x.term, y.term)
+    need(t.not_(t.equal(z.term, t.ZERO)))
+    return (
+        _checked(_ceiling(product, z.term), kind) if round_up else _quotient(product, z.term, kind)
+    )

@@ -1,0 +1,179 @@
+"""Attributes and constructors: of coins, records, enums, classes and modules."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+from collections.abc import Callable, Sequence
+from enum import Enum, Flag
+from functools import partial
+from types import FunctionType, MemberDescriptorType, ModuleType, SimpleNamespace
+from typing import Any
+
+from grail.contract import source
+from grail.contract.audit.views import View
+from grail.contract.held import check_assignable
+from grail.contract.values import Number, Token
+from grail.verification import stored
+from grail.verification import terms as t
+from grail.verification.coins import Coin, new_coin
+from grail.verification.containers import container
+from grail.verification.model import this_run
+from grail.verification.numbers import check_ordinary
+from grail.verification.operators import as_plain
+from grail.verification.paths import Refused, Unreadable, current, decide, own
+from grail.verification.values import (
+    Builtin,
+    Id,
+    Modelled,
+    equals,
+    is_constant,
+    is_dataclass,
+    is_sequence,
+    parts_of,
+)
+
+Caller = Callable[..., Any]
+"""The interpreter's `call`."""
+
+_ABSENT: Any = object()
+_OF_VIEWS = frozenset({*vars(View), "_state", "_chain", "_coin", "_height", "_maps", "_answers"})
+"""The names that an invariant's view of a coin answers itself, whatever the class has."""
+
+
+class Super(Modelled):
+    """`super()` in a method of the class `after`."""
+
+    def __init__(self, coin: object, after: object) -> None:
+        if not isinstance(coin, Coin) or current().in_invariant:
+            raise Unreadable("super() outside of an action")
+        order = coin.held.__mro__
+        self.coin, self.bases = coin, order[order.index(after) + 1 :]
+
+
+def _lookup(bases: Sequence[type], name: str) -> tuple[type, Any]:
+    return next(((b, vars(b)[name]) for b in bases if name in vars(b)), (object, _ABSENT))
+
+
+def _bound(call: Caller, member: Any, name: str, instance: object, kind: type) -> Any:
+    """Return a class's member as an instance has it; or for None, as the class has it."""
+    if type(member) is staticmethod:
+        return member.__func__
+    if type(member) is classmethod:
+        return Builtin(partial(call, member.__func__, kind))
+    if type(member) is FunctionType:
+        return member if instance is None else Builtin(partial(call, member, instance))
+    if type(member) is property and instance is not None:
+        return call(member.fget, instance)
+    if member is _ABSENT or hasattr(type(member), "__get__"):
+        raise Unreadable(f"{kind.__name__}.{name}")
+    return member
+
+
+def _of_coin(call: Caller, coin: Coin, bases: Sequence[type], name: str) -> Any:
+    base, member = _lookup(bases, name)
+    if member is not _ABSENT and not base.__module__.startswith("grail.contract."):
+        if not current().in_invariant or type(member) is classmethod:
+            return _bound(call, member, name, coin, coin.held)
+        return _bound(lambda *a, **n: as_plain(call(*a, **n)), member, name, coin, coin.held)
+    if name == "holds":
+        return Builtin(coin.holds)
+    if name == "height" and coin.height is not None:
+        return stored.decoded(Number, (coin.height(),))
+    if name in {"token", "own_token"} and not coin.kind:
+        return Id(t.integer(this_run().model.chain.token), Token)
+    if name in {"start", "before"} and not coin.kind:
+        return Builtin(lambda _: None)
+    raise Unreadable(f"{coin.held.__name__}.{name}")
+
+
+def attribute(call: Caller, value: Any, name: str) -> Any:
+    """Return `value.name`."""
+    kind = type(value)
+    if name.startswith("__"):
+        raise Unreadable(f"`.{name}`")
+    if isinstance(value, Super):
+        return _of_coin(call, value.coin, value.bases, name)
+    if isinstance(value, Coin):
+        if name in _OF_VIEWS and current().in_invariant:
+            base, _ = _lookup(value.held.__mro__, name)
+            if name != "holds" or not base.__module__.startswith("grail.contract."):
+                value.lacks(f"`.{name}`")
+        if not value.stores(name):
+            return _of_coin(call, value, value.held.__mro__, name)
+    if isinstance(value, Modelled) or kind in {list, tuple, dict}:
+        return container(value).attribute(name)
+    if kind is ModuleType and (name in vars(value) or value.__name__ == "grail"):
+        return getattr(value, name)
+    if isinstance(value, type):
+        check_ordinary(value, "__init__")
+        if issubclass(value, Enum) and name in value.__members__:
+            return value[name]
+        return _bound(call, _lookup(value.__mro__, name)[1], name, None, value)
+    if kind is str and name in {"startswith", "endswith"}:
+        return Builtin(getattr(value, name))
+    if value is None:
+        raise Refused
+    base, member = _lookup(kind.__mro__, name)
+    if is_sequence(value):
+        if name == "_replace" and "_fields" in vars(base):
+            return Builtin(value._replace)
+        if name in vars(base).get("_fields", ()):
+            return value[value._fields.index(name)]
+    elif isinstance(value, Enum) and is_constant(value):
+        if name in {"name", "value"} and base is Enum:
+            return getattr(value, name)
+    elif not is_dataclass(value) and kind is not SimpleNamespace:
+        if not source.is_authors(kind.__module__):
+            raise Unreadable(f"`.{name}` of this value")
+        check_ordinary(kind, "__init__")
+    is_own = name in getattr(value, "__dict__", ()) and not hasattr(type(member), "__get__")
+    if is_own or type(member) is MemberDescriptorType:
+        return getattr(value, name)
+    return _bound(call, member, name, value, kind)
+
+
+def set_attribute(target: Any, name: str, value: object) -> None:
+    """`target.name = value`."""
+    if isinstance(target, Coin) and target.stores(name):
+        if name in this_run().model.types[target.kind]:
+            check_assignable(target.held, name)
+        target.assign(name, value)
+    elif (
+        is_dataclass(target) and name in parts_of(target) and not target.__dataclass_params__.frozen
+    ):
+        this_run().references.change(target, name, value)
+    else:
+        raise Unreadable(f"an assignment to `.{name}`")
+
+
+def construct(call: Caller, kind: Any, /, *given: Any, **named: Any) -> Any:
+    """Return `kind(..)`, for a coin, an enum or a record."""
+    classes = this_run().model.classes
+    if kind in classes[1:]:
+        return new_coin(classes.index(kind), *given, **named)
+    check_ordinary(kind)
+    if issubclass(kind, Enum) and len(given) == 1 and not named:
+        if type(given[0]) is kind or (issubclass(kind, Flag) and type(given[0]) is int):
+            return kind(*given)
+        if issubclass(kind, Flag):
+            raise Unreadable("flags that are made from an unknown number")
+        for member in kind:
+            if decide(equals(member.value, given[0])):
+                return member
+        raise Refused
+    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
+        return kind(*given, **named)
+    if "__dataclass_fields__" not in vars(kind) or "__init__" not in vars(kind):
+        raise Unreadable(f"{kind.__name__}()")
+    signature, fields = inspect.signature(kind), dataclasses.fields(kind)
+    if {*signature.parameters} != {each.name for each in fields}:
+        raise Unreadable(f"{kind.__name__}(), whose parameters are not its fields")
+    parts = signature.bind(*given, **named).arguments
+    for each in (each for each in fields if each.name not in parts):
+        has_factory = each.default is dataclasses.MISSING
+        parts[each.name] = call(each.default_factory) if has_factory else each.default
+    record = own(stored.record_of(kind, parts))
+    if hasattr(kind, "__post_init__"):
+        call(kind.__post_init__, record)
+    return record

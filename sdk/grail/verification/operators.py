@@ -1,0 +1,119 @@
+"""Python's operators on the model's values. An operator has its name in the module `operator`."""
+
+from __future__ import annotations
+
+import operator
+from enum import Enum, Flag
+from typing import Any
+
+from grail.contract.held import SATS
+from grail.verification import loops, numbers
+from grail.verification import terms as t
+from grail.verification.coins import Coin
+from grail.verification.containers import Items, Keys, container, set_of
+from grail.verification.numbers import Cond, Kind, Num, is_number
+from grail.verification.paths import Refused, Unreadable, current, decide, need, own
+from grail.verification.quantifiers import pinned
+from grail.verification.terms import Term
+from grail.verification.values import Id, Modelled, equals, is_constant, is_sequence
+
+
+def plain_bool(test: Term) -> Cond | bool:
+    """Return a condition as Python's own `bool`."""
+    return test is t.TRUE if test.op == "bool" else Cond(test)
+
+
+def binary(op: str, a: Any, b: Any) -> Any:
+    """Apply an arithmetic or a bitwise operator."""
+    if is_constant(a) and is_constant(b):
+        try:
+            return getattr(operator, op)(a, b)
+        except ZeroDivisionError:
+            raise Refused from None
+    if op in {"and_", "or_", "xor"} and {type(a), type(b)} <= {Cond, bool}:
+        x, y = numbers.condition(a), numbers.condition(b)
+        term = t.choice(x, t.not_(y), y) if op == "xor" else getattr(t, op)(x, y)
+        return Cond(term, all(getattr(each, "is_plain", True) for each in (a, b)))
+    if op in {"add", "mul"} and all(is_sequence(each) or type(each) is int for each in (a, b)):
+        return own(getattr(operator, op)(a, b))
+    if type(a) is type(b) is Keys and op in {"sub", "and_", "or_"}:
+        if op == "or_":
+            return set_of([*a.keys, *b.keys])
+        return Keys(each for each in a.keys if decide(b.contains(each)) == (op == "and_"))
+    return numbers.computed(op, a, b)
+
+
+def in_place(op: str, a: Any, b: Any) -> Any:
+    """Apply `+=` or the like."""
+    if type(a) is list and op == "add":
+        Items(a).do_extend(b)
+        return a
+    if isinstance(a, list | Modelled):
+        raise Unreadable("this change of a list or a set")
+    return binary(op, a, b)
+
+
+def unary(op: str, a: Any) -> Any:
+    """Apply "neg", "pos" or "invert"."""
+    if op == "invert" and isinstance(a, Cond | bool):
+        if isinstance(a, bool) or a.is_plain or current().in_invariant:
+            raise Unreadable("`~` on what may be Python's bool: write `not`")
+        return Cond(t.not_(a.term), is_plain=False)
+    if is_constant(a):
+        return getattr(operator, op)(a)
+    if op == "invert":
+        return numbers.computed("sub", -1, a)
+    return numbers.negated(a) if op == "neg" else numbers.number(a)
+
+
+def compare(op: str, a: Any, b: Any) -> Any:
+    """Apply one of the six comparisons."""
+    if is_constant(a) and is_constant(b):
+        return getattr(operator, op)(a, b)
+    if is_number(a) and is_number(b):
+        return numbers.compared(op, a, b)
+    if op in {"eq", "ne"}:
+        test = equals(a, b) if op == "eq" else t.not_(equals(a, b))
+        is_of_app = Id in {type(a), type(b)} and not current().in_invariant
+        return Cond(test, is_plain=False) if is_of_app else plain_bool(test)
+    if is_sequence(a) and is_sequence(b) and isinstance(a, list) == isinstance(b, list):
+        differing = (pair for pair in zip(a, b, strict=False) if not decide(equals(*pair)))
+        return compare(op, *next(differing, (len(a), len(b))))
+    if op in {"le", "ge"} and isinstance(a, Modelled) and isinstance(b, Modelled):
+        return plain_bool(a.compare("le", b) if op == "le" else b.compare("le", a))
+    raise Unreadable("a float" if float in {type(a), type(b)} else "the order of these values")
+
+
+def is_same(a: object, b: object) -> bool:
+    """Return `a is b`."""
+    if not any(each is None or each is SATS or isinstance(each, Enum) for each in (a, b)):
+        raise Unreadable("`is` without None or a member of an enum")
+    return a is b
+
+
+def contains(whole: Any, part: object) -> Term:
+    """Return `part in whole`."""
+    if isinstance(whole, str | Flag) and is_constant(whole) and is_constant(part):
+        return t.boolean(operator.contains(whole, part))
+    return container(whole).contains(part)
+
+
+def only_item(many: loops.Spread) -> Any:
+    """Return the item of `[item] = ..`, for a list of coins whose condition names one serial."""
+    for test, items in (case for case in many.cases if case[1]):
+        key, others = pinned(test, many.keys), sum(len(each) for _, each in many.cases) - 1
+        if key is None or others or not isinstance(coin := items[0], Coin) or not coin.kind:
+            break
+        names, record = dict(zip(many.keys, key, strict=True)), coin.record()
+        need(t.replaced(t.and_(many.guard, test), names))
+        fields = {n: (*(t.replaced(e, names) for e in row),) for n, row in record.fields.items()}
+        holds = (*(t.replaced(each, names) for each in record.holds),)
+        return Coin(record._replace(fields=fields, holds=holds), coin.height)
+    return loops.single(many)
+
+
+def as_plain(value: Any) -> Any:
+    """Return a number or a condition as Python's own. Other values stay as they are."""
+    if isinstance(value, Num):
+        return Num(value.term, Kind.PLAIN)
+    return Cond(value.term) if isinstance(value, Cond) else value

@@ -1,0 +1,157 @@
+"""Runs a function once for each way through its branches."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextvars import ContextVar
+from typing import TypeVar
+
+from grail.verification import terms as t
+from grail.verification.terms import Term, Terms
+
+T = TypeVar("T")
+
+MAX_PATHS, MAX_BRANCHES, MAX_STEPS = 1_000, 200, 300_000
+"""Limits for one method: its paths, the branches on one path, and the expressions on all."""
+
+
+class Unreadable(Exception):
+    """The model lacks something, so the verdict is "not decided". `place` is the author's line."""
+
+    place = ""
+
+    def __str__(self) -> str:
+        return f"{self.place}: cannot read {self.args[0]}".removeprefix(": ")
+
+
+class Refused(Exception):
+    """On this path the app refuses the call, or the invariant raises an error."""
+
+
+class Path:
+    """One run. It happens for just the values that satisfy its `facts`.
+
+    - `limits`: those of the facts that only exclude an overflow.
+    - `is_exact`: false if the app may also refuse for a reason that the facts lack.
+    - `outer`, `keys`: in a loop over a map, the run around the loop, and the loops' variables.
+    """
+
+    def __init__(self, choices: list[bool], outer: Path | None, *, in_invariant: bool) -> None:
+        self.choices, self.taken, self.outer, self.in_invariant = choices, 0, outer, in_invariant
+        self.facts: list[Term] = []
+        self.limits: set[Term] = set()
+        self.known: set[Term] = {*outer.known} if outer else {t.TRUE}
+        self.keys: Terms = outer.keys if outer else ()
+        self.top: Path = outer.top if outer else self
+        self.owned: dict[int, object] = {}
+        self.steps, self.is_exact, self.is_running = 0, True, True
+
+
+_running: ContextVar[Path] = ContextVar("path")
+current = _running.get
+
+
+def explore(
+    run: Callable[[], T], *, in_invariant: bool = False, is_inner: bool = False
+) -> list[tuple[Path, T]]:
+    """Return each path that is not refused, with its result. Raises `Unreadable`."""
+    results, choices, steps = [], list[bool](), 0
+    outer = current() if is_inner else None
+    for _ in range(MAX_PATHS):
+        path = Path(choices, outer, in_invariant=outer.in_invariant if outer else in_invariant)
+        path.steps, token = steps, _running.set(path)
+        try:
+            results.append((path, run()))
+        except Refused:
+            pass
+        finally:
+            _running.reset(token)
+            path.is_running, steps = False, path.steps
+        while choices and not choices[-1]:
+            choices.pop()
+        if not choices:
+            return results
+        choices[-1] = False
+    raise Unreadable(f"more than {MAX_PATHS:,} ways through the branches")
+
+
+def count_step() -> int:
+    """Count some work, so that each run ends. Returns a number that is new in this run."""
+    top = current().top
+    top.steps += 1
+    if top.steps > MAX_STEPS:
+        raise Unreadable(f"more than {MAX_STEPS:,} steps of Python")
+    return top.steps
+
+
+def either() -> bool:
+    """Return true on one path, and false on another."""
+    path = current()
+    if path.taken == len(path.choices):
+        if path.taken >= MAX_BRANCHES:
+            raise Unreadable(f"more than {MAX_BRANCHES} branches in a row, as in an open loop")
+        path.choices.append(True)
+    path.taken += 1
+    return path.choices[path.taken - 1]
+
+
+def decide(test: Term) -> bool:
+    """Branch on a condition."""
+    known = current().known
+    if test in known or t.not_(test) in known:
+        return test in known
+    holds = either()
+    need(test if holds else t.not_(test))
+    return holds
+
+
+def need(fact: Term) -> None:
+    """Refuse unless a condition holds."""
+    path = current()
+    if t.not_(fact) in path.known:
+        raise Refused
+    if fact not in path.known:
+        path.facts.append(fact)
+        path.known.update((fact, *t.conjuncts(fact)))
+
+
+def need_limit(fact: Term) -> None:
+    """As `need`, for a condition that only excludes an overflow."""
+    if fact not in current().known:
+        current().limits.add(fact)
+    need(fact)
+
+
+def may_refuse(what: str) -> None:
+    """Note that the app may refuse here, for a reason that the model lacks."""
+    if current().in_invariant:
+        raise Unreadable(f"{what} in an invariant")
+    current().is_exact = False
+
+
+def own(value: T) -> T:
+    """Note that this run has made an object, and so may change it."""
+    current().owned[id(value)] = value
+    return value
+
+
+def check_owned(value: object) -> None:
+    """Raise `Unreadable` before a change that other paths or calls would see."""
+    if id(value) not in current().owned:
+        raise Unreadable("a change of an object that other calls, fields or rounds of a loop share")
+
+
+def any_of(paths: Sequence[Sequence[Term]]) -> Term:
+    """Return whether all facts of some path hold. The result branches as the paths do."""
+    common = 0
+    while paths and all(common < len(each) and each[common] is paths[0][common] for each in paths):
+        common += 1
+    groups: dict[Term, list[Sequence[Term]]] = {}
+    for facts in paths:
+        if len(facts) == common:
+            return t.and_(*facts)
+        groups.setdefault(facts[common], []).append(facts[common + 1 :])
+    tests, rests = [*groups], [*map(any_of, groups.values())]
+    if len(tests) == 2 and tests[0] is t.not_(tests[1]):
+        return t.and_(*paths[0][:common], t.choice(tests[0], *rests))
+    return t.and_(*(paths[0][:common] if paths else ()), t.or_(*map(t.and_, tests, rests)))

@@ -1,0 +1,124 @@
+"""True facts about loops over maps and coins, for a solver that sees each loop as one unknown.
+
+- An `all` holds for each key that the query names. If it is false, some key shows that.
+- A sum has an addend for each key that the query names, and a rest. The rest is split into sums of
+  products of columns, which are the same unknowns before and after a call.
+
+A fact that is left out can cost a proof, but cannot make a false one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+
+from grail.verification import terms as t
+from grail.verification.terms import Term, Terms
+
+MAX_KEYS, MAX_PRODUCTS = 16, 64
+
+
+def pinned(test: Term, keys: Terms) -> Terms | None:
+    """Return the only key for which a condition can hold, if the condition names it."""
+    pairs = (each.args for each in t.conjuncts(test) if each.op == "=")
+    values = {a: b for pair in pairs for a, b in (pair, pair[::-1]) if not b.free}
+    return (*(values[key] for key in keys),) if values.keys() >= {*keys} else None
+
+
+@lru_cache(256)
+def _pins(loop: Term) -> dict[Term, Terms]:
+    inside = t.walk(loop.args, lambda each: each.free)
+    return {each: key for each in inside if each.free and (key := pinned(each, loop.data))}
+
+
+def _sorts(loop: Term) -> tuple[str, ...]:
+    return (*(key.data[0] for key in loop.data),)
+
+
+def _keys(sorts: tuple[str, ...], closed: Sequence[Term]) -> list[Terms]:
+    """Return the keys of these sorts that are written or read."""
+    loops = (each for each in closed if each.op in t.BINDERS and _sorts(each) == sorts)
+    keys = [key for each in loops for key in _pins(each).values()]
+    for read in (each for each in closed if each.op == "apply"):
+        spans = (slice(at, at + len(sorts)) for at in range(len(read.args)))
+        keys += [read.args[span] for span in spans if read.data.sorts[span] == sorts]
+    return [*dict.fromkeys(keys)][:MAX_KEYS]
+
+
+@lru_cache(1024)
+def _at(loop: Term, key: Terms) -> Terms:
+    return (*(t.replaced(each, dict(zip(loop.data, key, strict=True))) for each in loop.args),)
+
+
+def loop_facts(query: Sequence[Term]) -> list[Term]:
+    """Return facts about the loops in a query."""
+    facts: list[Term] = []
+    seen, assumed = set[Term](), {*query}
+    witnesses: dict[tuple[str, ...], list[Terms]] = {}
+
+    def closed_terms() -> list[Term]:
+        return [each for each in t.walk([*query, *facts]) if not each.free]
+
+    depth = max((each.depth for each in query), default=0)
+    for _ in range(depth and 2 * depth - 1):
+        closed = closed_terms()
+        sums = [each for each in closed if each.op == "sum"]
+        for sorts in dict.fromkeys(_sorts(each) for each in sums if each not in seen):
+            keys = _keys(sorts, closed)
+            facts += [f for each in sums if _sorts(each) == sorts for f in _split(each, keys)]
+        seen.update(sums)
+        alls = [each for each in closed_terms() if each.op == "all"]
+        for loop in (each for each in alls if each not in seen and each not in assumed):
+            seen.add(loop)
+            key = (*(t.Function(f"key {len(seen)}.{at}")() for at in range(len(loop.data))),)
+            witnesses.setdefault(_sorts(loop), []).append(key)
+            facts.append(t.or_(loop, t.not_(t.implies(*_at(loop, key)))))
+        closed = closed_terms()
+        for loop in alls:
+            keys = [*witnesses.get(_sorts(loop), ())][:MAX_KEYS] + _keys(_sorts(loop), closed)
+            facts += [t.implies(loop, t.implies(*_at(loop, key))) for key in keys]
+    return [*dict.fromkeys(facts)]
+
+
+def _split(loop: Term, keys: Sequence[Terms]) -> Iterator[Term]:
+    addends = []
+    for at, key in enumerate(keys):
+        guard, value = _at(loop, key)
+        addends.append(t.choice(t.and_(guard, _is_other(key, keys[:at])), value, t.ZERO))
+    impossible = {test: t.FALSE for test, key in _pins(loop).items() if key in keys}
+    guard, value = (t.replaced(each, impossible) for each in loop.args)
+    guard = t.and_(guard, _is_other(loop.data, keys))
+    for factor, columns in _products(value):
+        rest = t.total(loop.data, guard, columns, "rest")
+        addends.append(t.mul(factor, rest))
+        is_natural = t.for_all(loop.data, guard, t.at_most(t.ZERO, columns))
+        yield t.implies(is_natural, t.at_most(t.ZERO, rest))
+    yield t.equal(loop, t.add(*addends))
+
+
+def _is_other(key: Terms, keys: Sequence[Terms]) -> Term:
+    return t.not_(t.or_(*(t.same(key, each) for each in keys)))
+
+
+@lru_cache(256)
+def _products(term: Term) -> list[tuple[Term, Term]]:
+    """Write a term as a sum of products: a factor without the key, and a factor with it."""
+    if not term.free:
+        return [(term, t.ONE)]
+    parts = [(t.ONE, term)]
+    if term.op == "+":
+        parts = [part for each in term.args for part in _products(each)]
+    elif term.op == "*":
+        parts = [(t.ONE, t.ONE)]
+        for each in term.args:
+            parts = [(t.mul(a, b), t.mul(x, y)) for a, x in parts for b, y in _products(each)]
+            if len(parts) > MAX_PRODUCTS:
+                break
+    elif term.op == "ite":
+        parts = [
+            (a, t.choice(test, x, t.ZERO)) if test.free else (t.choice(test, a, t.ZERO), x)
+            for test, side in ((term.args[0], term.args[1]), (t.not_(term.args[0]), term.args[2]))
+            for a, x in _products(side)
+            if a is not t.ZERO
+        ]
+    return parts if len(parts) <= MAX_PRODUCTS else [(t.ONE, term)]

@@ -1,0 +1,132 @@
+"""The result of `grail.verify`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from textwrap import indent
+from typing import Any
+
+from grail.display import Cell, Html, Renderable, tag
+from grail.verification.program import Story
+
+PROVED, BROKEN, NOT_DECIDED = "proved", "broken", "not decided"
+
+ASSUMES = (
+    "the circuits do what the class does, and the operators check their proofs",
+    "the model of Python and the solver have no fault",
+)
+
+
+@dataclass(frozen=True, repr=False)
+class Verdict(Renderable):
+    """What `grail.verify` has found for one invariant."""
+
+    name: str
+    verdict: str
+    """One of "proved", "broken" and "not decided"."""
+    actions: Mapping[str, str]
+    """For each action: "proved", or why not. The name "" stands for the passing of blocks."""
+    story: Story | None = None
+    """If it is broken, the calls that break it."""
+    state: Mapping[str, int] = field(default_factory=dict)
+    """If it is not decided, values for which the first failing step fails, if there are any."""
+    note: str = ""
+
+    def reasons(self) -> Iterator[str]:
+        """Yield the lines that say why it is not proved."""
+        steps: dict[str, list[str]] = {}
+        for action, reason in () if self.story else self.actions.items():
+            steps.setdefault(reason, []).append(action or "waiting")
+        for reason, names in steps.items():
+            if reason != PROVED:
+                yield reason if len(steps) == 1 else f"{', '.join(names)}: {reason}"
+        yield from filter(None, [self.note])
+        yield from (f"  {name} = {value:_}" for name, value in self.state.items())
+        yield from str(self.story or "").splitlines()
+
+    def _title(self) -> str:
+        return f"{self.name}: {self.verdict}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return ()
+
+    def __str__(self) -> str:
+        return "\n".join((super().__str__(), *(indent(line, "  ") for line in self.reasons())))
+
+    def _parts(self) -> list[Html]:
+        text = "\n".join(self.reasons())
+        return [*super()._parts(), *([tag("pre", text)] if text else [])]
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return plain values that can be written as JSON."""
+        return {
+            "verdict": self.verdict,
+            "actions": dict(self.actions),
+            "story": self.story and str(self.story),
+            "state": dict(self.state) or None,
+            "note": self.note or None,
+        }
+
+
+@dataclass(frozen=True, repr=False)
+class Verdicts(Renderable):
+    """What `grail.verify` has found for an app. As a condition, it is `proved`."""
+
+    app: str
+    promises: Mapping[str, Verdict]
+    """The verdicts by the names of the invariants."""
+    unused: tuple[str, ...] = ()
+    """The actions of which no call was found to succeed. A proof says nothing about them."""
+    samples: int = 0
+    """The number of steps on which the model has agreed with plain Python."""
+
+    @property
+    def proved(self) -> bool:
+        """Whether the app has invariants, all are proved, and each action can succeed."""
+        return {each.verdict for each in self.promises.values()} == {PROVED} and not self.unused
+
+    def __bool__(self) -> bool:
+        return self.proved
+
+    def _title(self) -> str:
+        if not self.promises:
+            return f"{self.app} has no @invariant, so nothing is proved. Its audit() proposes some"
+        counts = Counter(each.verdict for each in self.promises.values())
+        parts = (f"{counts[each]} {each}" for each in (PROVED, BROKEN, NOT_DECIDED) if counts[each])
+        unused = (f"no call of {each} was found to succeed" for each in self.unused)
+        return "\n".join((f"{self.app}'s invariants: {', '.join(parts)}", *unused))
+
+    def _head(self) -> Sequence[str]:
+        return "invariant", "verdict"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [(name, each.verdict) for name, each in self.promises.items()]
+
+    def _open(self) -> list[Verdict]:
+        return [each for each in self.promises.values() if each.verdict != PROVED]
+
+    def _assumes(self) -> list[str]:
+        first = "A proof holds for all inputs and any number of calls. It assumes that"
+        lines = first, f"- {ASSUMES[0]};", f"- {ASSUMES[1]}."
+        return ["\n".join(lines)] if len(self._open()) < len(self.promises) else []
+
+    def __str__(self) -> str:
+        return "\n\n".join((super().__str__(), *map(str, self._open()), *self._assumes()))
+
+    def _parts(self) -> list[Html]:
+        details = (part for each in self._open() for part in each._parts())  # noqa: SLF001
+        notes = (tag("div", each, class_="more") for each in self._assumes())
+        return [*super()._parts(), *details, *notes]
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return plain values that can be written as JSON."""
+        return {
+            "app": self.app,
+            "proved": self.proved,
+            "promises": {name: each.as_dict() for name, each in self.promises.items()},
+            "unused": list(self.unused),
+            "samples": self.samples,
+            "assumes": list(ASSUMES),
+        }

@@ -1,0 +1,151 @@
+"""Asks z3. Each query is a text in SMT-LIB, for a new process with a limit of steps."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, lru_cache
+from importlib import metadata
+from pathlib import Path
+from typing import NamedTuple
+
+from grail import browser
+from grail.errors import Unavailable
+from grail.verification import terms as t
+from grail.verification.quantifiers import loop_facts
+from grail.verification.terms import Term
+
+STEPS = 200_000
+"""The solver's steps for one try, with an effort of 1."""
+
+SECONDS = 3
+"""The CPU time after which such a try is ended, because z3 does not count all its work."""
+
+SMALL = 1 << 16
+"""A loose query leaves out all limits above this. They slow the solver, and few proofs need them."""
+
+_TACTIC = "(then simplify propagate-values solve-eqs smt)"
+_INSTALL = 'install the extra: pip install "grail-pro[verify]"'
+
+
+class Answer(NamedTuple):
+    """Whether facts contradict each other; or values for which they hold; or neither."""
+
+    is_impossible: bool = False
+    example: Mapping[Term, int] | None = None
+
+
+@cache
+def program() -> Path:
+    """Return the path of z3. Raises `Unavailable`."""
+    browser.refuse("grail.verify", "search for faults with the class's audit()")
+    try:
+        files = metadata.files("z3-solver") or []
+    except metadata.PackageNotFoundError:
+        files = []
+    for path in (Path(each.locate()) for each in files if each.name == "z3"):
+        if path.is_file():
+            return path
+    raise Unavailable("grail.verify needs the package z3-solver", hint=_INSTALL)
+
+
+@lru_cache(1024)
+def _output(text: str, seconds: int) -> str:
+    """`subprocess.run` ends the solver at Ctrl-C. The CPU limit also ends it if Python is killed."""
+    script = f'ulimit -c 0; ulimit -t {seconds}; exec "$0" -in -memory:2048'
+    command = ["/bin/sh", "-c", script, str(program())]
+    done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+    if done.returncode in {1, 126, 127} and not done.stdout:
+        raise Unavailable(f"the solver does not start: {done.stderr.strip():.200}", hint=_INSTALL)
+    return done.stdout if done.returncode >= 0 else ""
+
+
+def _number(value: float) -> str:
+    return str(value) if value >= 0 else f"(- {-value})"
+
+
+def _with_function_facts(facts: Sequence[Term]) -> list[Term]:
+    known, new = dict.fromkeys(facts), facts
+    while new:
+        reads = (e for e in t.walk(new, t.is_no_loop) if e.op == "apply" and e.data.facts)
+        new = [fact for e in reads if (fact := e.data.facts(e, *e.args)) not in known]
+        known |= dict.fromkeys(new)
+    return [*known]
+
+
+def _lines(facts: Sequence[Term], names: dict[Term, str], *, is_loose: bool) -> Iterator[str]:
+    """Yield a query. It has none of the author's names, so they cannot change its meaning."""
+    functions: dict[object, str] = {}
+    for term in t.walk(facts, t.is_no_loop):
+        op, sort = term.op, "Bool" if term.op in t.CONDITIONS else "Int"
+        assert not term.free
+        if op in {"int", "bool"}:
+            names[term] = _number(term.data) if op == "int" else str(term.data).lower()
+            continue
+        name = names[term] = f"t{len(names)}"
+        args = [names[each] for each in term.args] if t.is_no_loop(term) else []
+        if op in {"//", "%"} and term.args[1].op == "int" and term.args[1].data > 0:
+            op = "div" if op == "//" else "mod"
+        is_unknown, head = not args or op in {"apply", "//", "root"}, op
+        if args and is_unknown:
+            if (key := (term.data or op, len(args))) not in functions:
+                functions[key] = f"f{len(functions)}"
+                yield f"(declare-fun {functions[key]} ({' Int' * len(args)}) Int)"
+            head = functions[key]
+        if args:
+            yield f"(define-fun {name} () {sort} ({head} {' '.join(args)}))"
+        else:
+            yield f"(declare-const {name} {sort})"
+        if op == "//":
+            (a, b), product = args, f"(* {name} {args[1]})"
+            yield f"(assert (=> (> {b} 0) (and (<= {product} {a}) (< {a} (+ {product} {b})))))"
+            yield f"(assert (=> (< {b} 0) (and (>= {product} {a}) (> {a} (+ {product} {b})))))"
+            yield f"(assert (=> (and (>= {a} 0) (>= {b} 0)) (>= {name} 0)))"
+        elif op == "root":
+            [a], square = args, f"(* {name} {name})"
+            yield f"(assert (and (>= {name} 0) (<= {a} (+ {square} {name} {name}))))"
+            yield f"(assert (=> (>= {a} 0) (<= {square} {a})))"
+        elif is_unknown:
+            for sign, limit in (">=", term.low), ("<=", term.high):
+                if abs(limit) < (SMALL if is_loose else t.INFINITY):
+                    yield f"(assert ({sign} {name} {_number(limit)}))"
+    yield from (f"(assert {names[each]})" for each in facts)
+
+
+def ask(facts: Sequence[Term], effort: int = 1, seed: int = 0, *, is_loose: bool = False) -> Answer:
+    """Try once to satisfy all facts. The example of a loose query may be out of range."""
+    if (whole := t.and_(*facts)) is t.FALSE:
+        return Answer(is_impossible=True)
+    facts, names = t.conjuncts(whole), dict[Term, str]()
+    lines = [*_lines(_with_function_facts([*facts, *loop_facts(facts)]), names, is_loose=is_loose)]
+    unknowns = [each for each in names if each.op in {"variable", "apply"}]
+    wanted = {names[e]: e for each in unknowns for e in (each, *each.args) if e.op != "int"}
+    lines = [
+        f"(set-option :smt.random_seed {seed})",
+        *lines,
+        f"(set-option :rlimit {min(STEPS * effort, 2**31)})",
+        f"(check-sat-using {_TACTIC})",
+        "(set-option :rlimit 0)",
+        f"(get-value (0 {' '.join(wanted)}))",
+    ]
+    verdict, _, rest = _output("\n".join(lines), SECONDS * effort).partition("\n")
+    pairs = re.findall(r"\((t\d+)\s+(\(-\s+)?(\d{1,4000})\)", rest)
+    if verdict != "sat" or len(pairs) != len(wanted):
+        return Answer(verdict == "unsat")
+    example = {
+        wanted[name]: -int(digits) if minus else int(digits) for name, minus, digits in pairs
+    }
+    return Answer(example=example | {each: each.data for each in names if each.op == "int"})
+
+
+def small_example(facts: Sequence[Term], example: Mapping[Term, int]) -> Mapping[Term, int]:
+    """Return an example with numbers that are easier to read, if the solver finds one."""
+    unknowns = [e for e in example if e.op == "variable" or (e.op == "apply" and e.args)]
+    for most in 2_000, 10**7:
+        if all(abs(example[each]) < most for each in unknowns):
+            break
+        limits = [t.within(each, range(-most, most)) for each in unknowns]
+        if (smaller := ask([*facts, *limits]).example) is not None:
+            return smaller
+    return example

@@ -1,0 +1,255 @@
+"""What an app stores, as rows of terms. A record has a term for each part; an `I64` has no bias."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, NamedTuple
+
+from grail.contract import values
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed, mutable_in
+from grail.contract.language.texts import MAX_TEXT
+from grail.verification import numbers
+from grail.verification import terms as t
+from grail.verification.numbers import Cond, Kind, Num
+from grail.verification.paths import Unreadable, check_owned, current, decide, need, own
+from grail.verification.terms import Term, Terms
+from grail.verification.values import Id, id_term
+
+AMOUNTS, HEIGHTS, IDS = range(1 << 64), range(1 << 32), range(1 << 256)
+
+
+def leaves(type_: Any, name: str = "") -> dict[str, Any]:
+    """Return the name and the type of each term of a value."""
+    if not issubclass(type_, Packed):
+        return {name: type_}
+    parts = (leaves(inner, f"{name}.{part}") for part, inner in type_.PARTS.items())
+    return {path: leaf for each in parts for path, leaf in each.items()}
+
+
+def range_of(leaf: Any) -> range:
+    """Return a range with all values of a type."""
+    if issubclass(leaf, Choice):
+        return range(getattr(leaf.ABI, "mask", len(leaf.ENUM) - 1) + 1)
+    if issubclass(leaf, values.Text):
+        return range(1 << 8 * max(32, getattr(leaf, "SIZE", 0)))
+    return range(2) if leaf is values.Condition else getattr(leaf, "RANGE", IDS)
+
+
+def unknown(type_: Any, name: str) -> Terms:
+    """Return any value of a type."""
+    return (*(t.variable(path, range_of(leaf)) for path, leaf in leaves(type_, name).items()),)
+
+
+def flat(types: Iterable[Any], stored: Iterable[int]) -> Iterator[int]:
+    """Convert the numbers that a chain stores to the values of their terms."""
+    for type_, number in zip(types, stored, strict=True):
+        if issubclass(type_, Packed):
+            yield from flat(type_.PARTS.values(), type_.ABI.numbers(number))
+        else:
+            yield int(number) + range_of(type_).start
+
+
+def joined(type_: Any, row: Iterator[int]) -> int:
+    """The reverse of `flat`, for one value."""
+    if not issubclass(type_, Packed):
+        return next(row) - range_of(type_).start
+    parts = [joined(each, row) for each in type_.PARTS.values()]
+    return int(type_.ABI.joined(parts)) if type_.RECORD or parts[0] else 0
+
+
+def constant(type_: Any, stored: int) -> Terms:
+    """Return the terms for a number that a chain stores."""
+    return (*map(t.integer, flat([type_], [stored])),)
+
+
+def split(types: Iterable[Any], row: Iterable[Term]) -> list[Terms]:
+    """Return the terms of each value in a row."""
+    rest = iter(row)
+    return [(*(next(rest) for _ in leaves(each)),) for each in types]
+
+
+def record_of(kind: Any, parts: dict[str, Any]) -> Any:
+    """Return a dataclass or a `NamedTuple`, without running its constructor."""
+    numbers.check_ordinary(kind)
+    if issubclass(kind, tuple):
+        return tuple.__new__(kind, parts.values())
+    record = object.__new__(kind)
+    for name, part in parts.items():
+        if isinstance(getattr(kind, name, None), property):
+            raise Unreadable(f"{kind.__name__}.{name}, which is both a field and a property")
+        object.__setattr__(record, name, part)
+    return record
+
+
+def decoded(type_: Any, row: Terms) -> Any:
+    """Return a stored value as the running code sees it. An enum or an `X | None` branches."""
+    first, is_plain = row[0], current().in_invariant
+    if issubclass(type_, Packed):
+        types = [*type_.PARTS.values()]
+        if type_.RECORD is None:
+            return decoded(types[1], row[1:]) if decide(t.equal(first, t.ONE)) else None
+        parts = map(decoded, types, split(types, row))
+        return record_of(type_.RECORD, dict(zip(type_.PARTS, parts, strict=True)))
+    if issubclass(type_, Choice):
+        *others, last = type_.stored_numbers()
+        at = next((n for n in others if decide(t.equal(first, t.integer(n)))), last)
+        return type_.member_at(at)
+    if type_ is values.Condition:
+        return Cond(t.equal(first, t.ONE), is_plain)
+    if type_ in {values.Number, values.Wide, values.Signed}:
+        kind = Kind.SIGNED if type_ is values.Signed else Kind.UNSIGNED
+        return Num(first, Kind.PLAIN if is_plain else kind)
+    if not issubclass(type_, values.Id) or not type_.__module__.startswith("grail."):
+        raise Unreadable(f"a value of the type {type_.__name__}")
+    return Id(first, type_)
+
+
+def encoded(type_: Any, value: Any) -> Terms:
+    """Return what is stored for a value. Refuses a number that does not fit."""
+    if issubclass(type_, Packed):
+        if type_.RECORD not in {None, type(value)}:
+            raise Unreadable(f"this value as a {type_.RECORD.__name__}")
+        parts = type_.parts_of(value)
+        return constant(type_, 0) if parts is None else row_of(type_.PARTS.values(), parts)
+    if issubclass(type_, Choice):
+        if type(value) is not type_.ENUM:
+            raise Unreadable(f"this value as a {type_.ENUM.__name__}")
+        return (t.integer(type_.number_of(value)),)
+    if type_ is values.Condition:
+        return (t.bit(numbers.condition(value)),)
+    if issubclass(type_, values.Number):
+        return (numbers.fitted(type_.RANGE, value).term,)
+    term = id_term(type_, value)
+    if issubclass(type_, values.Text) and getattr(value, "type", None) is not type_:
+        need(t.less(term, t.integer(1 << 8 * getattr(type_, "SIZE", MAX_TEXT))))
+    return (term,)
+
+
+def row_of(types: Iterable[Any], parts: Iterable[Any]) -> Terms:
+    """Return what is stored for several values."""
+    return (*(term for pair in zip(types, parts, strict=True) for term in encoded(*pair)),)
+
+
+@dataclass(frozen=True, eq=False)
+class Table:
+    """A map, or the coins of a class by their serials. A row begins with 1 if its key is there.
+
+    It has the `writes` of the calls so far, on top of the unknown `columns` or of an empty table.
+    """
+
+    keys: tuple[Any, ...]
+    limits: dict[str, range]
+    missing: Terms
+    columns: tuple[t.Function, ...] = ()
+    writes: tuple[tuple[Terms, Terms], ...] = ()
+
+    @property
+    def sorts(self) -> tuple[str, ...]:
+        """The names of the types of a key's terms."""
+        return (*(each.__name__ for each in self.keys),)
+
+    def with_any_rows(self, name: str, last_serial: Term | None = None) -> Table:
+        """Return a table like this, with unknown rows."""
+
+        def of_key(there: Term, *key: Term) -> Term:
+            fits = [*map(t.within, key, map(range_of, self.keys))]
+            if last_serial is not None:
+                fits = [t.less(t.ZERO, key[0]), t.at_most(key[0], last_serial)]
+            return t.implies(t.equal(there, t.ONE), t.and_(*fits))
+
+        def of_cell(missing: Term, cell: Term, *key: Term) -> Term:
+            return t.or_(t.equal(has(*key), t.ONE), t.equal(cell, missing))
+
+        has = t.Function(f"{name} has {{}}", 0, 1, of_key, sorts=self.sorts)
+        columns = (
+            t.Function(f"{name}[{{}}]{part}", r[0], r[-1], partial(of_cell, zero), sorts=self.sorts)
+            for (part, r), zero in zip(self.limits.items(), self.missing, strict=True)
+        )
+        return replace(self, columns=(has, *columns))
+
+    def row(self, key: Terms) -> Terms:
+        """Return the row of a key."""
+        row = (*(each(*key) for each in self.columns),) or (t.ZERO, *self.missing)
+        for at, new in self.writes:
+            row = (*map(partial(t.choice, t.same(at, key)), new, row),)
+        return row
+
+    def has(self, key: Terms) -> Term:
+        """Return whether a key is there."""
+        return t.equal(self.row(key)[0], t.ONE)
+
+    def put(self, key: Terms, cells: Sequence[Term] | None) -> Table:
+        """Return the table with a new row; or for None, without the key."""
+        row = (t.ZERO, *self.missing) if cells is None else (t.ONE, *cells)
+        return replace(self, writes=(*(w for w in self.writes if w[0] != key), (key, row)))
+
+
+class Place(NamedTuple):
+    """A field, an item of a list or an entry of a map. `key` tells it from its neighbours."""
+
+    container: object
+    key: Terms
+    type: Any
+    write: Callable[[Terms], None]
+
+
+class References:
+    """The dataclasses that a call has read or stored. As in a dict, a change reaches their places."""
+
+    def __init__(self) -> None:
+        self._places: list[tuple[Place, Any]] = []
+        self._forms: dict[int, Any] = {}
+        self.is_shared = False
+        """Whether a record or a list has been in two places."""
+
+    def _find(self, place: Place) -> int | None:
+        for at, (other, _) in enumerate(self._places):
+            if other.container == place.container and decide(t.same(other.key, place.key)):
+                return at
+        return None
+
+    def _keep(self, place: Place, record: object) -> None:
+        if record is not None:
+            self._places.append((place, own(record)))
+            self._forms[id(record)] = mutable_in(place.type)
+
+    def read(self, place: Place, row: Terms) -> Any:
+        """Return the value in a place, which stores this row."""
+        if (at := self._find(place)) is not None:
+            return self._places[at][1]
+        value = decoded(place.type, row)
+        if mutable_in(place.type) and not current().in_invariant:
+            self._keep(place, value)
+        return value
+
+    def forget(self, place: Place) -> None:
+        """Note that a place loses its value."""
+        if current().in_invariant:
+            raise Unreadable("an invariant that changes the app")
+        if (at := self._find(place)) is not None:
+            del self._places[at]
+
+    def write(self, place: Place, value: object) -> None:
+        """Store a value."""
+        self.forget(place)
+        place.write(encoded(place.type, value))
+        if value is not None and (form := mutable_in(place.type)):
+            check_owned(value)
+            self.is_shared |= any(each is value for _, each in self._places)
+            for name, type_ in form.PARTS.items():
+                object.__setattr__(
+                    value, name, decoded(type_, encoded(type_, getattr(value, name)))
+                )
+            self._keep(place, value)
+
+    def change(self, record: object, name: str, value: object) -> None:
+        """`record.name = value`."""
+        check_owned(record)
+        if form := self._forms.get(id(record)):
+            value = decoded(form.PARTS[name], encoded(form.PARTS[name], value))
+        object.__setattr__(record, name, value)
+        for place in (place for place, each in self._places if each is record):
+            place.write(encoded(place.type, record))

@@ -1,0 +1,107 @@
+"""The syntax trees of the author's functions. A tree counts only if it compiles to the function."""
+
+from __future__ import annotations
+
+import ast
+import warnings
+from collections.abc import Collection, Iterator
+from functools import lru_cache
+from types import CodeType, FunctionType
+from typing import NamedTuple
+
+from grail.contract import source
+from grail.contract.debug import printing
+from grail.contract.debug.recompile import recompiled
+from grail.contract.reflection.source_text import bytecode, codes, restore, text_of
+from grail.verification.paths import Unreadable
+from grail.zk import location
+
+Definition = ast.FunctionDef | ast.Lambda
+
+
+class Source(NamedTuple):
+    """A function, its tree, and the nodes that only print, which an app skips."""
+
+    function: FunctionType
+    tree: Definition
+    skipped: Collection[ast.AST]
+
+
+def source_of(function: FunctionType, app: type) -> Source:
+    """Read a function. Raises `Unreadable` if its source is missing, or has been edited."""
+    restore(function, app)
+    guard = printing.guard_of(function.__code__)
+    code = function.__code__ if guard is None else guard.original
+    text = text_of(code, function.__globals__)
+    module, compiled = _compiled(text)
+    tree: ast.AST | None = source.tree_of(function)
+    if code.co_name == "<lambda>":
+        lambdas = (each for each in ast.walk(module) if isinstance(each, ast.Lambda))
+        on_line = [each for each in lambdas if each.lineno == code.co_firstlineno]
+        tree = on_line[0] if len(on_line) == 1 else None
+    if not isinstance(tree, Definition) or not _is_source(tree, code, text, compiled):
+        error = Unreadable(f"{code.co_name}, because its source is missing or has been edited")
+        error.place = location.place(code.co_filename, code.co_firstlineno)
+        raise error
+    return Source(function, tree, printing.skipped_in(function, tree))
+
+
+@lru_cache(8)
+def _compiled(text: str) -> tuple[ast.Module, list[CodeType]]:
+    try:
+        with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
+            module = ast.parse(text)
+            return module, [*codes(compile(module, "", "exec", dont_inherit=True))]
+    except (SyntaxError, ValueError):
+        return ast.Module([], []), []
+
+
+def _is_source(tree: Definition, code: CodeType, text: str, compiled: list[CodeType]) -> bool:
+    if getattr(tree, "name", "<lambda>") != code.co_name:
+        return False
+    place = code.co_name, code.co_firstlineno
+    if any(
+        (c.co_name, c.co_firstlineno) == place and bytecode(c) == bytecode(code) for c in compiled
+    ):
+        return True
+    dumps: list[str] = []  # notebooks and pytest compile in their own ways
+    recompiled(code, text, lambda node: dumps.append(ast.dump(node)), None)
+    return dumps == [ast.dump(tree)]
+
+
+def _own_nodes(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield a node and those inside it, apart from what belongs to an inner scope."""
+    yield node
+    inner: list[ast.AST] = [*ast.iter_child_nodes(node)]
+    if isinstance(node, Definition):
+        inner = [*node.args.defaults, *filter(None, node.args.kw_defaults)]
+    elif isinstance(node, ast.comprehension):
+        inner.remove(node.target)
+    for each in inner:
+        yield from _own_nodes(each)
+
+
+_NEVER = (
+    *(ast.Yield, ast.YieldFrom, ast.Global, ast.Import, ast.ImportFrom, ast.ClassDef),
+    *(ast.Try, ast.TryStar, ast.AsyncFunctionDef, ast.MatchMapping),
+)
+"""Forms that change the meaning of a function even where they do not run."""
+
+
+@lru_cache(256)
+def local_names(tree: Definition) -> frozenset[str]:
+    """Return the variables of a function."""
+    args = tree.args
+    parameters = *args.posonlyargs, *args.args, *args.kwonlyargs, args.vararg, args.kwarg
+    names, outer = {each.arg for each in parameters if each}, set[str]()
+    body = tree.body if isinstance(tree.body, list) else [tree.body]
+    for node in (node for each in body for node in _own_nodes(each)):
+        if isinstance(node, _NEVER):
+            raise Unreadable(f"`{ast.unparse(node).splitlines()[0]:.40}` in line {node.lineno}")
+        if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
+            names.add(node.id)
+        elif isinstance(node, ast.FunctionDef | ast.MatchAs | ast.MatchStar) and node.name:
+            names.add(node.name)
+        elif isinstance(node, ast.Nonlocal):
+            outer.update(node.names)
+    return frozenset(names - outer)

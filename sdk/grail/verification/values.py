@@ -1,0 +1,196 @@
+"""Ids and other objects of the model; the truth and the equality of all values."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from types import NoneType
+from typing import Any, NoReturn
+
+from grail.contract.bytes32.traced import Bytes32
+from grail.contract.held import Sats
+from grail.contract.language.texts import MAX_LONG_TEXT
+from grail.contract.maps.hashes import Digest, Hash
+from grail.contract.values import NOBODY, Owner, Text, text_number
+from grail.verification import numbers
+from grail.verification import terms as t
+from grail.verification.numbers import Cond, Num, check_ordinary, is_number
+from grail.verification.paths import Unreadable, current, decide, need
+from grail.verification.terms import Term
+
+
+@dataclass(eq=False)
+class Id:
+    """An owner, a token, a key, a hash or a text. `type` is the compiler's class for it."""
+
+    term: Term
+    type: Any
+
+
+@dataclass(eq=False)
+class Builtin:
+    """A function of the model, which the interpreter calls as it is."""
+
+    run: Callable[..., Any]
+
+
+class Modelled:
+    """An object of the model. Each operation that a subclass does not define is unreadable."""
+
+    WHAT = "this object"
+
+    def lacks(self, what: str) -> NoReturn:
+        """Raise `Unreadable` for an operation."""
+        raise Unreadable(f"{what} of {self.WHAT}")
+
+    def attribute(self, name: str) -> Any:
+        """`self.name`. The author's `self.get(..)` is the subclass's `do_get`."""
+        return Builtin(getattr(self, f"do_{name}", None) or self.lacks(f"`.{name}`"))
+
+    def item(self, _key: Any, /) -> Any:
+        """`self[key]`."""
+        self.lacks("an item")
+
+    def set_item(self, _key: Any, _value: Any, /) -> None:
+        """`self[key] = value`."""
+        self.lacks("a change")
+
+    def delete(self, _key: Any, /) -> None:
+        """`del self[key]`."""
+        self.lacks("a change")
+
+    def stream(self) -> Iterator[Any]:
+        """`iter(self)`. See `loops.stream`."""
+        self.lacks("the items")
+
+    def contains(self, _value: Any, /) -> Term:
+        """`value in self`."""
+        self.lacks("a search")
+
+    def length(self) -> Num | int:
+        """`len(self)`."""
+        self.lacks("the length")
+
+    def truth(self) -> Term:
+        """`bool(self)`."""
+        return truth(self.length())
+
+    def compare(self, _op: str, _other: Any, /) -> Term:
+        """`self == other` for "eq", and `self <= other` for "le"."""
+        self.lacks("a comparison")
+
+    def as_owner(self) -> Term:
+        """Return the owner for which this object stands."""
+        self.lacks("the address")
+
+
+class Namespace(Modelled):
+    """An object that only has attributes. `show` converts one when it is read."""
+
+    def __init__(self, parts: Mapping[str, Any], show: Callable[[Any], Any] = lambda x: x) -> None:
+        self.parts, self._show = parts, show
+
+    def attribute(self, name: str) -> Any:  # noqa: D102
+        return self._show(self.parts[name]) if name in self.parts else super().attribute(name)
+
+
+def is_constant(value: object) -> bool:
+    """Return whether Python itself can compute with a value, and runs no code of the author."""
+    if isinstance(value, Enum):
+        check_ordinary(type(value))
+        return True
+    return type(value) in {int, bool, str, bytes, float, range, NoneType, Sats}
+
+
+def is_sequence(value: object) -> bool:
+    """Return whether a value is a list, a tuple or a `NamedTuple`."""
+    if isinstance(value, tuple) and hasattr(type(value), "_fields"):
+        check_ordinary(type(value))
+        return True
+    return type(value) in {list, tuple}
+
+
+def is_dataclass(value: object) -> bool:
+    """Return whether a value is an object of an author's dataclass."""
+    kind = type(value)
+    if not dataclasses.is_dataclass(kind) or kind.__module__.startswith(_OURS):
+        return False
+    check_ordinary(kind)
+    return True
+
+
+_OURS = "grail.verification.", "grail.contract."
+
+
+def parts_of(record: Any) -> dict[str, Any]:
+    """Return the fields of a dataclass."""
+    return {each.name: getattr(record, each.name) for each in dataclasses.fields(record)}
+
+
+def id_term(type_: type, value: object) -> Term:
+    """Return the number of an id of this type, or of a constant that stands for one."""
+    is_text = issubclass(type_, Text)
+    if isinstance(value, Id) and (
+        value.type is type_ or (is_text and issubclass(value.type, Text))
+    ):
+        return value.term
+    if type_ is Owner and (value is NOBODY or isinstance(value, Modelled)):
+        return value.as_owner() if isinstance(value, Modelled) else t.ZERO
+    if is_text and type(value) is str:
+        return t.integer(text_number(value, MAX_LONG_TEXT))
+    if type_ is Bytes32 and type(value) is bytes and len(value) == 32:
+        return t.integer(int.from_bytes(value))
+    if type_ is Hash and (type(value) is Digest or (type(value) is int and not value)):
+        return t.integer(value)
+    raise Unreadable(f"this value as a {type_.__name__}")
+
+
+def truth(value: Any) -> Term:
+    """Return `bool(value)`."""
+    if isinstance(value, Cond):
+        return value.term
+    if isinstance(value, Num):
+        return (value != 0).term
+    if isinstance(value, Modelled):
+        return value.truth()
+    if isinstance(value, Id) and not issubclass(value.type, Text):
+        if current().in_invariant:  # NOBODY is false there, but true in a method that it calls
+            need(t.not_(t.equal(value.term, t.ZERO)))
+        return t.TRUE
+    if is_constant(value) or is_sequence(value) or is_dataclass(value):
+        return t.boolean(value)
+    raise Unreadable("this value as a condition")
+
+
+def is_true(value: object) -> bool:
+    """Branch on a value, as `if` does."""
+    return decide(truth(value))
+
+
+def equals(a: Any, b: Any) -> Term:
+    """Return `a == b`, as a container compares its items."""
+    if is_constant(a) and is_constant(b):
+        if type(a) is float or type(b) is float:  # in a list, NaN equals itself
+            raise Unreadable("a float")
+        return t.boolean(a == b)
+    if is_number(a) and is_number(b):
+        return t.equal(numbers.glanced(a).term, numbers.glanced(b).term)
+    for one, other in (a, b), (b, a):
+        if one is None and (type(other) in {Num, Cond, Id} or other is NOBODY):
+            return t.FALSE
+        if one is None and (is_sequence(other) or is_dataclass(other)):
+            return t.FALSE
+        if (isinstance(one, Id) or one is NOBODY) and other is not None:
+            type_ = Owner if one is NOBODY else one.type
+            return t.equal(id_term(type_, one), id_term(type_, other))
+    if isinstance(a, Modelled):
+        return a.compare("eq", b)
+    if is_sequence(a) and is_sequence(b):
+        is_alike = isinstance(a, list) == isinstance(b, list) and len(a) == len(b)
+        return t.and_(*map(equals, a, b)) if is_alike else t.FALSE
+    if is_dataclass(a) and type(a) is type(b) and "__eq__" in vars(type(a)):
+        names = [each.name for each in dataclasses.fields(a) if each.compare]
+        return t.and_(*(equals(getattr(a, name), getattr(b, name)) for name in names))
+    raise Unreadable("a comparison of these two types")
