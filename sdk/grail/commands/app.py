@@ -418,11 +418,20 @@ def show_keys(
     emit(found.as_dict(), as_json=as_json, text=str(found))
 
 
-@verbs.command("verify", epilog=example("app verify JAR jar.py:Jar", READING))
+@verbs.command("verify", epilog=example("app verify jar.py:Jar", READING))
 def verify(
-    which: AppName,
-    written_as: Annotated[str, typer.Argument(metavar="FILE:CLASS", help="The app's class.")],
+    which: Annotated[
+        str, typer.Argument(metavar="APP", help="A class as FILE:CLASS, or a deployed app.")
+    ],
+    written_as: Annotated[
+        str | None, typer.Argument(metavar="FILE:CLASS", help="The deployed app's class.")
+    ] = None,
     *,
+    depth: Annotated[int, typer.Option(min=0, help="Most calls that the solver searches.")] = 4,
+    effort: Annotated[int, typer.Option(min=1, help="Give the solver more and longer tries.")] = 1,
+    allow_undecided: Annotated[
+        bool, typer.Option("--allow-undecided", help="Fail only for a broken invariant.")
+    ] = False,
     keys: Annotated[
         list[Path] | None,
         typer.Option(metavar="FOLDER", help="Its ceremony's folder. Repeat it for its callees."),
@@ -430,7 +439,28 @@ def verify(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Check that an app has the rules of a class, and the keys of a ceremony."""
+    """Prove a class's invariants; or check a deployed app against a class.
+
+    With only a class, each @grail.invariant is proved, broken or not decided. No network is needed.
+    Exit code 1: not all are proved, or an action never succeeds.
+
+    With a deployed app and a class, as in `grail app verify JAR jar.py:Jar`, check that the app has
+    the rules of the class, and the keys of a ceremony.
+    """
+    if written_as is None:
+        from grail.verification import verify as proofs
+
+        if keys:
+            raise InvalidInput("--keys needs a deployed app", hint="name it before the class")
+        with prints_apart():
+            report = proofs.verify(loaded(which), depth=depth, effort=effort)
+        emit(report.as_dict(), as_json=as_json, text=str(report))
+        is_broken = any(each.story for each in report.promises.values())
+        if is_broken or not (report.proved or allow_undecided):
+            raise typer.Exit(1)
+        return
+    if (depth, effort, allow_undecided) != (4, 1, False):
+        raise InvalidInput("the options of proofs need only a class", hint=f"leave out {which}")
     app = loaded(written_as)
     with opened(network) as net, prints_apart():
         verified = net.verify_app(which, app, keys or None)

@@ -1,6 +1,6 @@
 """`grail.verify`: proves an app's invariants for all inputs and any number of calls.
 
-- `terms`, `quantifiers`, `solver`: formulas over integers, and the queries to z3.
+- `smt`: formulas over integers, and the queries to z3.
 - `paths`, `numbers`, `values`, `loops`, `containers`: Python's values, made of terms.
 - `stored`, `coins`, `maps`: what an app stores.
 - `operators`, `functions`, `objects`, `trees`, `interpreter`: the Python that the model reads.

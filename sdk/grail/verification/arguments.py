@@ -21,12 +21,12 @@ from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Number, OracleKey, Seal, Token
 from grail.crypto.poseidon import poseidon
 from grail.verification import functions, objects, stored
-from grail.verification import terms as t
 from grail.verification.coins import Coin
 from grail.verification.interpreter import call
 from grail.verification.numbers import Cond, Kind, Num, computed
 from grail.verification.paths import Unreadable, current, decide, need, own
-from grail.verification.terms import Term, Terms
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import Builtin, Id, Modelled, Namespace, id_term
 
 

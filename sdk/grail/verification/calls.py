@@ -9,7 +9,6 @@ from grail.contract.call import DEPLOY, STATE, Call
 from grail.contract.values import Owner
 from grail.protocol.charms.fact_list import OWN
 from grail.verification import numbers, objects
-from grail.verification import terms as t
 from grail.verification.arguments import parameters_of
 from grail.verification.coins import Coin
 from grail.verification.containers import container
@@ -17,8 +16,9 @@ from grail.verification.interpreter import call
 from grail.verification.model import GOT, Model, Record, State, running
 from grail.verification.numbers import Num
 from grail.verification.paths import Unreadable, need, need_limit
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS, IDS
-from grail.verification.terms import Term, Terms
 from grail.verification.values import (
     Builtin,
     Id,

@@ -10,19 +10,19 @@ from typing import Any
 from grail.contract.forms.packed import mutable_in
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
-from grail.verification import terms as t
 from grail.verification.containers import Items, position
 from grail.verification.maps import Entries
 from grail.verification.model import Record, this_run
 from grail.verification.numbers import Num
 from grail.verification.paths import Unreadable, current, own
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import Place, Table
-from grail.verification.terms import Term, Terms
 from grail.verification.values import Id, Modelled, is_sequence
 
 
 class Cells(Modelled):
-    """A list field in a method. If the method has assigned a list, that `source` sees all writes."""
+    """A list field in a method. If it was assigned a list, that `source` sees all writes."""
 
     WHAT = "a list field"
 

@@ -9,10 +9,10 @@ from typing import Any
 from grail.contract.held import SATS
 from grail.contract.values import NOBODY
 from grail.verification import loops, numbers
-from grail.verification import terms as t
 from grail.verification.numbers import Cond, Num
 from grail.verification.paths import Refused, Unreadable, check_owned, decide, own
-from grail.verification.terms import Term
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term
 from grail.verification.values import Id, Modelled, equals, is_constant, is_sequence
 
 

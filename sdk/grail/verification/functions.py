@@ -21,15 +21,15 @@ from grail.contract.plain.ids import PlainHash
 from grail.crypto.poseidon import MAX_INPUTS
 from grail.errors import Unsatisfied
 from grail.verification import loops, numbers
-from grail.verification import terms as t
 from grail.verification.containers import container, set_of
 from grail.verification.loops import Lazy, each, stream
 from grail.verification.model import this_run
 from grail.verification.numbers import Kind, Num
 from grail.verification.operators import as_plain, binary, compare, plain_bool
 from grail.verification.paths import Refused, Unreadable, current, decide, may_refuse, need, own
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term
 from grail.verification.stored import IDS
-from grail.verification.terms import Term
 from grail.verification.values import Builtin, Id, Namespace, id_term, is_constant, is_true, truth
 from grail.zk.r1cs import MODULUS
 

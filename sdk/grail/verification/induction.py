@@ -13,15 +13,16 @@ from typing import NamedTuple
 
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import actions_of
-from grail.verification import paths, solver
-from grail.verification import terms as t
+from grail.verification import paths
 from grail.verification.calls import TermCall
 from grail.verification.model import Model, State
 from grail.verification.paths import Path, Unreadable, explore
-from grail.verification.solver import Answer
+from grail.verification.smt import solver
+from grail.verification.smt import terms as t
+from grail.verification.smt.solver import Answer
+from grail.verification.smt.terms import Term
 from grail.verification.steps import Step, Still, formula
 from grail.verification.stored import HEIGHTS
-from grail.verification.terms import Term
 
 WAITING = ""
 """The name of the step in which blocks pass."""

@@ -14,13 +14,13 @@ from typing import Any, NewType, NoReturn
 
 from grail.contract import source
 from grail.verification import functions, loops, objects, operators, paths, stored
-from grail.verification import terms as t
 from grail.verification.coins import Cells
 from grail.verification.containers import Pairs, container, dict_of, set_of
 from grail.verification.model import this_run, unreadable
 from grail.verification.numbers import Cond, Num, glanced
 from grail.verification.operators import plain_bool
 from grail.verification.paths import Refused, Unreadable, own
+from grail.verification.smt import terms as t
 from grail.verification.trees import Definition, Source, local_names, source_of
 from grail.verification.values import (
     Builtin,
@@ -36,11 +36,27 @@ from grail.verification.values import (
 from grail.zk import location
 
 _OPERATORS: Mapping[type, str] = {
-    **{ast.Add: "add", ast.Sub: "sub", ast.Mult: "mul", ast.FloorDiv: "floordiv", ast.Mod: "mod"},
-    **{ast.Div: "truediv", ast.Pow: "pow", ast.LShift: "lshift", ast.RShift: "rshift"},
-    **{ast.BitAnd: "and_", ast.BitOr: "or_", ast.BitXor: "xor"},
-    **{ast.USub: "neg", ast.UAdd: "pos", ast.Invert: "invert"},
-    **{ast.Eq: "eq", ast.NotEq: "ne", ast.Lt: "lt", ast.LtE: "le", ast.Gt: "gt", ast.GtE: "ge"},
+    ast.Add: "add",
+    ast.Sub: "sub",
+    ast.Mult: "mul",
+    ast.FloorDiv: "floordiv",
+    ast.Mod: "mod",
+    ast.Div: "truediv",
+    ast.Pow: "pow",
+    ast.LShift: "lshift",
+    ast.RShift: "rshift",
+    ast.BitAnd: "and_",
+    ast.BitOr: "or_",
+    ast.BitXor: "xor",
+    ast.USub: "neg",
+    ast.UAdd: "pos",
+    ast.Invert: "invert",
+    ast.Eq: "eq",
+    ast.NotEq: "ne",
+    ast.Lt: "lt",
+    ast.LtE: "le",
+    ast.Gt: "gt",
+    ast.GtE: "ge",
 }
 
 

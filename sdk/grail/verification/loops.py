@@ -10,10 +10,10 @@ from functools import partial
 from typing import Any
 
 from grail.verification import numbers, paths
-from grail.verification import terms as t
 from grail.verification.numbers import Kind, Num
 from grail.verification.paths import Unreadable
-from grail.verification.terms import Term, Terms
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import Modelled, equals, is_sequence
 
 

@@ -9,12 +9,12 @@ from typing import Any
 from grail.contract.maps.declared import Declared
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
-from grail.verification import terms as t
 from grail.verification.model import this_run
 from grail.verification.numbers import Cond, Num
 from grail.verification.paths import current, decide, may_refuse, need
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import Place, Table
-from grail.verification.terms import Term, Terms
 from grail.verification.values import Modelled, equals, is_sequence
 
 

@@ -14,11 +14,11 @@ from grail.contract.maps.declared import Declared
 from grail.contract.plain.coins import first_value
 from grail.contract.values import Number, Owner, Token
 from grail.verification import stored
-from grail.verification import terms as t
 from grail.verification.numbers import check_ordinary
 from grail.verification.paths import Refused, Unreadable, current, decide
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS, References, Table
-from grail.verification.terms import Term, Terms
 from grail.verification.values import id_term
 
 GOT = "step.has_got"

@@ -10,9 +10,9 @@ from types import FunctionType
 
 from grail.contract import source
 from grail.contract.language import powers
-from grail.verification import terms as t
 from grail.verification.paths import Unreadable, current, decide, need, need_limit
-from grail.verification.terms import Term
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import MOST
 
@@ -201,7 +201,11 @@ def _shared_bits(a: Term, b: Term) -> Term:
 
 
 _ARITHMETIC: Mapping[str, Callable[[Term, Term], Term]] = {
-    **{"add": t.add, "sub": t.sub, "mul": t.mul, "mod": t.mod, "and_": _shared_bits},
+    "add": t.add,
+    "sub": t.sub,
+    "mul": t.mul,
+    "mod": t.mod,
+    "and_": _shared_bits,
     "or_": lambda a, b: t.sub(t.add(a, b), _shared_bits(a, b)),
     "xor": lambda a, b: t.add(a, b, t.mul(t.integer(-2), _shared_bits(a, b))),
 }

@@ -15,13 +15,13 @@ from grail.contract.audit.views import View
 from grail.contract.held import check_assignable
 from grail.contract.values import Number, Token
 from grail.verification import stored
-from grail.verification import terms as t
 from grail.verification.coins import Coin, new_coin
 from grail.verification.containers import container
 from grail.verification.model import this_run
 from grail.verification.numbers import check_ordinary
 from grail.verification.operators import as_plain
 from grail.verification.paths import Refused, Unreadable, current, decide, own
+from grail.verification.smt import terms as t
 from grail.verification.values import (
     Builtin,
     Id,

@@ -8,13 +8,13 @@ from typing import Any
 
 from grail.contract.held import SATS
 from grail.verification import loops, numbers
-from grail.verification import terms as t
 from grail.verification.coins import Coin
 from grail.verification.containers import Items, Keys, container, set_of
 from grail.verification.numbers import Cond, Kind, Num, is_number
 from grail.verification.paths import Refused, Unreadable, current, decide, need, own
-from grail.verification.quantifiers import pinned
-from grail.verification.terms import Term
+from grail.verification.smt import terms as t
+from grail.verification.smt.quantifiers import pinned
+from grail.verification.smt.terms import Term
 from grail.verification.values import Id, Modelled, equals, is_constant, is_sequence
 
 

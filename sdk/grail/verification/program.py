@@ -160,7 +160,8 @@ class _Writer:
             fields |= {name: self._entries(of, given[name].content)} if of.is_given else {}
         app = f"{self._class(chain.app)}({', '.join(map('='.join, fields.items()))})"
         yield f"net.mine_to({chain.first_block:_})"
-        yield f"app = {self.wallet(first.by or 0)}.deploy({', '.join([app, *self._arguments(first)])})"
+        deployed = ", ".join([app, *self._arguments(first)])
+        yield f"app = {self.wallet(first.by or 0)}.deploy({deployed})"
         for deed in others:
             if deed.by is not None:
                 action = f"app.{deed.action}({', '.join(self._arguments(deed))})"

@@ -11,13 +11,13 @@ from itertools import product
 from grail.contract.audit import simulation as plain
 from grail.contract.call import DEPLOY
 from grail.verification import stored
-from grail.verification import terms as t
 from grail.verification.arguments import parameters_of
 from grail.verification.calls import sender_of
 from grail.verification.induction import BLOCKS, HEIGHT, WAITING, Induction, Way
 from grail.verification.model import GOT, Model, State
 from grail.verification.paths import Unreadable
-from grail.verification.terms import Term
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term
 
 Row = tuple[int, ...]
 
@@ -40,7 +40,7 @@ class Differs(Exception):
 
 
 class Values:
-    """Values for the unknowns. Loops run over the `keys` of each sort. A variable without one is 0."""
+    """Values for the unknowns. The default is 0. Loops run over the `keys` of each sort."""
 
     def __init__(self) -> None:
         self.known: dict[Term, int] = {}

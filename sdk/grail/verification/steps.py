@@ -9,7 +9,6 @@ from typing import Any
 
 from grail.contract.values import NOBODY, Owner
 from grail.verification import loops, numbers, paths
-from grail.verification import terms as t
 from grail.verification.calls import TermCall, sender_of
 from grail.verification.coins import Coin
 from grail.verification.interpreter import call
@@ -17,7 +16,8 @@ from grail.verification.model import GOT, Model, Record, State, running, this_ru
 from grail.verification.numbers import Cond, Kind, Num
 from grail.verification.operators import as_plain
 from grail.verification.paths import Unreadable, decide
-from grail.verification.terms import Term, Terms
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import Id, Modelled, Namespace, id_term, truth
 
 
@@ -60,7 +60,7 @@ class Still(Modelled):
 
 @dataclass(eq=False)
 class Step(Still):
-    """A call of an `action`; or without one, `blocks` pass. An action without `tx` is unreadable."""
+    """A call of an `action`; or without one, `blocks` pass. An unreadable action has no `tx`."""
 
     was: State
     block: Term
@@ -168,7 +168,7 @@ def _published(value: object) -> Any:
 
 
 def formula(model: Model, invariant: str, step: Still, known: Collection[Term] = ()) -> Term:
-    """Return when an invariant is true and raises no error, given some facts. Raises `Unreadable`."""
+    """Return when an invariant is true and raises no error, given some `known` facts."""
 
     def run() -> None:
         paths.current().known.update(known)

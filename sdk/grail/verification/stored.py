@@ -12,10 +12,10 @@ from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, mutable_in
 from grail.contract.language.texts import MAX_TEXT
 from grail.verification import numbers
-from grail.verification import terms as t
 from grail.verification.numbers import Cond, Kind, Num
 from grail.verification.paths import Unreadable, check_owned, current, decide, need, own
-from grail.verification.terms import Term, Terms
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import Id, id_term
 
 AMOUNTS, HEIGHTS, IDS = range(1 << 64), range(1 << 32), range(1 << 256)
@@ -197,7 +197,7 @@ class Place(NamedTuple):
 
 
 class References:
-    """The dataclasses that a call has read or stored. As in a dict, a change reaches their places."""
+    """The dataclasses that a call has read or stored. A change reaches their places."""
 
     def __init__(self) -> None:
         self._places: list[tuple[Place, Any]] = []

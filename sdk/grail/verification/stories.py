@@ -25,15 +25,16 @@ from grail.contract.signed.keys import PublicKey
 from grail.contract.values import OracleKey, Owner, Token
 from grail.errors import InvalidInput
 from grail.verification import model as modelled
-from grail.verification import solver, stored
-from grail.verification import terms as t
+from grail.verification import stored
 from grail.verification.arguments import PriceParameter, for_deed
 from grail.verification.calls import TermCall
 from grail.verification.induction import WAITING, Induction
 from grail.verification.model import GOT
 from grail.verification.paths import Unreadable, explore, need
+from grail.verification.smt import solver
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.steps import Step, formula
-from grail.verification.terms import Term, Terms
 
 MAX_QUERIES, HARD = 150, 15
 """The queries for one invariant with an effort of 1. One without an answer counts as `HARD`."""

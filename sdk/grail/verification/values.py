@@ -15,10 +15,10 @@ from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.values import NOBODY, Owner, Text, text_number
 from grail.verification import numbers
-from grail.verification import terms as t
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
 from grail.verification.paths import Unreadable, current, decide, need
-from grail.verification.terms import Term
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term
 
 
 @dataclass(eq=False)

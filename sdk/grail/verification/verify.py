@@ -18,13 +18,14 @@ from grail.display.progress import showing
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.simulation.network import simulate
-from grail.verification import samples, solver, stories
-from grail.verification import terms as t
+from grail.verification import samples, stories
 from grail.verification.induction import FAILS, GAVE_UP, Failure, Induction, Outcome
 from grail.verification.model import Model
 from grail.verification.paths import Unreadable
 from grail.verification.program import story_of
 from grail.verification.report import BROKEN, NOT_DECIDED, PROVED, Verdict, Verdicts
+from grail.verification.smt import solver
+from grail.verification.smt import terms as t
 
 SAMPLES = 12
 """The number of calls of each action on which the model is checked."""

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from grail import browser
 from grail.errors import Unavailable
-from grail.verification import terms as t
-from grail.verification.quantifiers import loop_facts
-from grail.verification.terms import Term
+from grail.verification.smt import terms as t
+from grail.verification.smt.quantifiers import loop_facts
+from grail.verification.smt.terms import Term
 
 STEPS = 200_000
 """The solver's steps for one try, with an effort of 1."""
@@ -23,7 +23,7 @@ SECONDS = 3
 """The CPU time after which such a try is ended, because z3 does not count all its work."""
 
 SMALL = 1 << 16
-"""A loose query leaves out all limits above this. They slow the solver, and few proofs need them."""
+"""A loose query lacks the limits above this. They slow the solver, and few proofs need them."""
 
 _TACTIC = "(then simplify propagate-values solve-eqs smt)"
 _INSTALL = 'install the extra: pip install "grail-pro[verify]"'
@@ -52,7 +52,7 @@ def program() -> Path:
 
 @lru_cache(1024)
 def _output(text: str, seconds: int) -> str:
-    """`subprocess.run` ends the solver at Ctrl-C. The CPU limit also ends it if Python is killed."""
+    """`subprocess.run` ends the solver at Ctrl-C. The CPU limit ends it if Python is killed."""
     script = f'ulimit -c 0; ulimit -t {seconds}; exec "$0" -in -memory:2048'
     command = ["/bin/sh", "-c", script, str(program())]
     done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 
-from grail.verification import terms as t
-from grail.verification.terms import Term, Terms
+from grail.verification.smt import terms as t
+from grail.verification.smt.terms import Term, Terms
 
 MAX_KEYS, MAX_PRODUCTS = 16, 64
 

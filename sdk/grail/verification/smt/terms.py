@@ -325,8 +325,16 @@ def is_no_loop(term: Term) -> bool:
 
 
 _CONSTRUCTORS: Mapping[str, Callable[..., Term]] = {
-    **{"+": add, "*": mul, "//": div, "%": mod, "root": root, "ite": choice},
-    **{"not": not_, "and": and_, "<=": at_most, "=": equal},
+    "+": add,
+    "*": mul,
+    "//": div,
+    "%": mod,
+    "root": root,
+    "ite": choice,
+    "not": not_,
+    "and": and_,
+    "<=": at_most,
+    "=": equal,
 }
 
 
