@@ -14,6 +14,8 @@ JUPYTER = "jupyter"
 """The site's folder for JupyterLite."""
 
 TUTORIAL = "tutorial.ipynb"
+NOT_IN_A_BROWSER = "This step does not work in a browser."
+"""A notebook leaves out each section of its page that has this sentence."""
 
 LINK = re.compile(r"(?<!!)\[([^\]]+)\]\((?!\w+:)([^)#]+)(#[^)]*)?\)")
 """A link of the manual to another of its pages."""
@@ -44,6 +46,8 @@ def notebook(page: str, manual: str) -> dict[str, object]:
         target = re.sub(r"\.(md|ipynb)$", ".html", target) + (link[3] or "")
         return f"[{link[1]}]({manual.rstrip('/')}/{target})" if manual else link[1]
 
+    sections = re.split(r"(?m)^(?=## )", page)
+    page = "".join(each for each in sections if NOT_IN_A_BROWSER not in each)
     cells = list[dict[str, object]]()
     for at, part in enumerate(re.split(r"(?ms)^```python\n(.*?)^```$", page)):
         if text := part.strip():

@@ -23,7 +23,7 @@ TREES = {
         "Write and test apps": [
             *("apps", "types", "limits", "calls", "maps", "privacy", "together", "other-apps"),
             *("exchanges", "batch", "keepers"),
-            *("debugging", "testing", "simulation", "audit", "safe-apps"),
+            *("debugging", "testing", "simulation", "audit", "proofs", "safe-apps"),
             *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
             *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),
         ],

@@ -67,7 +67,7 @@ class Fund(grail.PooledApp):
         self.collected = True
 
     # Invariants have to hold whatever anybody does. The operators do not check them: the audit
-    # tries to break them.
+    # tries to break them, and `grail app verify` proves them.
 
     @invariant
     def gifts_are_counted(self, step: Step) -> bool:
@@ -82,9 +82,9 @@ class Fund(grail.PooledApp):
         return self.holds(SATS) == self.given and all(g.sats > 0 for g in step.coins(self.Gift))
 
     @invariant
-    def the_end_is_near(self, step: Step) -> bool:
+    def the_end_is_near(self, _: Step) -> bool:
         """The fund ends within a year."""
-        return bool(self.until <= step.height + YEAR + 3)  # `step.height` may be three blocks old
+        return self.until <= self.last_block + YEAR  # here, `last_block` is the deploy's height
 
     @invariant
     def what_was_collected_is_over(self, step: Step) -> bool:

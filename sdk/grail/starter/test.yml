@@ -24,7 +24,7 @@ jobs:
           key: test-${{ hashFiles('fund.py') }}-${{ vars.GRAIL_PRO }}
           restore-keys: test-
       - name: install
-        run: pip install "grail-pro[test] @ ${GRAIL_PRO:?set this variable to the URL of Grail Pro}"
+        run: pip install "grail-pro[test,verify] @ ${GRAIL_PRO:?set this variable to the URL of Grail Pro}"
       - name: types
         run: mypy --strict .
       - name: tests and coverage
@@ -33,6 +33,8 @@ jobs:
         run: grail app costs fund.py:Fund --check
       - name: audit
         run: grail app audit fund.py:Fund
+      - name: proofs
+        run: grail app verify fund.py:Fund
       - name: notebook
         run: jupyter execute fund.ipynb
       - uses: actions/upload-artifact@v7

@@ -242,4 +242,6 @@ def _parameter(chain: Chain, hint: Any) -> Parameter:
 
 def parameters_of(chain: Chain, action: str) -> dict[str, Parameter]:
     """Return the parameters of an action, or of `DEPLOY`. Raises `Unreadable`."""
+    if "self" in chain.types_of(action):  # its unknowns would be those of the fields
+        raise Unreadable("a parameter with the name self")
     return {name: _parameter(chain, hint) for name, hint in chain.types_of(action).items()}

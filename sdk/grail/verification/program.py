@@ -36,21 +36,19 @@ class Story:
 
     def replay(self, net: Any) -> Any:
         """Run the program in `net`, which is a new simulation, and return the app."""
-        import grail
-
         if net.height > Chain.first_block:
             raise InvalidInput(
                 f"got a network at height {net.height:,}, expected at most {Chain.first_block:,}",
                 hint="give a new grail.simulate()",
             )
-        names: dict[str, Any] = {**self.classes, "grail": grail, "net": net}
+        names: dict[str, Any] = {**self.classes, "net": net}
         world = getattr(net, "world", None)
         if world is None:
             raise InvalidInput("a story runs only in a simulation", hint="give grail.simulate()")
         automine, world.automine = world.automine, False  # calls may have to share a block
         try:
             with warnings.catch_warnings(action="ignore"):  # such as of a bad price
-                exec("\n".join(self.lines), names)  # noqa: S102 -- identifiers and `repr`s only
+                exec("\n".join(("import grail", *self.lines)), names)  # noqa: S102 -- identifiers and `repr`s only
         finally:
             world.automine = automine
         return names["app"]

@@ -34,7 +34,7 @@ class Verdict(Renderable):
     """If it is not decided, values for which the first failing step fails, if there are any."""
     note: str = ""
 
-    def reasons(self) -> Iterator[str]:
+    def _reasons(self) -> Iterator[str]:
         """Yield the lines that say why it is not proved."""
         steps: dict[str, list[str]] = {}
         for action, reason in () if self.story else self.actions.items():
@@ -53,10 +53,10 @@ class Verdict(Renderable):
         return ()
 
     def __str__(self) -> str:
-        return "\n".join((super().__str__(), *(indent(line, "  ") for line in self.reasons())))
+        return "\n".join((super().__str__(), *(indent(line, "  ") for line in self._reasons())))
 
     def _parts(self) -> list[Html]:
-        text = "\n".join(self.reasons())
+        text = "\n".join(self._reasons())
         return [*super()._parts(), *([tag("pre", text)] if text else [])]
 
     def as_dict(self) -> dict[str, Any]:

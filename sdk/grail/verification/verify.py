@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import redirect_stderr, redirect_stdout, suppress
 from dataclasses import replace
+from io import StringIO
 from itertools import chain as chained
 from itertools import islice
 
@@ -179,7 +180,8 @@ def _broken(
             story = story_of(chain, deeds)
             broken = replace(verdict, verdict=BROKEN, story=story, note=note)
             try:
-                story.replay(simulate())
+                with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
+                    story.replay(simulate())
             except GrailError as error:
                 note = f"the class allows these calls, but a simulation stops: {error.args[0]}"
                 refused = refused or replace(broken, note=note)

@@ -89,7 +89,7 @@ def plant(project: Path, old: str, new: str) -> None:
 @pytest.mark.parametrize(
     ("job", "names"),
     [
-        ("test", {"tests and coverage", "costs", "audit"}),
+        ("test", {"tests and coverage", "costs", "audit", "proofs"}),
         pytest.param("test", {"types", "notebook"}, marks=pytest.mark.nightly),
         pytest.param("devnet", None, marks=pytest.mark.nightly),
     ],
@@ -148,9 +148,9 @@ def test_its_ci_installs_an_extra_that_has_the_tools_of_its_steps(project: Path)
     extras = tomllib.loads((root / "pyproject.toml").read_text())["project"][
         "optional-dependencies"
     ]
-    [extra] = {*re.findall(r"grail-pro\[(\w+)\]", (project / FILES[0]).read_text())}
-    packages = {re.split(r"[<>=]", each)[0] for each in extras[extra]}
-    assert packages >= {"pytest", "mypy", "nbclient", "ipykernel"}
+    names = re.findall(r"grail-pro\[([\w,]+)\]", (project / FILES[0]).read_text())[0].split(",")
+    packages = {re.split(r"[<>=]", each)[0] for name in names for each in extras[name]}
+    assert packages >= {"pytest", "mypy", "nbclient", "ipykernel", "z3-solver"}
 
 
 def test_it_says_how_to_get_pytest_where_that_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -77,7 +77,11 @@ def built_wheel(folder):
 def install(row, wheel, home):
     """Make an environment with the wheel. Returns the versions of its packages."""
     run(UV, "venv", "--python", from_conda_forge(f"python={row.python}") / "bin/python", home)
-    extras = () if "--all-extras" in row.options else ("--extra", "notebook", "--extra", "test")
+    extras = (
+        ()
+        if "--all-extras" in row.options
+        else [f"--extra={n}" for n in ("notebook", "test", "verify")]
+    )
     pip = UV, "pip", "install", "--python", home
     run(*pip, "--upgrade", "--requirements", "pyproject.toml", *extras, *row.options)
     run(*pip, "--no-deps", wheel)
