@@ -37,7 +37,9 @@ def test_a_link_of_the_tutorial_leads_to_the_manual_or_is_text(manual, shown):
 
 
 def test_no_lesson_leads_into_what_a_browser_lacks():
-    lacking = r"\.page\(|grail\.(connect|join|verify)\(|grail devnet|attested|\.plot\(|pandas|to_frame"
+    lacking = (
+        r"\.page\(|grail\.(connect|join|verify)\(|grail devnet|attested|\.plot\(|pandas|to_frame"
+    )
     texts = {path.name: path.read_text() for path in pages.lessons(ROOT)}
     tutorial = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), "")["cells"]
     code = "\n".join(cell["source"] for cell in tutorial if cell["cell_type"] == "code")

@@ -23,6 +23,7 @@ from grail.verification.paths import Refused, Unreadable, own
 from grail.verification.smt import terms as t
 from grail.verification.trees import Definition, Source, local_names, source_of
 from grail.verification.values import (
+    Arguments,
     Builtin,
     Id,
     Modelled,
@@ -72,8 +73,13 @@ def call(function: Any, /, *given: Any, **named: Any) -> Any:
     if function is print:
         _message([*given, *named.values()])
         return None
-    if function is getattr and len(given) == 2 and type(given[1]) is str:
-        return objects.attribute(call, *given)
+    if given[1:] and type(given[1]) is str and not named:
+        if function is setattr:
+            return objects.set_attribute(*given)
+        if function is hasattr and isinstance(given[0], Arguments) and given[1][:2] != "__":
+            return given[1] in given[0].parts
+        if function is getattr and len(given) == 2:
+            return objects.attribute(call, *given)
     if function is dataclasses.replace and is_dataclass(*given):
         return call(type(given[0]), **parts_of(given[0]) | named)
     if function is copy.copy and is_dataclass(*given):

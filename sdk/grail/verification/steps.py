@@ -18,7 +18,7 @@ from grail.verification.operators import as_plain
 from grail.verification.paths import Unreadable, decide
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Id, Modelled, Namespace, id_term, truth
+from grail.verification.values import Arguments, Id, Modelled, Namespace, id_term, truth
 
 
 def _plain(row: Sequence[Term]) -> tuple[Num, ...]:
@@ -97,9 +97,8 @@ class Step(Still):
                 return Num(self.block if name == "height" else self.blocks, Kind.PLAIN)
             case "given":
                 tx = self._call
-                return _Given(
-                    {n: (tx.parameters[n], tx.rows[n]) for n in tx.rows} if tx else {}, self
-                )
+                parts = {n: (tx.parameters[n], tx.rows[n]) for n in tx.rows} if tx else {}
+                return Arguments(parts, lambda pair: pair[0].value(pair[1], self))
         return super().attribute(name)
 
     def do_flows(self, who: object) -> tuple[Num, ...]:
@@ -149,16 +148,6 @@ class Step(Still):
         return loops.Bag(
             lambda: loops.spread(sorts, exists, lambda k: (*map(side, states, (k, k)),))
         )
-
-
-class _Given(Namespace):
-    def __init__(self, parts: dict[str, Any], step: Step) -> None:
-        super().__init__(parts, lambda pair: pair[0].value(pair[1], step))
-
-    def attribute(self, name: str) -> Any:
-        if name not in self.parts:
-            raise paths.Refused
-        return super().attribute(name)
 
 
 def _published(value: object) -> Any:

@@ -16,7 +16,7 @@ from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.values import NOBODY, Owner, Text, text_number
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
-from grail.verification.paths import Unreadable, current, decide, need
+from grail.verification.paths import Refused, Unreadable, current, decide, need
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 
@@ -94,6 +94,15 @@ class Namespace(Modelled):
 
     def attribute(self, name: str) -> Any:  # noqa: D102
         return self._show(self.parts[name]) if name in self.parts else super().attribute(name)
+
+
+class Arguments(Namespace):
+    """`step.given`, which has no other attributes than its `parts`."""
+
+    def attribute(self, name: str) -> Any:  # noqa: D102
+        if name not in self.parts:
+            raise Refused
+        return super().attribute(name)
 
 
 def is_constant(value: object) -> bool:

@@ -59,13 +59,16 @@ def loop_facts(query: Sequence[Term]) -> list[Term]:
     def closed_terms() -> list[Term]:
         return [each for each in t.walk([*query, *facts]) if not each.free]
 
+    has_alls = any(each.op == "all" for each in t.walk(query))
     depth = max((each.depth for each in query), default=0)
     for _ in range(depth and 2 * depth - 1):
         closed = closed_terms()
         sums = [each for each in closed if each.op == "sum"]
         for sorts in dict.fromkeys(_sorts(each) for each in sums if each not in seen):
             keys = _keys(sorts, closed)
-            facts += [f for each in sums if _sorts(each) == sorts for f in _split(each, keys)]
+            facts += [
+                f for each in sums if _sorts(each) == sorts for f in _split(each, keys, has_alls)
+            ]
         seen.update(sums)
         alls = [each for each in closed_terms() if each.op == "all"]
         for loop in (each for each in alls if each not in seen and each not in assumed):
@@ -80,7 +83,8 @@ def loop_facts(query: Sequence[Term]) -> list[Term]:
     return [*dict.fromkeys(facts)]
 
 
-def _split(loop: Term, keys: Sequence[Terms]) -> Iterator[Term]:
+def _split(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Term]:
+    """Yield the facts about a sum. Some are of use only if the query `has_alls`."""
     addends = []
     for at, key in enumerate(keys):
         guard, value = _at(loop, key)
@@ -88,12 +92,14 @@ def _split(loop: Term, keys: Sequence[Terms]) -> Iterator[Term]:
     impossible = {test: t.FALSE for test, key in _pins(loop).items() if key in keys}
     guard, value = (t.replaced(each, impossible) for each in loop.args)
     guard = t.and_(guard, _is_other(loop.data, keys))
-    for factor, columns in _products(value):
-        rest = t.total(loop.data, guard, columns, "rest")
-        addends.append(t.mul(factor, rest))
-        is_natural = t.for_all(loop.data, guard, t.at_most(t.ZERO, columns))
+    rests = {each: t.total(loop.data, guard, each, "rest") for _, each in _products(value)}
+    whole = t.add(*(t.mul(factor, rests[each]) for factor, each in _products(value)))
+    yield t.equal(loop, t.add(*addends, whole))
+    for addend, rest in (rests | {value: whole} if has_alls else rests).items():
+        is_natural = t.for_all(loop.data, guard, t.at_most(t.ZERO, addend))
         yield t.implies(is_natural, t.at_most(t.ZERO, rest))
-    yield t.equal(loop, t.add(*addends))
+    if has_alls:
+        yield t.implies(t.for_all(loop.data, guard, t.equal(value, t.ZERO)), t.equal(whole, t.ZERO))
 
 
 def _is_other(key: Terms, keys: Sequence[Terms]) -> Term:

@@ -19,7 +19,7 @@ from grail.verification.smt.terms import Term
 STEPS = 200_000
 """The solver's steps for one try, with an effort of 1."""
 
-SECONDS = 3
+SECONDS = 10
 """The CPU time after which such a try is ended, because z3 does not count all its work."""
 
 SMALL = 1 << 16
