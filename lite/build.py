@@ -28,6 +28,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
 BUILD = ROOT / "build" / "lite"
 SITE = BUILD / "site"
+DOCS = ROOT / "build" / "site"
 
 COMPILERS = ("rust=1.93.1", "rust-std-wasm32-unknown-emscripten=1.93.1", "emscripten=4.0.9")
 """Packages of conda-forge. Emscripten brings Node.js and npm."""
@@ -150,7 +151,7 @@ def build_runtime(folder: Path, distribution: str) -> None:
     packages.add_prepared(prepared, folder)
 
 
-def build_site(distribution: str, manual: str) -> None:
+def build_site(distribution: str, manual: str, *, with_manual: bool) -> None:
     """Write the first page, and JupyterLite with the notebooks below it."""
     config = emptied(BUILD / "config")
     build_runtime(emptied(config / "static" / "pyodide"), distribution)
@@ -175,6 +176,8 @@ def build_site(distribution: str, manual: str) -> None:
     (BUILD / ".jupyterlite.doit.db").unlink(missing_ok=True)
     run(Path(sys.executable).with_name("jupyter-lite"), "build", *options)
     (fresh / "index.html").write_text(pages.first_page(ROOT, manual), encoding="utf-8")
+    if with_manual:
+        pages.copy_manual(DOCS, fresh)
     shutil.rmtree(SITE, ignore_errors=True)
     fresh.rename(SITE)
 
@@ -184,16 +187,20 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--pyodide", default="", help="URL or folder of Pyodide's distribution")
     parser.add_argument("--manual", default="", help="URL of the manual, for links")
+    parser.add_argument("--with-manual", action="store_true", help="copy the manual into the site")
     parser.add_argument("--lock", action="store_true", help=f"write {LOCKED.name} anew first")
     given = parser.parse_args()
     if (platform.system(), platform.machine()) != ("Linux", "x86_64") or not shutil.which("cc"):
         sys.exit("lite: the build needs Linux on x86-64 with a C compiler; the site runs anywhere")
+    if given.with_manual and not (DOCS / "index.html").exists():
+        sys.exit("lite: the manual is not built; run `make docs` first")
     if given.lock:
         lock_compilers()
     install_compilers()
     say("compiling the crate (ten minutes the first time)")
     run(HERE / "crate.sh")
-    build_site(given.pyodide.replace("VERSION", PYODIDE), given.manual)
+    distribution = given.pyodide.replace("VERSION", PYODIDE)
+    build_site(distribution, given.manual, with_manual=given.with_manual)
     if not given.pyodide:
         say("no pandas and matplotlib: the course needs neither, and docs/teaching.md adds them")
     size = sum(each.stat().st_size for each in SITE.rglob("*") if each.is_file())

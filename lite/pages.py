@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import json
 import posixpath
 import re
@@ -12,6 +13,10 @@ from string import Template
 
 JUPYTER = "jupyter"
 """The site's folder for JupyterLite."""
+
+MANUAL = "manual"
+"""The site's folder for the manual. Links to it begin at the server's root, because Jupyter takes
+a relative link for one of the student's files."""
 
 TUTORIAL = "tutorial.ipynb"
 NOT_IN_A_BROWSER = "This step does not work in a browser."
@@ -52,11 +57,26 @@ def notebook(page: str, manual: str) -> dict[str, object]:
     for at, part in enumerate(re.split(r"(?ms)^```python\n(.*?)^```$", page)):
         if text := part.strip():
             unrun: dict[str, object] = {"outputs": [], "execution_count": None}
-            code = {"cell_type": "code", "source": text, **unrun}
+            code = {"cell_type": "code", "source": displaying(text) if at % 2 else "", **unrun}
             prose = {"cell_type": "markdown", "source": LINK.sub(linked, text)}
             cells.append({"id": f"cell-{at}", "metadata": {}, **(code if at % 2 else prose)})
     metadata = {"language_info": {"name": "python"}}
     return {"cells": cells, "metadata": metadata, "nbformat": 4, "nbformat_minor": 5}
+
+
+def displaying(code: str) -> str:
+    """Turn each `print` of one result into IPython's `display`, which shows tables and pictures."""
+    lines = code.split("\n")
+    for node in ast.walk(ast.parse(code)):
+        match node:
+            case ast.Call(ast.Name("print"), [ast.Call() | ast.Subscript()], []):
+                lines[node.lineno - 1] = lines[node.lineno - 1].replace("print(", "display(", 1)
+    return "\n".join(lines)
+
+
+def copy_manual(built: Path, site: Path) -> None:
+    """Copy the result of `make docs` into the site, without Sphinx's caches."""
+    shutil.copytree(built, site / MANUAL, ignore=shutil.ignore_patterns(".*"))
 
 
 def first_page(root: Path, manual: str) -> str:

@@ -36,6 +36,30 @@ def test_a_link_of_the_tutorial_leads_to_the_manual_or_is_text(manual, shown):
     assert [cell["source"] for cell in pages.notebook(page, manual)["cells"]] == [shown, "f[a](b)"]
 
 
+def test_the_tutorial_displays_its_results_and_prints_its_sentences():
+    cells = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), "")["cells"]
+    code = "\n".join(cell["source"] for cell in cells if cell["cell_type"] == "code")
+    assert code.splitlines()[-1].startswith("    display(")  # the receipt, with its picture
+    assert {*re.findall(r"print\((.)", code)} == {'"'}
+
+
+def test_the_links_of_the_tutorial_lead_into_the_copied_manual(tmp_path):
+    built, site = tmp_path / "built", tmp_path / "site"
+    for pattern in ("*.md", "docs/*.md", "examples/*/*.md", "notebooks/*.ipynb"):
+        for source in ROOT.glob(pattern):
+            page = built / source.relative_to(ROOT).with_suffix(".html")
+            page.parent.mkdir(parents=True, exist_ok=True)
+            page.touch()
+    (built / ".doctrees").mkdir()
+    pages.copy_manual(built, site)
+    default = re.search(r"MANUAL \?= (.*)", (ROOT / "Makefile").read_text())[1]
+    book = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), default)
+    links = re.findall(r"\]\(/([^)#]+)", str(book))
+    assert len(links) > 5
+    assert [link for link in links if not (site / link).exists()] == []
+    assert not [*site.rglob(".doctrees")]
+
+
 def test_no_lesson_leads_into_what_a_browser_lacks():
     lacking = (
         r"\.page\(|grail\.(connect|join|verify)\(|grail devnet|attested|\.plot\(|pandas|to_frame"
