@@ -155,7 +155,7 @@ class Condition(Immutable):
 
 @old_members("left_over")
 class Number(Immutable):
-    """A whole number. The transaction is refused if a result is negative or too large.
+    """`U64`: a whole number. The transaction is refused if a result is negative or too large.
 
     Intermediate results may have up to 252 bits. A `U64` and an amount have at most 64 bits.
     """
@@ -339,8 +339,8 @@ class Number(Immutable):
 
     def __round__(self, *_: object) -> NoReturn:
         misused(
-            "rounding has no effect, because the number is whole already",
-            "leave it out: `//` rounds down, and ceil_div(a, b) rounds up",
+            "an app's number cannot be rounded: it is whole already",
+            "`//` rounds down, and ceil_div(a, b) up; the nearest ten is (n + 5) // 10 * 10",
         )
 
     __floor__ = __ceil__ = __trunc__ = __round__
@@ -420,6 +420,7 @@ class Signed(Number):
 
 
 Wide.__name__, Signed.__name__ = "U128", "I64"  # descriptions and errors show these names
+Number.__qualname__, Wide.__qualname__, Signed.__qualname__ = "U64", "U128", "I64"  # for help only
 
 NUMBERS: Mapping[str, type[Number]] = {each.__name__: each for each in (Number, Wide, Signed)}
 """The types of numbers, by their names in an app's description."""

@@ -81,6 +81,11 @@ def test_a_simulated_call_shows_the_text_of_a_chain_and_then_its_difference():
     assert "options" in inspect.signature(alice.pay).parameters
 
 
+@pytest.mark.parametrize("name", ["U64", "U128", "I64"])
+def test_a_signature_shows_a_type_as_users_write_it(name):
+    assert inspect.formatannotation(getattr(grail, name)).endswith(f".{name}")
+
+
 STAGE = """
 alice, bob = net.wallet("alice"), net.wallet("bob")
 first, deposit = alice.deposit(5_000_000), alice.deposit(100_000, delay=300)
