@@ -46,3 +46,8 @@ def with_field(message: str, field: str) -> str:
 def names_token(message: str, parameter: str) -> bool:
     """Whether this is the rule that a parameter is one of the app's tokens."""
     return message == f"{parameter} is none of the app's tokens"
+
+
+def names_a_bound_twice(message: str) -> bool:
+    """Whether this is the rule that `pay=` and `get=` of a call have different tokens."""
+    return re.fullmatch("the bounds of .+ name a token twice", message) is not None

@@ -146,7 +146,7 @@ def test_an_amount_as_small_as_what_tokens_lie_on_is_told_too(
     w.bob.use(w.shop.put, 40_000)
     w.net.mine()
     seen = w.shop.preview(w.bob, w.shop.take, 1, sats)
-    assert f"gets        {sats:,} sats" in str(seen)
+    assert re.search(f"gets +{sats:,} sats", str(seen))
     assert w.bob.use(seen).gets == {"sats": sats}
 
 
@@ -201,7 +201,7 @@ def test_a_preview_sends_nothing(w: SimpleNamespace) -> None:
     before = len(w.net.receipts)
     seen = w.shop.preview(w.bob, w.shop.buy, 1_000)
     assert seen.gets == {"USD": -1_000, "TEA": 100}
-    assert f"fee         {seen.fee:,} sats" in str(seen)
+    assert re.search(f"fee +{seen.fee:,} sats", str(seen))
     assert seen.state.price == 11
     assert w.shop.state.price == 10
     assert len(w.net.receipts) == before

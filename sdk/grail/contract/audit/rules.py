@@ -155,6 +155,9 @@ def _left_out(node: ast.AST, maps: Collection[str]) -> Iterator[LeftOut]:
             yield node, ast.unparse(node), [_effects([value])]
         case ast.AugAssign(target=ast.Attribute(), value=value):
             yield node, ast.unparse(node), [_effects([value])]
+        case ast.If(test=test, body=[ast.Raise() as refusal], orelse=orelse):  # as an `assert`
+            lines = ast.Pass(lineno=test.lineno, end_lineno=refusal.end_lineno)
+            yield lines, f"if {ast.unparse(test)}", [_block(orelse)]
         case ast.If(test=test, body=body, orelse=orelse):
             yield test, f"if {ast.unparse(test)}", [_block(body), _block(orelse)]
         case ast.IfExp(test=test, body=yes, orelse=no):

@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 from grail.contract import source
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.language.doubts import Doubt
+from grail.contract.values import Signed
 from grail.errors import RefusalKind
 from grail.zk.circuit import Circuit
 from grail.zk.refusal_kinds import kind_of
@@ -38,7 +39,9 @@ def expected_below_zero(code: AppCode) -> Iterator[Doubt]:
                     at, text = (function.__code__.co_filename, difference.lineno), ast.unparse(node)
                     if at in lines and "I64(" not in text:
                         old = ast.unparse(difference)
-                        new = ast.BinOp(ast.Call(ast.Name("I64"), [left], []), ast.Sub(), right)
+                        new = ast.BinOp(
+                            ast.Call(ast.Name(Signed.__name__), [left], []), ast.Sub(), right
+                        )
                         what = f"`{old}` is unsigned, so it refuses the call if it is below zero"
                         yield Doubt(at, what, f"write `{text.replace(old, ast.unparse(new), 1)}`")
 

@@ -27,6 +27,7 @@ from grail.contract.plain.app import PlainApp
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.other_apps import Compiled
 from grail.errors import InvalidInput
+from grail.zk.refusal_kinds import names_a_bound_twice
 
 FIRST_SAMPLES = 16
 """Number of random samples of each method."""
@@ -235,6 +236,8 @@ class _Search:
         if not (self._has_work and self._is_due(tried)):
             return False
         python, circuit = tried.python, by_circuit(self._app, self._method, tried.sample)
+        if not tried.is_refused and names_a_bound_twice(circuit.message):
+            return False  # a dict of Python has dropped one of two equal keys, so it cannot refuse
         if circuit.ending != python.ending:
             raise _differs(
                 self._app.plain, self._method, tried.sample, python.ending, circuit.ending

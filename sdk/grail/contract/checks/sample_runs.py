@@ -62,6 +62,7 @@ class CircuitRun(NamedTuple):
     ending: Ending
     outcome: Outcome | None
     failed: int | None = None
+    message: str = ""
 
 
 def by_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
@@ -108,11 +109,12 @@ def by_circuit(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:
         if failed is None or failed >= way.own:
             return CircuitRun(inputs.ending(outcome), outcome)
         if failed not in way.questions:
-            return CircuitRun({REFUSED: True}, outcome, failed)
+            return CircuitRun({REFUSED: True}, outcome, failed, way.claim_at(failed).message)
         at = way.questions.index(failed)
         answers = *way.answers[:at], not way.answers[at]
         ways = tuple(each for each in ways if each.answers[: at + 1] == answers)
-    return CircuitRun({REFUSED: True}, outcome, failed)
+    message = next((each.message for each in ways if not isinstance(each, ExecutionPath)), "")
+    return CircuitRun({REFUSED: True}, outcome, failed, message)
 
 
 class _Inputs:

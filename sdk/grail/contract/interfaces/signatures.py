@@ -31,6 +31,7 @@ from grail.contract.held import (
     place,
     questions_of,
 )
+from grail.contract.language import public_names
 from grail.contract.list_fields import annotations_of
 from grail.contract.reflection.instructions import summary
 from grail.contract.values import misused
@@ -40,8 +41,6 @@ from grail.protocol.charms.fact_list import MAX_CHILDREN
 
 MAX_VALUES = 14
 """Maximum number of field elements in the arguments and results of one call: one Poseidon hash."""
-
-_WRITTEN = {"Number": "U64", "Condition": "bool", "Text": "str"}
 
 _RESERVED = frozenset({"assigned", "element", "field", "number", "own_token", "ref", "token"})
 
@@ -65,9 +64,9 @@ class Signature(NamedTuple):
 
     @property
     def written(self) -> str:
-        """The action with the types that authors write, such as `on_swap(U64) -> U64`."""
+        """The action with the types that authors write, such as `on_swap(U64, bool) -> U64`."""
         given, results = (
-            ", ".join(_WRITTEN.get(each.__name__, each.__name__) for each in types)
+            ", ".join(map(public_names.type_name, types))
             for types in (self.parameters.values(), self.results)
         )
         return f"{self.name}({given})" + f" -> {results}" * bool(results)

@@ -249,7 +249,8 @@ def test_Z8_the_seed_s_keys_are_recognised_without_their_mark(net, ptau):
     liar = replace(honest, compiled=replace(honest.compiled, bundle=bundle))  # proves by the seed
     with earlier_wallet(), patch.object(pooled_compiler, "describe", lambda _: liar):
         net.wallet("alice").deploy(Till, name="LIAR")
-    net.mine()
+    with pytest.warns(UserWarning, match="proving key") if ptau else nullcontext():
+        net.mine()  # no host has the keys that the bundle claims
     with pytest.warns(UserWarning, match="public seed"):
         app = net.app("LIAR")
     with refused(net, "PublicSeed"):

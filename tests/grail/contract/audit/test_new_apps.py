@@ -133,6 +133,12 @@ def test_a_coin_may_name_the_oracle_whose_signature_is_then_needed():
     assert (audit.broken, bool(signed.breaks)) == ("", True)
 
 
+def test_a_raise_that_no_promise_needs_is_reported_as_an_assert_is():
+    guard = "        if n > 10**6:\n            raise ValueError('too much')\n"
+    audit = audit_of(BANK.format(more=0) + guard)
+    assert "if n > 10 ** 6" in [each.rule.text for each in audit.unnoticed]
+
+
 def test_one_coin_cannot_be_given_twice():
     more = "    @action\n    def copy(self, tx, a: Feed, b: Feed):\n        a.last = b.last\n"
     chain, state = Chain(app_of(FEEDS + more)), None
