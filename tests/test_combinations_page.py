@@ -111,7 +111,7 @@ REFUSED = {
         "minting an `OwnToken`": (hooks("tx.mint(1, token=self.yes)", OWN), "only the app's"),
     },
     "an action that takes orders": {
-        "coins of any token": (
+        "coins with `any_token=True`": (
             [
                 each.replace("(PooledApp)", "(PooledApp, any_token=True)")
                 for each in with_orders(
@@ -132,7 +132,7 @@ REFUSED = {
         "a map": (coin("m: Map[U64, U64] = Map()"), "only the app's own class"),
         "an `OwnToken`": (coin(OWN), "only the app's own class"),
     },
-    "a call to another app": {
+    "any call to another app": {
         "orders": (passed("Order", "tx.leave(self.gold, 1, x)", ORDER), CANNOT_PASS),
         "a `Secret`": (passed("Secret", "assert x.opens(self.seal)", "seal: Seal"), CANNOT_PASS),
         "a `Note`": (passed("Note", "self.h = grail.hash(x)", "h: Hash = 0"), CANNOT_PASS),
@@ -141,7 +141,7 @@ REFUSED = {
             CANNOT_PASS,
         ),
     },
-    "a call through an interface, also": {
+    "a call through an interface": {
         "a list": (through_interface("list[U64]"), NOT_SINGLE),
         "a coin": (through_interface("Box"), "not a coin of"),
         "a `Price`": (through_interface("Price"), NOT_SINGLE),
