@@ -132,9 +132,7 @@ class Treasury(AccessControl, Pausable, PooledApp):
     @when_not_paused
     def execute(self, tx: Call, payment: Payment) -> None:
         """Make a scheduled payment."""
-        key = grail.hash(*payment)
-        tx.require(key in self.ready, "not scheduled")
-        ready = self.ready.pop(key)
+        ready = self.ready.pop(grail.hash(*payment))  # refuses one that is not scheduled
         tx.require(ready <= tx.height < ready + self.GRACE, "not the time")
         tx.pay_out(self.usd, payment.amount, to=payment.to)
 
@@ -145,12 +143,22 @@ class Treasury(AccessControl, Pausable, PooledApp):
 
     @invariant
     def payments_follow_the_rules(self, step: Step) -> bool:
-        """Funds leave only by an executor's call, after the delay, and outside a pause."""
-        if self.holds(self.usd) >= step.before.holds(self.usd):
-            return True
-        ready = step.before.ready.get(grail.hash(*step.given.payment))
-        is_due = ready is not None and ready <= self.height
-        return is_due and not self.paused and Role.EXECUTOR in self.roles[step.sender]
+        """Only an executor pays: as scheduled, in time, and outside a pause."""
+        if step.action != "execute":
+            return bool(self.holds(self.usd) >= step.before.holds(self.usd))
+        payment = step.given.payment
+        ready = step.before.ready[grail.hash(*payment)]
+        return bool(
+            0 < ready <= self.height < ready + self.GRACE
+            and not self.paused
+            and Role.EXECUTOR in self.roles[step.sender]
+            and step.gets(payment.to, self.usd) == payment.amount
+        )
+
+    @invariant
+    def a_schedule_stays(self, step: Step) -> bool:
+        """Nobody postpones a scheduled payment."""
+        return all(self.ready.get(key, at) == at for key, at in step.before.ready.items())
 
 
 def main(net: grail.Connection) -> Treasury:

@@ -23,6 +23,7 @@ from grail.contract.checks.samples import Sample, SampledApp, Strangers
 from grail.contract.plain.around import Around
 from grail.contract.plain.outline import outline
 from grail.contract.traced.other_apps import Compiled
+from grail.errors import InvalidInput
 
 SOURCE = """
 from dataclasses import dataclass, replace
@@ -118,7 +119,7 @@ class Writer:
     def block(self, count, depth=0):
         lines = []
         for _ in range(count):
-            if depth < 2 and self.random.random() < 0.25:
+            if depth < 2 and self.random.random() < (0.1 if depth else 0.25):
                 lines.append(f"if {self['test']}:\n{self.block(2, depth + 1)}")
                 lines += [f"else:\n{self.block(1, 2)}"] * self.random.randrange(2)
             else:
@@ -197,6 +198,10 @@ def judge(seed, *, calls=12, unique=False):
             traced = pooled_compiler._compiling(module.App)
     except branches.TooManyWays:
         return "too many paths"
+    except InvalidInput as error:
+        if "has room for" not in str(error):
+            raise
+        return "too many writes"
     if not traced.runs["act"]:
         return "refuses all"
     layout = traced.layout

@@ -19,7 +19,7 @@ def test_a_payment_needs_its_roles_its_time_and_no_pause():
     refused(bob, treasury.schedule(wage), "PROPOSER")
     refused(bob, treasury.grant(Role.ADMIN, bob), "ADMIN")
     refused(alice, treasury.revoke(Role.ADMIN | Role.PROPOSER, alice), "another admin")
-    refused(alice, treasury.execute(Payment(bob, 3_000)), "not scheduled")
+    refused(alice, treasury.execute(Payment(bob, 3_000)), "not in ready")
     [scheduled] = alice.use(treasury.schedule(wage)).events
     refused(alice, treasury.execute(wage), "not the time")
     alice.use(treasury.grant(Role.GUARDIAN, bob))
@@ -30,5 +30,5 @@ def test_a_payment_needs_its_roles_its_time_and_no_pause():
     net.mine(100)
     refused(alice, treasury.execute(wage), "not the time")
     bob.use(treasury.cancel(scheduled.key))
-    refused(alice, treasury.execute(wage), "not scheduled")
+    refused(alice, treasury.execute(wage), "not in ready")
     assert treasury.state.holds["USD"] == 7_000

@@ -1,10 +1,10 @@
-"""Interfaces and factories beside enclaves and a wallet of 0.5.0, on one network that it made."""
+"""New kinds of apps beside enclaves and a wallet of an earlier release, on one network that it made."""
 
 import subprocess
 import tempfile
 import time
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import httpx
@@ -183,3 +183,58 @@ def test_new_apps_wait_for_a_quorum_and_an_old_wallet_keeps_their_tokens(tmp_pat
                 assert alice.swap("POOL", usd, 1_000).signers == 3
             net.mine()
             check_no_alarm(devnet)
+
+
+@dataclass
+class Entry:
+    who: Owner
+    amount: U64
+
+
+class Register(grail.PooledApp):
+    COPIES = 1
+    last: Entry | None = None
+
+    @action
+    def note(self, tx, amount: U64):
+        self.last = Entry(tx.sender, amount)
+        for _ in range(self.COPIES):
+            tx.emit("Noted", entry=self.last)
+
+
+class LargeRegister(Register):
+    COPIES = 12
+
+
+def test_records_need_no_upgrade_and_a_large_journal_waits_for_a_quorum(tmp_path, monkeypatch):
+    python = install("82f20601", tmp_path) / "python"
+    founding = FOUND.replace('not hasattr(grail, "Interface")', 'grail.__version__ == "0.6.0"')
+    with tempfile.TemporaryDirectory() as state:
+        monkeypatch.setenv("XDG_STATE_HOME", state)
+        subprocess.run([python, "-c", founding], cwd=state, check=True)
+        with (
+            Devnet.start("old", progress=str) as devnet,
+            grail.connect(devnet.file, progress=False) as net,
+        ):
+            upgrade_only(devnet, 2)
+            alice = net.wallet("alice")
+            with pytest.raises(InvalidInput, match="large journals"):
+                alice.deploy(LargeRegister())
+            small = alice.deploy(Register())
+            net.mine()
+            assert alice.use(small.note(5)).events[0].entry == Entry(alice, 5)
+            net.mine()
+
+            last = upgrade_only(devnet, 1)
+            large = alice.deploy(LargeRegister())
+            net.mine()
+            assert len(alice.use(large.note(6)).events) == 12
+            net.mine()
+            with needing(devnet, last):
+                assert alice.use(small.note(7)).signers == 3
+            net.mine()
+            check_no_alarm(devnet)
+
+            assert len(devnet.upgrade(str).images) == 1
+            with needing(devnet, last):
+                assert alice.use(large.note(8)).signers == 3

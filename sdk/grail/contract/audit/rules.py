@@ -292,7 +292,8 @@ def _in_place_of(own: CodeType, tree: ast.FunctionDef) -> CodeType:
     changed.body = [*tree.body, ast.Return(), *free]
     around = ast.arguments([], [*map(ast.arg, own.co_freevars)], None, [], [], None, [])
     owner = own.co_qualname.split(".")[-2:-1]  # its name is part of each `self.__private`
-    inside = ast.ClassDef("".join(filter(str.isidentifier, owner)) or "_", [], [], [changed], [])
+    name = "___" + "".join(filter(str.isidentifier, owner))  # must not hide the class itself
+    inside = ast.ClassDef(name, [], [], [changed], [])
     module = ast.Module([ast.FunctionDef("_", around, [inside], [])], [])
     code = compile(ast.fix_missing_locations(module), own.co_filename, "exec")
     return [*source.codes(code)][3]  # after the module, the function and the class around it

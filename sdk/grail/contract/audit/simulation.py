@@ -615,6 +615,10 @@ class Chain:
             raise Refusal(exc.message, *exc.place, [*map(int, sides)]) from None
         except InvalidInput as exc:  # a misuse
             raise Refusal(str(exc)) from exc
+        except (AttributeError, TypeError) as exc:
+            if "None" not in str(exc):
+                raise
+            raise Refusal(str(exc)) from exc  # the rule that is left out was a test for None
         return self._settled(deed, deed.by, state, tx)
 
     def undeployed(self, deed: Deed) -> State:

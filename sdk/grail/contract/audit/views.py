@@ -10,7 +10,6 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from enum import Enum
 from functools import cached_property
 from types import FunctionType
 from typing import Any, Self, cast
@@ -47,6 +46,7 @@ from grail.contract.values import (
     in_python,
     loaded,
 )
+from grail.markup import is_member
 
 
 class View:
@@ -230,7 +230,7 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
 
 def _from_app(chain: Chain, value: Any) -> Any:
     """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
-    if isinstance(value, Enum):
+    if is_member(value):
         return original(type(value))(value.value)
     if isinstance(value, numbers.PlainNumber):
         return int(value)

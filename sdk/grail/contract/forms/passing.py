@@ -16,6 +16,7 @@ from grail.contract.forms.packed import PlainPacked, is_record, unpacked
 from grail.contract.language.running import in_python
 from grail.contract.values import misused
 from grail.errors import InvalidInput
+from grail.markup import is_member
 
 
 def outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool = False) -> Any:
@@ -27,7 +28,7 @@ def outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool = Fal
     if isinstance(value, int | str) and type(type(value)) is type:  # the commonest case
         return value
     kind = runs.original(type(value))
-    if isinstance(value, Enum):
+    if is_member(value):
         if isinstance(value, int | str) and enums is not None and kind not in enums:
             return value
     elif value is None:

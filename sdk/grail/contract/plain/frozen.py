@@ -181,7 +181,7 @@ class Frozen:
     def _class(self, old: type) -> type:
         is_plain = all(type(base) is type and "__slots__" not in vars(base) for base in old.__mro__)
         is_own = is_plain and self._is_own(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
-        if not is_own and not issubclass(old, self._roots):
+        if old is object or (not is_own and not issubclass(old, self._roots)):
             return old
         if not self.functions and not self._originals and issubclass(old, Pooled):
             printing.guard(code_of(old).named)

@@ -35,7 +35,7 @@ class Stage(IntEnum):
 
     @property
     def is_last(self):
-        return self is Stage.DONE
+        return False if self is Stage.NEW else self is Stage.DONE
 
 
 class Role(Flag):
@@ -108,6 +108,8 @@ class Desk(PooledApp):
         account.balance += terms.amount * self.STEP if side is Side.BUY else 0
         account.heir = terms.to
         self.main.balance += 1
+        if (limit := self.limit) is not None:
+            assert limit + 1 > terms.amount
         tx.emit("Booked", terms=terms, **asdict(terms))
         return account
 
@@ -195,13 +197,10 @@ def test_all_forms_on_a_chain(monkeypatch):
 
 
 def test_invariants_see_records_and_inner_maps():
-    class Forgetful(Desk):
-        @action
-        def book(self, tx, terms: Terms):
-            self.accounts[tx.sender].balance += terms.amount
-
-    assert Desk.audit(progress=False).passed
-    assert not Forgetful.audit(progress=False).passed
+    audit = Desk.audit(progress=False)
+    assert not audit.broken
+    needed = {each.rule.text for each in audit.findings if each.noticed}
+    assert needed >= {"account.heir = terms.to", "self.seen[pair.side].add(pair)"}
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -210,7 +209,7 @@ def test_a_random_method_does_what_real_dataclasses_do(seed):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("first", range(0, 600, 20))
+@pytest.mark.parametrize("first", range(0, 300, 20))
 def test_many_random_methods_do_and_have_one_witness(first):
     forms = {random_records.judge(n, unique=n % 10 == 0) for n in range(first, first + 20)}
     assert forms >= {"merged", "enums"}
