@@ -68,7 +68,7 @@ class Items(Modelled):
     def do_append(self, value: object, /) -> None:
         self._changed().append(value)
 
-    def do_extend(self, values: object, /) -> None:
+    def do_extend(self, values: Any, /) -> None:
         for each in [*self._items] if values is self._items else loops.each(values):
             self.do_append(each)
 

@@ -150,7 +150,7 @@ def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
     elif type(part) is str:
         yield "", t.integer(values.text_number(part))
     elif not isinstance(part, Id):
-        yield "Owner", id_term(values.Owner, part)
+        yield values.Owner.__name__, id_term(values.Owner, part)
     elif part.type is Bytes32:
         yield from (("", half(part.term, t.integer(1 << 128))) for half in (t.div, t.mod))
     elif hasattr(part.type, "SIZE"):

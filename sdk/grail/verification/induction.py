@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cache, cached_property
+from functools import cache, cached_property, lru_cache
 from typing import NamedTuple
 
 from grail.contract.call import DEPLOY, STATE
@@ -20,7 +20,7 @@ from grail.verification.paths import Path, Unreadable, explore
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.solver import Answer
-from grail.verification.smt.terms import Term
+from grail.verification.smt.terms import Term, Terms
 from grail.verification.steps import Step, Still, formula
 from grail.verification.stored import HEIGHTS
 
@@ -33,6 +33,9 @@ GAVE_UP = "the solver gave up"
 FAILS = "it fails from a state that the proved invariants allow"
 
 MAX_GOALS = 64
+
+MAX_UNANSWERED = 20
+"""The tries without an answer after which an invariant is given up, with an effort of 1."""
 
 
 class Failure(NamedTuple):
@@ -78,7 +81,7 @@ class Induction:
             with suppress(Unreadable):
                 self._of_state(name, self.state)
                 self.of_state.append(name)
-        self.lemmas = self.of_state
+        self.lemmas, self._unanswered = self.of_state, 0
 
     def _lemma(self, name: str, state: State) -> Term:
         return formula(self.model, name, Still(state))
@@ -153,8 +156,7 @@ class Induction:
         goal = t.and_(*(each for each in t.conjuncts(goal) if each not in rules))
         if goal is t.TRUE:
             return None
-        is_linear = not any(map(_is_nonlinear, t.walk([goal])))
-        for case in [t.not_(goal)] if is_linear else _cases(t.not_(goal)):
+        for case in _cases(t.not_(goal)) if _nonlinear(goal) else [t.not_(goal)]:
             answer = self._refute(case, rules, limits)
             if not answer.is_impossible:
                 reason = GAVE_UP if answer.example is None else FAILS
@@ -163,30 +165,30 @@ class Induction:
 
     def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> Answer:
         """Try with few facts first: the solver then has fewer products to get lost in."""
-        own = {*t.walk([case])}
-
-        def near(facts: Sequence[Term], is_hard: Callable[[Term], bool]) -> list[Term]:
-            return [f for f in facts if all(e in own for e in t.walk([f]) if is_hard(e))]
-
-        if t.and_(case, *rules, *limits) is t.FALSE:
+        whole, own = (*rules, *limits), _nonlinear(case)
+        if t.and_(case, *whole) is t.FALSE:
             return Answer(is_impossible=True)
-        whole = [*rules, *limits]
-        tries = [
-            (near(rules, _is_nonlinear), True),
-            (near(rules, _is_rounded), True),
-            (rules, True),
-        ]
-        tries += [(near(whole, _is_nonlinear), False)]
-        tries = tries if any(map(_is_nonlinear, t.walk([case, *whole]))) else []
+
+        def near(facts: Sequence[Term], is_hard: Callable[[Term], bool] = bool) -> Terms:
+            return (*(each for each in facts if not any(map(is_hard, _nonlinear(each) - own))),)
+
+        loose = near(rules), near(rules, _is_rounded), (*rules,)
+        tries = [*((each, True) for each in loose), (near(whole), False), (whole, False)]
+        tries = [*dict.fromkeys(tries)] if own or any(map(_nonlinear, whole)) else tries[-1:]
+        related = (*(each for each in whole if not each.depth or _tables(each) <= _tables(case)),)
+        if len(tries) == 1 and related != whole:
+            tries.insert(0, (related, False))
         for seed in range(2 * self.effort):
             for facts, is_loose in [*tries]:
+                if self._unanswered >= MAX_UNANSWERED * self.effort:
+                    return Answer()
                 answer = solver.ask([*facts, case], self.effort, seed, is_loose=is_loose)
-                if answer.is_impossible:
+                if answer == Answer():
+                    self._unanswered += 1
+                elif answer.is_impossible or (facts, is_loose) == (whole, False):
                     return answer
-                if answer.example is not None:
+                else:
                     tries.remove((facts, is_loose))
-            if (answer := solver.ask([*whole, case], self.effort, seed)) != Answer():
-                return answer
         return Answer()
 
     def assumed(self, way: Way) -> list[Term]:
@@ -213,6 +215,7 @@ class Induction:
         def attempt(name: str) -> None:
             if name not in outcomes:
                 begins(name)
+            self._unanswered = 0
             steps = [*[DEPLOY] * (name in self.of_state), *self.actions, WAITING]
             outcomes[name] = {action: self._keeps(name, action) for action in steps}
 
@@ -244,8 +247,19 @@ def _is_rounded(term: Term) -> bool:
     return term.op == "root" or (term.op == "//" and term.args[1].op != "int")
 
 
-def _is_nonlinear(term: Term) -> bool:
-    return _is_rounded(term) or (term.op == "*" and term.args[-2].op != "int")
+@lru_cache(1024)
+def _nonlinear(whole: Term) -> frozenset[Term]:
+    """Return the products, quotients and roots of unknown numbers in a term."""
+    return frozenset(
+        each
+        for each in t.walk([whole])
+        if _is_rounded(each) or (each.op == "*" and each.args[-2].op != "int")
+    )
+
+
+@lru_cache(1024)
+def _tables(whole: Term) -> frozenset[str]:
+    return frozenset(each.data.table for each in t.walk([whole]) if each.op == "apply")
 
 
 def _cases(whole: Term) -> list[Term]:

@@ -357,13 +357,14 @@ class Scope:
         return is_true(self.value(node))
 
     def _values(self, nodes: Sequence[ast.expr]) -> list[Any]:
-        items: list[Any] = []
+        return [*map(loops.single, self._stream(nodes))]
+
+    def _stream(self, nodes: Sequence[ast.expr]) -> Iterator[Any]:
         for node in nodes:
             if isinstance(node, ast.Starred):
-                items += loops.each(self.value(node.value))
+                yield from loops.stream(self.value(node.value))
             else:
-                items.append(self.value(node))
-        return items
+                yield self.value(node)
 
     def _expression(self, node: ast.expr) -> Any:
         match node:
@@ -400,10 +401,9 @@ class Scope:
                 return value
             case ast.Lambda():
                 return self._define(node)
-            case ast.Tuple():
-                return (*self._values(node.elts),)
-            case ast.List():
-                return own(self._values(node.elts))
+            case ast.Tuple() | ast.List():
+                kind = list if isinstance(node, ast.List) else tuple
+                return loops.listed(self._stream(node.elts), kind)
             case ast.Set():
                 return set_of(self._values(node.elts))
             case ast.Dict() if all(node.keys):

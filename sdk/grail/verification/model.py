@@ -103,8 +103,9 @@ class Model:
     def undeployed(self, chosen: State, height: Term) -> State:
         """Return the state before `start`. What the deployer may choose is as in `chosen`."""
         fields = {**chosen.pool.fields, **self.defaults(0), "last_block": (height,)}
-        given = {name: chosen.tables[name] for name, of in self.maps.items() if of.is_given}
-        return State(Record(0, fields, self.nothing), self.empty | given)
+        given = [name for name, of in self.maps.items() if of.is_given]
+        tables = {n: chosen.tables[n] if n in given else each for n, each in self.empty.items()}
+        return State(Record(0, fields, self.nothing), tables)
 
     def coin(self, state: State, kind: int, serial: Terms) -> Record:
         """Return a guarded coin, which may not exist."""

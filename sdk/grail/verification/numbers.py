@@ -6,6 +6,7 @@ import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
+from inspect import getmro
 from types import FunctionType
 
 from grail.contract import source
@@ -74,7 +75,7 @@ _HARMLESS = frozenset(
 def check_ordinary(kind: type, *allowed: str) -> None:
     """Raise `Unreadable` if the author has given a class its own meaning for an operator."""
     allowed += ("__init__", "__new_member__") if issubclass(kind, Enum) else ()
-    for base in (*kind.__mro__, *type(kind).__mro__):
+    for base in (*getmro(kind), *getmro(type(kind))):
         if base.__module__.startswith("grail.contract.") or not base.__flags__ & _HEAP_TYPE:
             continue
         for name, member in vars(base).items():

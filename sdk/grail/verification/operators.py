@@ -91,10 +91,10 @@ def is_same(a: object, b: object) -> bool:
     return a is b
 
 
-def contains(whole: Any, part: object) -> Term:
+def contains(whole: Any, part: Any) -> Term:
     """Return `part in whole`."""
     if isinstance(whole, str | Flag) and is_constant(whole) and is_constant(part):
-        return t.boolean(operator.contains(whole, part))
+        return t.boolean(part in whole)
     return container(whole).contains(part)
 
 

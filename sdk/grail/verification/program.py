@@ -82,7 +82,7 @@ class _Writer:
 
     def token(self, number: int) -> str:
         tokens = self.chain.tokens
-        name = f"token{tokens.index(number) + 1 if number in tokens else int(number)}"  # type: ignore[arg-type]
+        name = f"token{tokens.index(number) + 1 if number in tokens else int(number)}"
         bank = self._define("bank", "net.wallet('bank')")
         return self._define(name, f"{bank}.issue(2**64 - 1, {name.upper()!r}).token")
 

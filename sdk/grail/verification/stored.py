@@ -163,9 +163,9 @@ class Table:
         def of_cell(missing: Term, cell: Term, *key: Term) -> Term:
             return t.or_(t.equal(has(*key), t.ONE), t.equal(cell, missing))
 
-        has = t.Function(f"{name} has {{}}", 0, 1, of_key, sorts=self.sorts)
+        has = t.Function(f"{name} has {{}}", 0, 1, of_key, table=name)
         columns = (
-            t.Function(f"{name}[{{}}]{part}", r[0], r[-1], partial(of_cell, zero), sorts=self.sorts)
+            t.Function(f"{name}[{{}}]{part}", r[0], r[-1], partial(of_cell, zero), table=name)
             for (part, r), zero in zip(self.limits.items(), self.missing, strict=True)
         )
         return replace(self, columns=(has, *columns))

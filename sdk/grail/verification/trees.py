@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Collection, Iterator
 from functools import lru_cache
 from types import CodeType, FunctionType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.debug import printing
@@ -22,7 +22,7 @@ Definition = ast.FunctionDef | ast.Lambda
 class Source(NamedTuple):
     """A function, its tree, and the nodes that only print, which an app skips."""
 
-    function: FunctionType
+    function: Any
     tree: Definition
     skipped: Collection[ast.AST]
 

@@ -161,7 +161,7 @@ def truth(value: Any) -> Term:
     if isinstance(value, Cond):
         return value.term
     if isinstance(value, Num):
-        return (value != 0).term
+        return numbers.compared("ne", value, 0).term
     if isinstance(value, Modelled):
         return value.truth()
     if isinstance(value, Id) and not issubclass(value.type, Text):
@@ -192,7 +192,7 @@ def equals(a: Any, b: Any) -> Term:
         if one is None and (is_sequence(other) or is_dataclass(other)):
             return t.FALSE
         if (isinstance(one, Id) or one is NOBODY) and other is not None:
-            type_ = Owner if one is NOBODY else one.type
+            type_ = one.type if isinstance(one, Id) else Owner
             return t.equal(id_term(type_, one), id_term(type_, other))
     if isinstance(a, Modelled):
         return a.compare("eq", b)

@@ -47,7 +47,7 @@ def verify(
         assert report.proved, report
 
     The solver searches for at most `depth` calls that break an invariant; with 0, only the audit's
-    random games do. A higher `effort` gives the solver more and longer tries. `progress` shows a
+    random calls do. A higher `effort` gives the solver more and longer tries. `progress` shows a
     bar. docs/proofs.md says what a proof covers.
 
     Raises `Unavailable` without the extra `verify`, and `InvalidInput` if `app` is no app's class.
@@ -157,7 +157,7 @@ def _verdict(
         return broken
     if breaches:
         why = "an outdated height, an order or a payment by another app"
-        return replace(verdict, note=f"a random game with {why} broke it: run the audit")
+        return replace(verdict, note=f"a random call with {why} broke it: run the audit")
     for action, failure in outcome.items():
         if failure and (state := _state(failure)):
             cure = "if no calls lead here, add an invariant that excludes it"
@@ -199,6 +199,6 @@ def _state(failure: Failure) -> dict[str, int]:
     for term, value in example.items():
         if term.op == "variable" and term.data in used:
             state[term.data] = value
-        elif term.op == "apply" and term.data.sorts and term.data in used:
+        elif term.op == "apply" and term.data.table and term.data in used:
             state[term.data.name.format(", ".join(str(example[e]) for e in term.args))] = value
     return dict(sorted(state.items()))

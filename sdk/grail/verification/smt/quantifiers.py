@@ -15,7 +15,7 @@ from functools import lru_cache
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 
-MAX_KEYS, MAX_PRODUCTS = 16, 64
+MAX_KEYS, MAX_PRODUCTS = 24, 64
 
 
 def pinned(test: Term, keys: Terms) -> Terms | None:
@@ -31,18 +31,27 @@ def _pins(loop: Term) -> dict[Term, Terms]:
     return {each: key for each in inside if each.free and (key := pinned(each, loop.data))}
 
 
-def _sorts(loop: Term) -> tuple[str, ...]:
-    return (*(key.data[0] for key in loop.data),)
+Pattern = tuple[str, tuple[int, ...]]
+"""A table, and the parts of its keys at which a loop has its variables."""
 
 
-def _keys(sorts: tuple[str, ...], closed: Sequence[Term]) -> list[Terms]:
-    """Return the keys of these sorts that are written or read."""
-    loops = (each for each in closed if each.op in t.BINDERS and _sorts(each) == sorts)
+@lru_cache(1024)
+def _patterns(part: Term, keys: Terms) -> frozenset[Pattern]:
+    reads = (e for e in t.walk([part], lambda each: each.free) if e.op == "apply" and e.data.table)
+    return frozenset(
+        (each.data.table, (*map(each.args.index, keys),))
+        for each in reads
+        if {*keys} <= {*each.args}
+    )
+
+
+def _keys(loops: Sequence[Term], reads: Sequence[Term]) -> list[Terms]:
+    """Return the keys at which the tables of some loops are written or read."""
     keys = [key for each in loops for key in _pins(each).values()]
-    for read in (each for each in closed if each.op == "apply"):
-        spans = (slice(at, at + len(sorts)) for at in range(len(read.args)))
-        keys += [read.args[span] for span in spans if read.data.sorts[span] == sorts]
-    return [*dict.fromkeys(keys)][:MAX_KEYS]
+    patterns = {p for each in loops for part in each.args for p in _patterns(part, each.data)}
+    for table, places in sorted(patterns):
+        keys += [(*(e.args[at] for at in places),) for e in reads if e.data.table == table]
+    return [key for key in dict.fromkeys(keys) if not any(each.free for each in key)][:MAX_KEYS]
 
 
 @lru_cache(1024)
@@ -50,36 +59,39 @@ def _at(loop: Term, key: Terms) -> Terms:
     return (*(t.replaced(each, dict(zip(loop.data, key, strict=True))) for each in loop.args),)
 
 
+@lru_cache(1024)
+def _nesting(loop: Term) -> int:
+    """Return the depth of a loop, without the inner loops that do not depend on it."""
+    inner = t.walk(loop.args, lambda each: each.free and t.is_no_loop(each))
+    return 1 + max((_nesting(e) for e in inner if e.free and e.op in t.BINDERS), default=0)
+
+
 def loop_facts(query: Sequence[Term]) -> list[Term]:
-    """Return facts about the loops in a query."""
+    """Return facts about the loops in a query, from the outer loops to the inner ones."""
     facts: list[Term] = []
-    seen, assumed = set[Term](), {*query}
-    witnesses: dict[tuple[str, ...], list[Terms]] = {}
+    assumed, has_alls = {*query}, any(each.op == "all" for each in t.walk(query))
 
-    def closed_terms() -> list[Term]:
-        return [each for each in t.walk([*query, *facts]) if not each.free]
+    def with_op(op: str) -> list[Term]:
+        terms = (each for each in t.walk([*query, *facts]) if each.op == op)
+        return [
+            each for each in terms if op == "apply" or (not each.free and _nesting(each) == depth)
+        ]
 
-    has_alls = any(each.op == "all" for each in t.walk(query))
-    depth = max((each.depth for each in query), default=0)
-    for _ in range(depth and 2 * depth - 1):
-        closed = closed_terms()
-        sums = [each for each in closed if each.op == "sum"]
-        for sorts in dict.fromkeys(_sorts(each) for each in sums if each not in seen):
-            keys = _keys(sorts, closed)
-            facts += [
-                f for each in sums if _sorts(each) == sorts for f in _split(each, keys, has_alls)
-            ]
-        seen.update(sums)
-        alls = [each for each in closed_terms() if each.op == "all"]
-        for loop in (each for each in alls if each not in seen and each not in assumed):
-            seen.add(loop)
-            key = (*(t.Function(f"key {len(seen)}.{at}")() for at in range(len(loop.data))),)
-            witnesses.setdefault(_sorts(loop), []).append(key)
+    for depth in range(max((each.depth for each in query), default=0), 0, -1):  # noqa: B007
+        groups: dict[object, list[Term]] = {}
+        for loop in with_op("sum"):
+            groups.setdefault(_patterns(loop.args[0], loop.data) or loop, []).append(loop)
+        reads = with_op("apply")
+        for sums in groups.values():
+            keys = _keys(sums, reads)
+            facts += [fact for each in sums for fact in _split(each, keys, has_alls)]
+        alls = with_op("all")
+        for loop in (each for each in alls if each not in assumed):
+            key = (*(t.Function(f"key {len(facts)}.{at}")() for at in range(len(loop.data))),)
             facts.append(t.or_(loop, t.not_(t.implies(*_at(loop, key)))))
-        closed = closed_terms()
+        reads = with_op("apply")
         for loop in alls:
-            keys = [*witnesses.get(_sorts(loop), ())][:MAX_KEYS] + _keys(_sorts(loop), closed)
-            facts += [t.implies(loop, t.implies(*_at(loop, key))) for key in keys]
+            facts += [t.implies(loop, t.implies(*_at(loop, key))) for key in _keys([loop], reads)]
     return [*dict.fromkeys(facts)]
 
 

@@ -59,7 +59,7 @@ def _term(
 class Function:
     """A function of which the solver knows only its limits, and `facts(result, *arguments)`.
 
-    A hash has `compute`. A column of a map has the `sorts` of its keys instead.
+    A hash has `compute`. A column of a map has the name of its `table` instead.
     """
 
     name: str
@@ -67,7 +67,7 @@ class Function:
     high: float = INFINITY
     facts: Callable[..., Term] | None = None
     compute: Callable[..., int] | None = None
-    sorts: tuple[str, ...] = ()
+    table: str = ""
 
     def __call__(self, *args: Term) -> Term:
         """Return the function's result."""
@@ -85,7 +85,7 @@ def variable(name: str, allowed: range) -> Term:
 
 
 def bound(sort: str, name: object) -> Term:
-    """Return a variable for `for_all` or `total`. Its sort says which keys are tried for it."""
+    """Return a variable for `for_all` or `total`. Its sort is the name of its type."""
     return _term("bound", (), (sort, name))
 
 

@@ -1,0 +1,93 @@
+"""False invariants that a careless proof would accept, each beside a true one that it must prove."""
+
+import false_proofs
+import pytest
+from proved_apps import Boxes, Exchange, Lender, induction, proved, written
+
+from grail.verification import samples
+from grail.verification.stories import step_of
+
+MAP, LOANS = "m: Map[U64, U64] = Map()", "m: Map[U64, Loan] = Map()"
+BUYS, BACKED = (
+    "cost = n // 3\n{}\ntx.pay_in(SATS, cost)\ntx.mint(n)",
+    "3 * self.holds(SATS) >= self.shares",
+)
+LEMMA = "@invariant\ndef lemma(self, step):\n    return "
+TICKS = "def before(self, tx):\n    self.b += tx.blocks_since_last\n    "
+
+# The action, the invariant and other members; what fills their gap to make it true, and false.
+TRAPS = {
+    "an unproved lemma": ("self.b, self.a = self.a, {}", "self.b == 0", LEMMA + "self.a == 0", 0, 1),
+    "the deployer's field": ("self.c //= 2", "self.c != 2**64 - 77", "c: U64{}", " = 5", ""),
+    "the deployer's entries": ("self.m[n] = 0", "not any(self.m.values())", "m: Map[U64, U64]{}", " = Map()", ""),
+    "the 500th call": ("self.a = (self.a + 1) % {}", "self.a != 500", "", 500, 501),
+    "an event uses a quotient": (BUYS, BACKED, "", "print(cost)", "tx.emit('Paid', cost=cost)"),
+    "a search uses a quotient": (BUYS, BACKED, "", "same = +cost", "assert cost not in [5]"),
+    "a signed quotient": (BUYS, BACKED, "", "", "cost = I64(n) // 3"),
+    "a print refuses nothing": ("{}\nself.a = n", "self.a < 6", "", "self.b = 5 - n", "print(5 - n)"),
+    "nor does its if": ("if 5 - n > 1:\n    {}\nself.a = n", "self.a < 6", "", "self.b = 1", "print(n)"),
+    "Python's int goes below 0": ("x = {} - 1\nself.a = n", "self.a < 6", "", "where(n < 6, 1, 0)", "(n < 6)"),
+    "a height goes back": ("self.a = {}", "self.a >= step.before.a", LEMMA + "self.a <= step.height", "max(self.a, tx.height)", "tx.height"),
+    "an untouched key": ("self.m[n] = self.a = {}", "all(v <= self.a for v in self.m.values())", MAP, "self.a + n", "n"),
+    "equal keys": ("x = self.m[7]\nself.m[n] += 1\nself.m[7] = {} + 1\nself.a += 2", "sum(self.m.values()) == self.a", MAP, "self.m[7]", "x"),
+    "one record, two names": ("x, y = self.m[n], self.m[{}]\nold = y.debt\nx.debt += 1\nself.a = y.debt - old", "self.a == 0", LOANS, "n + 1", "2 * n"),
+    "one list, two fields": ("self.v = self.w{}\nself.v[0] = n", "self.w[0] == 0", "v: list[U64] = [0]\nw: list[U64] = [0]", "[:]", ""),
+    "a negative rest": ("self.m[n] = {}", "sum(v - 1 for v in self.m.values()) >= 0", f"{MAP}\n{LEMMA}all(self.m.values())", 1, 0),
+    "an error is false": ("self.a = n", "10 // (self.a {} 2) <= 10", "", "+", "-"),
+    "also for one key": ("self.m[n] = n", "all(1 // (v + {}) < 2 for v in self.m.values())", MAP, 1, 0),
+    "hashes may collide": ("assert {0}(n) == {0}(0)\nself.a = n", "self.a == 0", "", "U64", "grail.hash"),
+    "a gift has any size": ("self.a += tx.collect(SATS)", "self.holds(SATS) == {}", "", "self.a", 0),
+    "`before` alone": ("self.b = 0", "self.b < 9", TICKS + "{}", "self.b %= 9", ""),
+    "`before` refuses": ("self.a = n", "self.b >= step.before.b", "def before(self, tx):\n    self.b = max(self.b, tx.height)\n    {}", "", "assert tx.height != 5"),
+    "`before` runs again": ("self.b = 0", "not step.action or self.b == 0", TICKS + "{}", "", "self.b += 1"),
+    "a used generator is empty": ("self.a = n", "sum(g := {}) == sum(g)", "", "[self.a]", "(x for x in [self.a])"),
+    "a closure binds late": ("self.a = [lambda {}: i for i in (0, n)][0]()", "self.a == 0", "", "i=i", ""),
+    "~ on a bool": ("self.a = 0", "not ({}(self.a == 0))", "", "not ", "~"),
+    "a type's test": ("self.a = n", "not {}", "", "self.a is None", "isinstance(self.a, int)"),
+    "an unreadable action": ("self.a = self.m.after(n, 0)", "{} or self.a == step.before.a", MAP, "step.action", "False"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("trap", TRAPS)
+def test_only_the_true_twin_is_proved(trap):
+    *texts, true, false = TRAPS[trap]
+    twins = [written(*(text.format(gap) for text in texts)) for gap in (true, false)]
+    assert ["promise" in proved(induction(each)) for each in twins] == [True, False]
+
+
+def test_an_oracle_may_sign_any_price():
+    go = "p.require_signed(self.key, within=1)\nself.c = p.value"
+    fields, promises = "key: OracleKey\nc: U64 = 1", ("self.c > 0", "self.c < 2**63")
+    twins = [written(go, each, fields, "p: MedianPrice") for each in promises]
+    assert [proved(induction(each)) for each in twins] == [{"promise"}, set()]
+
+
+@pytest.mark.parametrize("app", [Exchange, Lender, Boxes])
+def test_products_records_nested_maps_and_coins_are_proved(app):
+    proof = induction(app)
+    assert proved(proof) == {*proof.invariants}
+
+
+@pytest.mark.parametrize(
+    "promise",
+    [
+        "sum(v % 3 for k, v in self.m.items() if k > 1) > len(self.m)",
+        "any(k != j and self.m[k] > self.m[j] for k in self.m for j in self.m)",
+        "self.m == step.before.m",
+        "sorted([self.a % 5, 2, -self.a // 7 % 4])[1] in {2, self.a & 6}",
+        "{self.a % 2: 1, 0: 2}.get(1, 0) + min(self.a >> 2, 1) == 2",
+        "step.has_got(step.sender)[-1] < step.gets(step.sender, SATS)",
+    ],
+)
+def test_a_formula_is_true_just_when_python_says_so(promise):
+    app = written("self.m[n % 7] = self.a = n\ntx.pay_in(SATS, n % 9)", promise, MAP)
+    proof, answers = induction(app), set()
+    for state, deed, done in false_proofs.random_steps(chain := proof.model.chain, 1, 3, 12):
+        step = step_of(chain, state, deed, done)
+        answers.add(expected := app.promise(step.after, step))
+        assert dict(samples.modelled(proof, state, deed, done.state)) == {"promise": expected}
+    assert answers == {True, False}
+
+
+def test_the_model_agrees_with_python_on_random_methods():
+    assert false_proofs.methods(range(8))["calls"] > 20

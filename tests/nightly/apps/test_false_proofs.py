@@ -1,0 +1,36 @@
+"""No invariant that `grail.verify` proves is false. `SEED=7 make nightly` repeats a run."""
+
+import os
+import secrets
+
+import false_proofs
+import pytest
+
+pytestmark = pytest.mark.nightly
+
+SEED = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 32)
+GALLERY = (
+    "airdrop.py:Airdrop english_auction.py:EnglishAuction erc4626_vault.py:Vault htlc.py:Htlc "
+    "multisig.py:Multisig private_pool.py:PrivatePool private_vote.py:PrivateVote "
+    "staking_rewards.py:Staking"
+)
+SOURCES = [
+    *(f"examples/apps/{each}" for each in GALLERY.split()),
+    *(f"tests/support/proved_apps.py:{each}" for each in ("Exchange", "Lender", "Boxes")),
+]
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_no_circuit_allows_what_the_model_refuses(source):
+    counts = false_proofs.in_circuits(false_proofs.class_of(f"{false_proofs.ROOT}/{source}"))
+    assert counts["allowed"]
+    assert counts["refused"]
+
+
+def test_no_broken_mutant_is_proved():
+    sources = [f"{false_proofs.ROOT}/{each}" for each in SOURCES]
+    assert false_proofs.mutants(sources, 500, SEED)["broken"] > 100
+
+
+def test_the_model_agrees_with_python_on_random_methods():
+    assert false_proofs.methods(range(SEED, SEED + 1_000))["calls"] > 2_000
