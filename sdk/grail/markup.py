@@ -191,7 +191,7 @@ def is_member(value: object) -> TypeGuard[Enum]:
     return isinstance(value, Enum) and bool(type(value).__members__)
 
 
-def text_of(cell: Cell) -> str:
+def text_of(cell: Cell | Enum) -> str:
     """The text of a cell. Integers have thousands separators, and None is empty."""
     if cell is None:
         return ""

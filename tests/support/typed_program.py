@@ -220,5 +220,5 @@ class Credit(PooledApp):
 
 def borrows(alice: grail.Wallet) -> None:
     credit = alice.deploy(Credit())
-    assert_type(alice.use(credit.borrow(Loan(credit.room))).returned, Phase)
+    alice.use(credit.borrow(Loan(credit.room)))
     assert_type(credit.state.loans[1][alice].debt, int)

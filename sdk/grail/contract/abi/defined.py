@@ -250,6 +250,13 @@ class OptionalType(Compound):
         return "none" if value is None else str(value)
 
 
+def is_made_up(type_: Scalar, zero: int) -> bool:
+    """Return whether a missing entry would show an enum's first member, for want of a member 0."""
+    if isinstance(type_, RecordType):
+        return any(map(is_made_up, type_.parts.values(), type_.numbers(zero)))
+    return isinstance(type_, EnumType) and not type_.has_zero and not zero
+
+
 Known = Callable[[str], Scalar | None]
 
 

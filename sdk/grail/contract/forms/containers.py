@@ -195,7 +195,7 @@ class PackedList(MutableSequence[Any]):
         """Insert an item. The list must have its declared length again when the call ends."""
         self._whole().insert(index, value)
 
-    def index(self, value: Any, *span: Any) -> int:  # type: ignore[override]
+    def index(self, value: Any, *span: Any) -> int:
         """As `list.index`."""
         return [*self].index(value, *span)
 
@@ -273,6 +273,7 @@ class FormedMap:
     def __init__(self, of: Declared, entries: Any, outer: tuple[Any, ...] = ()) -> None:
         self._of, self._entries, self._outer = of, entries, outer
         self._end = next(end for end in of.shape.levels if end > len(outer))
+        self._is_from_get = False
         self._has_maps = self._end < len(of.keys)
 
     def _parts(self, key: object) -> tuple[Any, ...]:
@@ -286,6 +287,8 @@ class FormedMap:
     def _flat(self, key: object, what: str) -> Any:
         if self._has_maps:
             self._refuse(what)
+        if self._is_from_get and what in {"assign", "add"}:
+            misused("Python would lose this write if the inner map is missing", "write map[a][b]")
         parts = self._parts(key)
         return parts if len(parts) > 1 else parts[0]
 
@@ -311,7 +314,9 @@ class FormedMap:
 
     def __getitem__(self, key: object) -> Any:
         if self._has_maps:
-            return FormedMap(self._of, self._entries, self._parts(key))
+            inner = FormedMap(self._of, self._entries, self._parts(key))
+            inner._is_from_get = self._is_from_get
+            return inner
         place = self._place(at := self._flat(key, ""))
         if enum := self._of.without_zero:
             name = self._of.shape.name
@@ -343,6 +348,10 @@ class FormedMap:
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent."""
+        if self._has_maps and type(default) in {dict, set, tuple} and not default:
+            inner = self[key]
+            inner._is_from_get = True
+            return inner
         at, of = self._flat(key, "look for"), self._of
         is_number = type(default) is not bool and isinstance(default, int | Number)
         if is_number and not of.record and issubclass(of.values[0], Number):

@@ -288,6 +288,12 @@ def _overrides(enum: type[Enum], name: str) -> bool:
     return isinstance(function, FunctionType) and function.__module__ != "enum"
 
 
+def _stable_text(value: object) -> str:
+    """Return a text that is the same in every process: without addresses, and unsorted sets."""
+    text = repr(value)
+    return type(value).__name__ if " at 0x" in text or "{" in text else text
+
+
 def choice_of(enum: type[Enum]) -> type[Choice]:
     """Return the class of an enum's values in a circuit. Raises `InvalidInput`."""
     choice = _choice(enum, tuple(enum.__members__))
@@ -311,7 +317,7 @@ def _choice(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
         if name[0] != "_" and hasattr(members[0], name):
             refuse(f"has an attribute {name!r}, which the compiler needs", "choose another name")
     values = [enum.__qualname__.rpartition(">.")[2], *(each.value for each in members)]
-    text = json.dumps(values, skipkeys=True, default=lambda each: type(each).__name__)
+    text = json.dumps(values, skipkeys=True, default=_stable_text)
     digest = hashlib.sha256(text.encode()).hexdigest()[:16]
     zeros = [0] if is_flag else [at for at, each in enumerate(members) if each.value == 0]
     numbers = {n: enum[n].value if is_flag else members.index(enum[n]) for n in names}

@@ -286,6 +286,10 @@ def form_of(hint: Any, classes: Mapping[object, Any]) -> Any:
         return _packed(None, (("is_set", Condition), ("value", _inner("X | None", inner, classes))))
     if issubclass(hint, Choice | Packed | Enum):
         return choice_of(hint) if issubclass(hint, Enum) else hint
+    return _record(hint, classes)
+
+
+def _record(hint: Any, classes: Mapping[object, Any]) -> type[Packed]:
     if hint in _reading.get():
         raise InvalidInput(f"a {hint.__name__} contains itself", hint="keep a key of a map instead")
     names = getattr(hint, "_fields", None) or [each.name for each in dataclasses.fields(hint)]

@@ -145,7 +145,7 @@ class References:
         self._slots.append(_Slot(place, form, identity, None if flow is None else flow.guard))
         return self._slots[-1]
 
-    def _track(self, record: Any, form: type[Packed], slot: _Slot) -> Any:
+    def _track(self, record: Any, form: Any, slot: _Slot) -> Any:
         object.__setattr__(record, "__class__", _tracking(record.__class__, form))
         self._tracked[id(record)] = _Tracked(record, form, slot)
         return record

@@ -241,7 +241,9 @@ def declared(
     shape = MapShape(
         what.rpartition(".")[2],
         tuple(column_of(name, classes[each]) for name, each in zip(names, keys, strict=True)),
-        _with_defaults(columns, form) if is_dataclass(value) else columns,
+        tuple(replace(c, zero=n) for c, n in zip(columns, _zeros(form), strict=True))
+        if form
+        else columns,
         is_set,
         _depth(what, default),
     )
@@ -302,21 +304,22 @@ def _without_zero(record: Any, parts: Mapping[str, Any]) -> Iterator[str]:
         if name not in defaults and hasattr(part, "ENUM") and not part.ABI.has_zero:
             yield part.ABI.written
         elif name not in defaults and getattr(part, "RECORD", None):
-            yield from _without_zero(None, part.PARTS)
+            yield from _without_zero(part.RECORD, part.PARTS)
 
 
-def _with_defaults(columns: tuple[Column, ...], form: Any) -> tuple[Column, ...]:
-    """Let a missing entry read as the defaults of its dataclass."""
-    result = []
-    for column, part in zip(columns, fields(form.RECORD), strict=True):
-        default = part.default if part.default_factory is MISSING else part.default_factory()
-        zero = column.zero
-        if default is not MISSING:
-            zero = whole(
-                n.value for n in checked_elements([form.PARTS[part.name].assigned(default)])
-            )
-        result.append(replace(column, zero=zero))
-    return tuple(result)
+def _zeros(form: Any) -> Iterator[int]:
+    """Yield the stored parts of a missing record: a dataclass's defaults, or else empty values."""
+    listed = fields(form.RECORD) if is_dataclass(form.RECORD) else ()
+    defaults = {
+        n.name: n.default if n.default_factory is MISSING else n.default_factory() for n in listed
+    }
+    for name, part in form.PARTS.items():
+        if defaults.get(name, MISSING) is not MISSING:
+            yield whole(n.value for n in checked_elements([part.assigned(defaults[name])]))
+        elif getattr(part, "RECORD", None):
+            yield part.ABI.joined(_zeros(part))
+        else:
+            yield column_of(name, part).zero
 
 
 def _depth(what: str, default: object) -> int:

@@ -269,10 +269,30 @@ def test_two_enums_with_the_same_names_keep_their_own_members():
     assert first.to_python(0) is enums[0].LOW
 
 
+class Rank(Enum):
+    CHIEF = 1
+    NONE = 0
+
+
+class Badge(NamedTuple):
+    rank: Rank
+    score: I64
+
+
+class Card(NamedTuple):
+    badge: Badge
+    n: U64
+
+
 class Club(PooledApp):
     terms: Terms
     heir: Owner | None = None
     sides: Map[Owner, Side] = Map(capacity=7)
+
+    cards: Map[U64, Map[U64, Card]] = Map(capacity=7)
+
+    def badge(self, n: U64):
+        return self.cards.get(n, {})[n].badge
 
     def is_heir(self, who: Owner, n: U64, text: str, yes: bool):
         return who == self.heir, None in (n, text, yes), n != None  # noqa: E711
@@ -288,6 +308,7 @@ def test_a_stranger_is_neither_none_nor_the_first_member():
     assert club.is_heir(alice, 0, "", False) == (False, False, True)
     with pytest.raises(Unsatisfied, match="not in sides"):
         alice.use(club.enter())
+    assert club.badge(1) == club.state.cards[1][1].badge == (Rank.NONE, 0)
     with pytest.raises(KeyError):
         club.state.sides[alice]
     sim.check()
@@ -379,6 +400,7 @@ def test_a_type_whose_meaning_no_chain_keeps_is_refused(hint):
         ("n: U64", "self.deep[n] = {}", "inner map"),
         ("n: U64", "assert len(self.deep[n]) < 3", "inner map"),
         ("n: U64", "assert n in self.deep", "inner map"),
+        ("n: U64", "self.deep.get(n, {})[n] = Deed(tx.sender)", "lose this write"),
         ("n: U64", "self.fixed = n", "Final"),
         ("n: U64", "self.deep[n][n].side = n", "expected a Side"),
         ("n: U64", "self.deep[n][n].sides = n", "not a field"),
