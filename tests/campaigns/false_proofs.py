@@ -28,6 +28,7 @@ from grail.contract.audit.invariant import promises
 from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import Coin, Refusal, State
 from grail.contract.plain.refusal import TOO_MUCH
+from grail.contract.values import Condition, Number
 from grail.errors import InvalidInput, Unsatisfied
 from grail.verification import samples, stored, stories
 from grail.verification.induction import HEIGHT
@@ -227,8 +228,8 @@ def in_circuits(app):
 
 
 def random_app(seed):
-    if seed % 4 == 3:
-        module = random_records.module_of(seed, has_enums=seed % 16 == 15)
+    if seed % 16 == 3:
+        module = random_records.module_of(seed, has_enums=seed % 64 == 35)
         return module.App, module.text
     writer = WideWriter(Random(seed)) if seed % 4 == 2 else Writer(Random(seed), FAMILIES)
     text, head = writer.method(), WIDE_HEAD if seed % 4 == 2 else HEAD
@@ -238,6 +239,31 @@ def random_app(seed):
     return app_of(head + text), text
 
 
+def small_steps(chain, random, count):
+    """As `random_steps`, but each from a new state with coins and small numbers."""
+    players = Players(chain, random)
+    first = state = chain.act(players.deployment(), None).state
+
+    def coin(kind, known):
+        fields = (
+            known[name] if name in known else random.randrange(2 if type_ is Condition else 50)
+            for name, type_ in chain.types[kind].items()
+        )
+        return Coin(kind, (*fields,), (0, *(random.randrange(10**6) for _ in chain.units[1:])))
+
+    for _ in range(count):
+        pairs = zip(chain.types[0].items(), state.pool.fields, strict=True)
+        pool = coin(0, {name: n for (name, type_), n in pairs if type_ is not Number} | {"opened": 2})
+        coins = [coin(1, {"serial": n, "owner": 100 + n}) for n in (1, 2) if chain.types[1:]]
+        state = State(first.height, pool, (*coins,), maps=state.maps)
+        deed = players.use(next(iter(players.actions)), state)
+        most = random.choice((3, 50, 2**128))
+        deed.given = {n: v % most if type(v) is int and v > 0 else v for n, v in deed.given.items()}
+        with suppress(Refusal):
+            yield state, deed, (done := chain.act(deed, state))
+            state = done.state
+
+
 def methods(seeds):
     """Count random methods and their calls. Fails if the model differs from plain Python."""
     counts = Counter()
@@ -245,13 +271,13 @@ def methods(seeds):
         app, text = random_app(seed)
         with suppress(InvalidInput, Unreadable, ZeroDivisionError):
             proof = induction(app, [])
-            for state, deed, done in random_steps(proof.model.chain, seed, games=3, turns=10):
+            for state, deed, done in small_steps(proof.model.chain, Random(seed), 16):
                 try:
                     [*samples.modelled(proof, state, deed, done.state)]
                 except samples.Differs as error:
                     raise AssertionError(f"seed {seed}: {deed} in {state}\n{text}") from error
                 counts["calls"] += bool(deed.action) and not proof.unreadable
-            counts.update([why.partition(": ")[2] for why in proof.unreadable.values()] or ["read"])
+            counts.update([why.partition("cannot")[2] for why in proof.unreadable.values()] or ["read"])
     return counts
 
 

@@ -82,6 +82,8 @@ def call(function: Any, /, *given: Any, **named: Any) -> Any:
             return objects.attribute(call, *given)
     if function is dataclasses.replace and is_dataclass(*given):
         return call(type(given[0]), **parts_of(given[0]) | named)
+    if function is type and len(given) == 1 and is_dataclass(*given):
+        return type(given[0])
     if function is copy.copy and is_dataclass(*given):
         return own(stored.record_of(type(given[0]), parts_of(given[0])))
     kind: Any = type(function)
