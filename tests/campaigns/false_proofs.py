@@ -253,7 +253,9 @@ def small_steps(chain, random, count):
 
     for _ in range(count):
         pairs = zip(chain.types[0].items(), state.pool.fields, strict=True)
-        pool = coin(0, {name: n for (name, type_), n in pairs if type_ is not Number} | {"opened": 2})
+        pool = coin(
+            0, {name: n for (name, type_), n in pairs if type_ is not Number} | {"opened": 2}
+        )
         coins = [coin(1, {"serial": n, "owner": 100 + n}) for n in (1, 2) if chain.types[1:]]
         state = State(first.height, pool, (*coins,), maps=state.maps)
         deed = players.use(next(iter(players.actions)), state)
@@ -277,7 +279,9 @@ def methods(seeds):
                 except samples.Differs as error:
                     raise AssertionError(f"seed {seed}: {deed} in {state}\n{text}") from error
                 counts["calls"] += bool(deed.action) and not proof.unreadable
-            counts.update([why.partition("cannot")[2] for why in proof.unreadable.values()] or ["read"])
+            counts.update(
+                [why.partition("cannot")[2] for why in proof.unreadable.values()] or ["read"]
+            )
     return counts
 
 

@@ -80,10 +80,14 @@ class Items(Modelled):
 
 
 def _check_key(key: object) -> None:
+    """Raise `Unreadable` if an equal key could have another hash."""
+    numbers.check_plain(key)
     if isinstance(key, tuple) and is_sequence(key):
         for each in key:
             _check_key(each)
-    elif not (is_constant(key) or key is NOBODY or type(key) in {Num, Cond, Id}):
+    elif type(key) is bytes or not (
+        is_constant(key) or key is NOBODY or type(key) in {Num, Cond, Id}
+    ):
         raise Unreadable("this value as a key")
 
 
@@ -192,6 +196,8 @@ def container(value: Any) -> Modelled:
         return value
     if is_sequence(value) or type(value) is range:
         return Items(value)
+    if type(value) in {dict, set, frozenset}:
+        _check_key((*value,))
     if type(value) is dict:
         return Pairs(value, value.values())
     if type(value) in {set, frozenset}:

@@ -26,7 +26,16 @@ from grail.verification.loops import Lazy, each, stream
 from grail.verification.model import this_run
 from grail.verification.numbers import Kind, Num
 from grail.verification.operators import as_plain, binary, compare, plain_bool
-from grail.verification.paths import Refused, Unreadable, current, decide, may_refuse, need, own
+from grail.verification.paths import (
+    Raised,
+    Refused,
+    Unreadable,
+    current,
+    decide,
+    may_refuse,
+    need,
+    own,
+)
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.verification.stored import IDS
@@ -83,9 +92,15 @@ def _sorted(items: object, /, *, key: Any = None, reverse: object = False) -> li
 
 
 def _map(function: Callable[..., Any], /, *several: object) -> Lazy:
+    def apply(*items: object) -> Any:
+        try:
+            return function(*items)
+        except Raised:  # a `StopIteration` would only end the loop
+            raise Unreadable("`raise` inside map(): write a loop") from None
+
     if len(several) == 1:
-        return Lazy(loops.flat_map(lambda item: [function(item)], stream(*several)))
-    return Lazy(map(function, *map(each, several)))
+        return Lazy(loops.flat_map(lambda item: [apply(item)], stream(*several)))
+    return Lazy(map(apply, *map(each, several)))
 
 
 def _reversed(items: object, /) -> Lazy:
@@ -150,6 +165,8 @@ def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
     elif type(part) is str:
         yield "", t.integer(values.text_number(part))
     elif not isinstance(part, Id):
+        if current().in_invariant:
+            raise Unreadable("the hash of this value")
         yield values.Owner.__name__, id_term(values.Owner, part)
     elif part.type is Bytes32:
         yield from (("", half(part.term, t.integer(1 << 128))) for half in (t.div, t.mod))

@@ -17,7 +17,7 @@ from grail.verification import functions, loops, objects, operators, paths, stor
 from grail.verification.coins import Cells
 from grail.verification.containers import Pairs, container, dict_of, set_of
 from grail.verification.model import this_run, unreadable
-from grail.verification.numbers import Cond, Num, glanced
+from grail.verification.numbers import Cond, Num
 from grail.verification.operators import plain_bool
 from grail.verification.paths import Refused, Unreadable, own
 from grail.verification.smt import terms as t
@@ -111,7 +111,7 @@ def _message(parts: Sequence[object]) -> Modelled:
     """Return a text that shows these values. Nothing can be computed from it."""
     for part in parts:
         if isinstance(part, Num):
-            glanced(part)
+            part.in_doubt = True
         elif type(part) not in {Cond, Id, Modelled} and not is_constant(part):
             raise Unreadable("this value in a text")
     return Modelled()
@@ -272,11 +272,12 @@ class Scope:
                         if case.guard is None or self.holds(case.guard):
                             return self.block(case.body)
             case ast.Assert():
-                paths.need(truth(self.value(node.test)))
+                if node.msg is None or isinstance(node.msg, ast.Constant):
+                    paths.need(truth(self.value(node.test)))
+                elif not self.holds(node.test):
+                    raise paths.Raised
             case ast.Raise():
-                if "StopIteration" in ast.unparse(node):  # it would only end a loop over `map`
-                    _unknown(node)
-                raise Refused
+                raise paths.Raised
             case ast.Delete():
                 for target in node.targets:
                     if not isinstance(target, ast.Subscript):

@@ -40,6 +40,7 @@ class Entries(Modelled):
     def _key(self, key: Any) -> Terms:
         if len(self._types) > 1 and not (isinstance(key, tuple) and is_sequence(key)):
             self.lacks("this key")
+        current().is_exact = False  # so no proof depends on knowing all refusals of maps
         return *self._outer, *stored.row_of(self._types, key if self._types[1:] else [key])
 
     def _put(self, key: Terms, cells: Terms | None) -> None:
@@ -65,6 +66,8 @@ class Entries(Modelled):
             return Entries(of, self._tables, self._level + 1, key)
         if self._is_set:
             self.lacks("a value")
+        if of.without_zero and not current().in_invariant:
+            need(self._has(key))
         row = self._table.row(key)[1:]
         if self._is_tuple:
             kind: Any = of.record

@@ -65,7 +65,8 @@ class Model:
         self.types: list[dict[str, Any]] = [{**each} for each in chain.types]
         self.types[0] = {n: type_ for n, type_ in self.types[0].items() if n not in hidden}
         self.nothing = (t.ZERO,) * len(chain.units)
-        self._holds = [f".holds({name})" for name in ("own_token", *chain.units[1:-1], "SATS")]
+        tokens = "shares", *(f"self.{name}" for name in chain.units[1:-1]), "SATS"
+        self._holds = [f".holds({name})" for name in tokens]
         self.empty: dict[str | int, Table] = {n: _table(of) for n, of in self.maps.items()}
         self.empty[GOT] = Table((Owner,), dict.fromkeys(self._holds, _ANY), self.nothing)
         for kind, types in enumerate(self.types[1:], 1):

@@ -46,6 +46,7 @@ class Num:
     kind: Kind = Kind.UNSIGNED
     up: Term | None = None
     in_doubt: bool = False
+    was_rounded: bool = False
 
     def __add__(self, other: object) -> Num:
         return computed("add", self, other)
@@ -82,14 +83,15 @@ def check_ordinary(kind: type, *allowed: str) -> None:
             is_special = name.startswith("__") or name == "_missing_"
             if is_special and name not in _HARMLESS and name not in allowed:
                 function = source.function_in(member)
-                if function is None and (not callable(member) or name in _SET_BY_ENUM):
+                is_data = not callable(member) and not hasattr(type(member), "__get__")
+                if function is None and (is_data or name in _SET_BY_PYTHON):
                     continue
                 if function is None or _is_written(function):
                     raise Unreadable(f"{kind.__name__}.{name}")
 
 
 _HEAP_TYPE = 1 << 9
-_SET_BY_ENUM = frozenset({"__format__", "__reduce_ex__"})
+_SET_BY_PYTHON = frozenset({"__dict__", "__weakref__", "__format__", "__reduce_ex__"})
 
 
 def _is_written(function: FunctionType) -> bool:
@@ -110,6 +112,7 @@ def number(value: object) -> Num:
     if isinstance(value, Num):
         return value
     if isinstance(value, Cond):
+        check_plain(value)
         return Num(t.bit(value.term), Kind.PLAIN)
     if not is_number(value) or not isinstance(value, int):
         raise Unreadable("a float" if type(value) is float else "this value as a number")
@@ -124,9 +127,19 @@ def used(value: object) -> Num:
     return result
 
 
+def check_plain(value: object) -> None:
+    """In an invariant, the SDK's functions return values of a circuit, which only compute."""
+    is_of_app = isinstance(value, Num) and value.kind is not Kind.PLAIN
+    if current().in_invariant and (is_of_app or (isinstance(value, Cond) and not value.is_plain)):
+        raise Unreadable("this use of a result of where() or the like: use Python's operators")
+
+
 def glanced(value: object) -> Num:
     """Return a copy of a number, for an operation that may or may not use it."""
+    check_plain(value)
     original = number(value)
+    if original.was_rounded:  # Python itself would see the number from before
+        raise Unreadable("this use of a quotient after tx.pay_in: write ceil_div(a, b)")
     original.in_doubt = True
     return Num(original.term, original.kind)
 
@@ -138,8 +151,9 @@ def condition(value: object) -> Term:
     return value.term if isinstance(value, Cond) else t.boolean(value)
 
 
-def _is_bool(value: object) -> bool:
-    return type(value) is bool or (isinstance(value, Cond) and value.is_plain)
+def _computes_itself(value: object) -> bool:
+    """Return whether a left operand may take a number of the app for a bare `int`."""
+    return isinstance(value, bool | IntEnum) or (isinstance(value, Cond) and value.is_plain)
 
 
 def _app_kind(*operands: Num) -> Kind:
@@ -154,9 +168,10 @@ def _app_kind(*operands: Num) -> Kind:
 
 
 def _operands(left: object, right: object) -> tuple[Term, Term, Kind]:
-    if _is_bool(left) and not current().in_invariant:  # Python's `bool` computes this by itself
+    if _computes_itself(left) and not current().in_invariant:
+        current().is_exact = False
         if number(right).kind is Kind.SIGNED:
-            raise Unreadable("a bool before a signed number: swap them")
+            raise Unreadable("a bool or a member before a signed number: swap them")
         return number(left).term, glanced(right).term, Kind.PLAIN
     a, b = used(left), used(right)
     return a.term, b.term, Kind.PLAIN if a.kind is b.kind is Kind.PLAIN else _app_kind(a, b)
@@ -274,7 +289,7 @@ def rounded_up(value: object) -> Num:
     if (a := unsigned(value)).up is not None:
         if a.in_doubt:
             raise Unreadable("whether this quotient is rounded up: write ceil_div(a, b)")
-        a.term, a.up = a.up, None
+        a.term, a.up, a.was_rounded = a.up, None, True
     return a
 
 

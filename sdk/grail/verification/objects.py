@@ -13,6 +13,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.audit.views import View
 from grail.contract.held import check_assignable
+from grail.contract.reflection.instructions import summary
 from grail.contract.values import Number, Token
 from grail.verification import stored
 from grail.verification.coins import Coin, new_coin
@@ -20,7 +21,7 @@ from grail.verification.containers import container
 from grail.verification.model import this_run
 from grail.verification.numbers import check_ordinary
 from grail.verification.operators import as_plain
-from grail.verification.paths import Refused, Unreadable, current, decide, own
+from grail.verification.paths import Refused, Unreadable, count_step, current, decide, own
 from grail.verification.smt import terms as t
 from grail.verification.values import (
     Builtin,
@@ -70,12 +71,23 @@ def _bound(call: Caller, member: Any, name: str, instance: object, kind: type) -
     return member
 
 
+def _from_invariant(call: Caller, /, *given: object, **named: object) -> Any:
+    """Call an app's method. It may get copies of lists, so from now on they must not change."""
+    values: list[Any] = [*given, *named.values()]
+    for each in values:
+        count_step()
+        if is_sequence(each):
+            current().owned.pop(id(each), None)
+            values += each
+    return as_plain(call(*given, **named))
+
+
 def _of_coin(call: Caller, coin: Coin, bases: Sequence[type], name: str) -> Any:
     base, member = _lookup(bases, name)
     if member is not _ABSENT and not base.__module__.startswith("grail.contract."):
         if not current().in_invariant or type(member) is classmethod:
             return _bound(call, member, name, coin, coin.held)
-        return _bound(lambda *a, **n: as_plain(call(*a, **n)), member, name, coin, coin.held)
+        return _bound(partial(_from_invariant, call), member, name, coin, coin.held)
     if name == "holds":
         return Builtin(coin.holds)
     if name == "height" and coin.height is not None:
@@ -174,6 +186,6 @@ def construct(call: Caller, kind: Any, /, *given: Any, **named: Any) -> Any:
         has_factory = each.default is dataclasses.MISSING
         parts[each.name] = call(each.default_factory) if has_factory else each.default
     record = own(stored.record_of(kind, parts))
-    if hasattr(kind, "__post_init__"):
+    if "__post_init__" in summary(kind.__init__.__code__).names:
         call(kind.__post_init__, record)
     return record

@@ -28,6 +28,10 @@ class Refused(Exception):
     """On this path the app refuses the call, or the invariant raises an error."""
 
 
+class Raised(Refused):
+    """The author's code raises an error, whose class the model does not know."""
+
+
 class Path:
     """One run. It happens for just the values that satisfy its `facts`.
 

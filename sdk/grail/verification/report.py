@@ -14,7 +14,7 @@ from grail.verification.program import Story
 PROVED, BROKEN, NOT_DECIDED = "proved", "broken", "not decided"
 
 ASSUMES = (
-    "the circuits do what the class does, and the operators check their proofs",
+    "the class compiles, its circuits do what it does, and the operators check their proofs",
     "the model of Python and the solver have no fault",
 )
 

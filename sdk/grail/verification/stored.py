@@ -109,6 +109,7 @@ def decoded(type_: Any, row: Terms) -> Any:
 
 def encoded(type_: Any, value: Any) -> Terms:
     """Return what is stored for a value. Refuses a number that does not fit."""
+    numbers.check_plain(value)
     if issubclass(type_, Packed):
         if type_.RECORD not in {None, type(value)}:
             raise Unreadable(f"this value as a {type_.RECORD.__name__}")

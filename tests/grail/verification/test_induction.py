@@ -13,6 +13,7 @@ BUYS, BACKED = (
     "3 * self.holds(SATS) >= self.shares",
 )
 LEMMA = "@invariant\ndef lemma(self, step):\n    return "
+RECORD = "@dataclasses.dataclass\nclass R:\n    x: int\n"
 TICKS = "def before(self, tx):\n    self.b += tx.blocks_since_last\n    "
 
 # The action, the invariant and other members; what fills their gap to make it true, and false.
@@ -44,6 +45,16 @@ TRAPS = {
     "a closure binds late": ("self.a = [lambda {}: i for i in (0, n)][0]()", "self.a == 0", "", "i=i", ""),
     "~ on a bool": ("self.a = 0", "not ({}(self.a == 0))", "", "not ", "~"),
     "a type's test": ("self.a = n", "not {}", "", "self.a is None", "isinstance(self.a, int)"),
+    "a missing member refuses `before`": ("self.a = n", "self.b == step.height", "m: Map[U64, Stage] = Map()\ndef before(self, tx):\n    self.b = tx.height\n    {}", "", "stage = self.m[1]"),
+    "an error only ends map()": ("def f(x):\n    if x:\n        raise self.Enough\n{}\nself.a = n", "self.a == 0", "Enough = StopIteration", "f(n)", "x = list(map(f, [n]))"),
+    "a library's member": ("x = {} - n\nself.a = n", "self.a < 3", "", 2, "signal.SIGINT"),
+    "a rounded quotient's digits": ("q = n // 3\ntx.pay_in(SATS, q)\nself.a += {} * q", "self.a == self.holds(SATS)", "", 1, True),
+    "bytes hash in their own way": ("h = sha256(b'')\nassert h == bytes(32)\nself.a = 0 if h in {} else 1", "self.a == 0", "", "[bytes(32)]", "{bytes(32)}"),
+    "a token named SATS": ("tx.pay_in({}, n)", "self.holds(SATS) == 0", "SATS: Token", "self.SATS", "SATS"),
+    "a hidden operator": ("assert self.R(n) == self.R(0)\nself.a = n", "self.a == 0", RECORD + "{} = functools.partialmethod(lambda *_: True)", "R.other", "R.__eq__"),
+    "a check that never runs": ("r = self.R(n)\nself.a = n", "self.a == 0", RECORD + "{}__post_init__ = lambda r: 0 - r.x", "    ", "R."),
+    "a circuit's number as a key": ("self.a = n", "self.m[{}] >= 0", MAP, 3, "ceil_div(5, 2)"),
+    "a method gets a copy": ("self._add([])", "(x := []) or {} or len(x)", "def _add(self, x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
     "an unreadable action": ("self.a = self.m.after(n, 0)", "{} or self.a == step.before.a", MAP, "step.action", "False"),
 }  # fmt: skip
 
