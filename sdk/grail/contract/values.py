@@ -386,6 +386,7 @@ class Signed(Number):
     """
 
     RANGE: ClassVar[range] = range(-BIAS, BIAS)
+    sint: SInt
 
     def __init__(self, value: object) -> None:
         self.sint = value if isinstance(value, SInt) else as_signed(value)
@@ -640,8 +641,7 @@ def state_that(condition: object, message: str) -> None:
     if plain := in_python.get():
         plain.state_that(condition, message)
         return
-    found = as_condition(condition)
-    enforce_zero(found.yes.field - 1, message, **found.compared)
+    enforce_zero((found := as_condition(condition)).yes.field - 1, message, **found.compared)
 
 
 def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, Number]:

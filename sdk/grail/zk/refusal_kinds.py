@@ -51,3 +51,8 @@ def names_token(message: str, parameter: str) -> bool:
 def names_a_bound_twice(message: str) -> bool:
     """Whether this is the rule that `pay=` and `get=` of a call have different tokens."""
     return re.fullmatch("the bounds of .+ name a token twice", message) is not None
+
+
+def is_reentry(message: str) -> bool:
+    """Whether this is the rule that no app is called during its own action."""
+    return message.endswith(" would be called in the middle of its own action")

@@ -33,7 +33,7 @@ def test_every_example_of_the_help_runs(quick: Connection) -> None:
     """One after the other, as somebody new would try them."""
     net = quick
     names: dict[str, Any] = {"net": net, "alice": net.wallet("alice"), "bob": net.wallet("bob")}
-    names["Exchange"] = Exchange
+    names["grail"] = grail
     shown = [verb for verb in vars(Wallet).values() if hasattr(verb, "__wrapped__")]
     assert len(shown) > 15
     for verb in shown:
@@ -50,6 +50,10 @@ def test_every_example_of_the_help_runs(quick: Connection) -> None:
             net.mine(6)
         if verb.__name__ == "raise_fee":
             names["receipt"] = names["alice"].pay(50_000, "bob")
+        if verb.__name__ == "place":  # an app that takes orders
+            market = Exchange(asset_a="zkBTC", asset_b="TOK", fee=30)
+            names["market"] = names["alice"].deploy(market, a=20_000, b=20_000)
+            net.mine()
         if verb.__name__ == "take_back":
             net.mine(1_008)
         if verb.__name__ == "backup":  # a person would use his browser

@@ -20,7 +20,6 @@ from grail.contract.debug.recorded import Effects
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import ExecutionPath, FactKey, Method, Outcome
 from grail.contract.held import CARRIER, coin_field, own_tokens_of
-from grail.contract.interfaces.rules import REENTRY
 from grail.contract.maps.tree import Tree
 from grail.contract.maps.witness import OfOther
 from grail.contract.other_apps.links import Child, Invoke, Request, Use
@@ -34,6 +33,7 @@ from grail.contract.values import BIAS
 from grail.errors import AmountTooLarge
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name, pool_facts
 from grail.zk.r1cs import MODULUS
+from grail.zk.refusal_kinds import is_reentry
 
 Ending = dict[str, Any]
 """What a call comes to, by subject. A refusal has only the subject `REFUSED`."""
@@ -72,8 +72,7 @@ def by_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
     try:
         tx = plain.run(method.name, pool, given, maps, height=height, sender=sender, around=around)
     except Refusal as refusal:
-        is_reentry = refusal.message.endswith(REENTRY.rpartition("}")[2])
-        if is_reentry or (refusal.callers and refusal.message in _BY_OUTPUTS):
+        if is_reentry(refusal.message) or (refusal.callers and refusal.message in _BY_OUTPUTS):
             raise NoSample(refusal.message) from None
         return _refused(refusal)
     effects = of_python.accepted(tx).effects

@@ -6,7 +6,7 @@ import ast
 import re
 import traceback
 import warnings
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
 from grail.contract import source
@@ -75,12 +75,18 @@ def computed_lines(text: str) -> frozenset[int]:
     )
 
 
-def without_values(message: str, statement: ast.AST, module: Mapping[str, object]) -> str:
-    """Return the part of a message that its statement spells out, with ".." for all else."""
-    parts = [part for node in ast.walk(statement) for part in written_message(node)]
-    if not isinstance(statement, ast.Raise) and not any(map(_is_computed, parts)):
+def without_values(message: str, stack: Sequence[ast.AST], module: Mapping[str, object]) -> str:
+    """Return the part of a message that the source spells out, with ".." for all else.
+
+    `stack` has the statement that refuses, after those that called it.
+    """
+    calls = [node for each in stack for node in ast.walk(each) if isinstance(node, ast.Call)]
+    given = (n for call in calls for n in (*call.args, *(each.value for each in call.keywords)))
+    if any(_spelled(each, module) == message for each in given):
         return message
-    for part in parts:
+    for part in (part for node in ast.walk(stack[-1]) for part in written_message(node)):
+        if isinstance(part, ast.Attribute) and part.attr.isupper():  # a constant of the class
+            return message
         pieces = [_spelled(each, module) for each in getattr(part, "values", [part])]
         pattern = "".join(".*" if each is None else re.escape(each) for each in pieces)
         if re.fullmatch(pattern, message, re.DOTALL):

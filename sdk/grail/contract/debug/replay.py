@@ -163,12 +163,14 @@ class Replay:
             return None
         again = run.refusal or refusal  # pytest has not rewritten the `assert` of this one
         name, colon, text = again.words.partition(": ") if again.raised else ("", "", again.words)
-        if again.values or not text:  # the SDK's own message, or only the name of a class
+        if (
+            not again.has_authors_message or not text
+        ):  # the SDK's own message, or only the name of a class
             return again.words
         if not run.failed:
             return name + colon + (".." if name else re.sub(r"\d[\d,_]*", "..", text))
-        last = run.failed[-1]
-        return name + colon + without_values(text, last.node, last.frame.f_globals)
+        nodes, module = [each.node for each in run.failed], run.failed[-1].frame.f_globals
+        return name + colon + without_values(text, nodes, module)
 
     def fill_message(self, error: Unsatisfied) -> None:
         """Give a circuit's refusal the values in its message, and the author's exception.

@@ -37,6 +37,7 @@ class Refusal(Exception):
 
     field = ""
     raised: Exception | None = None
+    _is_asserted = False
     callers: tuple[tuple[str, int], ...] = ()
     _place: tuple[str, int] | None = None
 
@@ -53,6 +54,13 @@ class Refusal(Exception):
     def words(self) -> str:
         """The message, without the numbers that failed."""
         return with_field(self.message, self.field) if self.field else self.message
+
+    @property
+    def has_authors_message(self) -> bool:
+        """Whether a `raise`, an `assert` or a `tx.require` of the app has made the message."""
+        called = [step.tb_next.tb_frame.f_code.co_name for step in self.steps[-1:] if step.tb_next]
+        is_own = self.raised is not None or self._is_asserted or called == ["require"]
+        return is_own and self.message != "does not hold"
 
     @property
     def kind(self) -> RefusalKind:
@@ -119,6 +127,7 @@ def refusal_for(error: Exception) -> Refusal | None:
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     if isinstance(error, AssertionError):
         refusal = Refusal(message_of(error))
+        refusal._is_asserted = True  # noqa: SLF001 -- its own module
     elif raised_by_author(error):
         refusal = Refusal(message_of(error))
         refusal.raised = error

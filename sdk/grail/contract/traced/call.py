@@ -404,7 +404,8 @@ class TracedCall(Call):
         return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
 
     def _require(self, condition: bool, message: str) -> None:
-        found, message = as_condition(condition), unmarked(message)
+        text = format(message) if isinstance(message, Id) else message  # a branch has chosen it
+        found, message = as_condition(condition), unmarked(text)
         if found.answer is not None:  # `and` or `or` has already branched on this condition
             if not found.answer:
                 raise RefusedHere(message, *location.app_line())

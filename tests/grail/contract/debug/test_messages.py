@@ -51,10 +51,12 @@ class Stall(grail.PooledApp):
         tx.open(self.Offer(seal=seal))
 
     @action
-    def show(self, _, offer: Offer, secret: Secret):
+    def show(self, tx, offer: Offer, secret: Secret):
         assert secret.opens(offer.seal)
         if secret.number == 1:
             raise ValueError(("rock", "paper")[secret.number])
+        need = tx.require
+        need(secret.number != 3, ("rock", "paper")[secret.number % 2])
         if secret.number == 2:
             raise SoldOut(secret.number)
         if secret.number > 5:
@@ -103,6 +105,13 @@ def test_a_text_that_is_computed_from_a_secret_is_hidden_whole(stall, number, na
     [offer] = alice.use(app.offer(secret)).opened
     with pytest.raises(Unsatisfied, match=rf"{name}: \.\.$"):
         alice.use(app.show(offer, secret))
+
+
+def test_a_rule_under_another_name_hides_its_text_too():
+    alice, secret = grail.simulate().wallet("alice"), Secret(3)
+    app = alice.deploy(Stall())
+    with pytest.raises(Unsatisfied, match=r"\d: \.\.$"):
+        alice.use(app.show(alice.use(app.offer(secret)).opened[0], secret))
 
 
 def test_an_error_of_python_is_a_mistake_and_no_refusal():
