@@ -206,7 +206,8 @@ def test_a_network_whose_folder_was_removed_ends_itself(daemon) -> None:
     processes = ProcessBackend.attach(daemon.path).processes()
     manager = daemon.manager()
     assert manager is not None
-    shutil.rmtree(daemon.path, ignore_errors=True)
+    while daemon.path.exists():  # a host may write a file meanwhile
+        shutil.rmtree(daemon.path, ignore_errors=True)
     wait_until_gone(processes)
     while start_time(manager.pid) == manager.started:  # it has its own end to come
         time.sleep(0.01)
