@@ -11,7 +11,7 @@ from types import FunctionType
 
 from grail.contract import source
 from grail.contract.language import powers
-from grail.verification.paths import Unreadable, current, decide, need, need_limit
+from grail.verification.paths import Unreadable, current, decide, either, need, need_limit
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.zk.gadgets.signed import LIMIT
@@ -167,12 +167,11 @@ def _app_kind(*operands: Num) -> Kind:
     return Kind.SIGNED if is_signed else Kind.UNSIGNED
 
 
-def _operands(left: object, right: object) -> tuple[Term, Term, Kind]:
+def _operands(left: object, right: object, *, compares: bool = False) -> tuple[Term, Term, Kind]:
     if _computes_itself(left) and not current().in_invariant:
         current().is_exact = False
-        if number(right).kind is Kind.SIGNED:
-            raise Unreadable("a bool or a member before a signed number: swap them")
-        return number(left).term, glanced(right).term, Kind.PLAIN
+        if compares or number(right).kind is Kind.PLAIN or either():  # a proof covers both readings
+            return number(left).term, glanced(right).term, Kind.PLAIN
     a, b = used(left), used(right)
     return a.term, b.term, Kind.PLAIN if a.kind is b.kind is Kind.PLAIN else _app_kind(a, b)
 
@@ -251,7 +250,7 @@ def computed(op: str, left: object, right: object) -> Num:
 
 def compared(op: str, left: object, right: object) -> Cond:
     """Apply the comparison of this name in the module `operator`."""
-    a, b, kind = _operands(left, right)
+    a, b, kind = _operands(left, right, compares=True)
     a, b = (b, a) if op in {"ge", "lt"} else (a, b)
     test = t.equal(a, b) if op in {"eq", "ne"} else t.at_most(a, b)
     is_of_app = any(isinstance(each, Cond) and not each.is_plain for each in (left, right))

@@ -59,7 +59,7 @@ def _lookup(bases: Sequence[type], name: str) -> tuple[type, Any]:
 def _bound(call: Caller, member: Any, name: str, instance: object, kind: type) -> Any:
     """Return a class's member as an instance has it; or for None, as the class has it."""
     if type(member) is staticmethod:
-        return member.__func__
+        return Builtin(partial(call, member.__func__))
     if type(member) is classmethod:
         return Builtin(partial(call, member.__func__, kind))
     if type(member) is FunctionType:

@@ -55,6 +55,8 @@ TRAPS = {
     "a check that never runs": ("r = self.R(n)\nself.a = n", "self.a == 0", RECORD + "{}__post_init__ = lambda r: 0 - r.x", "    ", "R."),
     "a circuit's number as a key": ("self.a = n", "self.m[{}] >= 0", MAP, 3, "ceil_div(5, 2)"),
     "a method gets a copy": ("self._add([])", "(x := []) or {} or len(x)", "def _add(self, x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
+    "so does a static one": ("self._add([])", "(x := []) or {} or len(x)", "@staticmethod\ndef _add(x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
+    "a condition's product stays signed": (BUYS, BACKED, "", "", "cost = -(-((n != None) * n)) // U64(3)"),
     "an unreadable action": ("self.a = self.m.after(n, 0)", "{} or self.a == step.before.a", MAP, "step.action", "False"),
 }  # fmt: skip
 
