@@ -33,6 +33,9 @@ def mark_code(
     marked: list[str] = ["..", ""] if what in NAMES else []
     inside = False
     for line in tables_set_off(lines):
+        if line == "Example:":  # napoleon would read the code below it as prose
+            marked += [".. rubric:: Example", ""]
+            continue
         starts = line.startswith(CODE) and marked and not marked[-1]
         if starts and not inside:
             marked += ["::", ""]
