@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from enum import IntEnum
 from functools import cached_property, partial
 from itertools import chain
 from operator import call
@@ -129,6 +130,7 @@ class PlainApp:
         same = {each: each for each in self.children}
         frozen, self._prices = Frozen({**_BASES, **pools, **same}, constants), prices
         self.types = field_types(name_of, frozen.copy_of)
+        frozen.copies_records = any(issubclass(each, IntEnum) for each in self.layout.enums)
         frozen.of(app)
         for form in self.layout.forms:
             frozen.of(form.RECORD if issubclass(form, Packed) else form.ENUM)

@@ -20,11 +20,12 @@ from types import (
     ModuleType,
     SimpleNamespace,
 )
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import text_of_file
+from grail.contract.forms.packed import is_record
 from grail.contract.forms.runs import ORIGINAL
 from grail.contract.functions.text_length import length
 from grail.contract.held import Pooled, code_of
@@ -68,6 +69,8 @@ class Frozen:
         self.mutable: dict[int, tuple[str, Any]] = {}
         """The copied containers that a function could change, with their variables' names."""
         self._variable = ""
+        self.copies_records = False
+        """Whether a `NamedTuple` and a dataclass with slots get copies, as their `IntEnum`s do."""
 
     def code(self) -> Code:
         """Return the functions that have been copied."""
@@ -115,6 +118,8 @@ class Frozen:
             return self._keep(value, self._watched({*map(self.of, value)}))
         if kind in COLLECTIONS:
             return kind(map(self.of, value))
+        if self.copies_records and isinstance(value, tuple) and is_record(kind):
+            return tuple.__new__(self.of(kind), map(self.of, value))
         return self._instance(value)
 
     def copy_of(self, kind: type) -> Any:
@@ -181,6 +186,8 @@ class Frozen:
     def _class(self, old: type) -> type:
         is_plain = all(type(base) is type and "__slots__" not in vars(base) for base in old.__mro__)
         is_own = is_plain and self._is_own(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
+        if self.copies_records and not is_plain and is_record(old) and ORIGINAL not in vars(old):
+            return self._record(old)
         if old is object or (not is_own and not issubclass(old, self._roots)):
             return old
         if not self.functions and not self._originals and issubclass(old, Pooled):
@@ -198,6 +205,20 @@ class Frozen:
                     setattr(new, name, held)
         made: type = self._made[id(old)]
         return made
+
+    def _record(self, old: Any) -> type:
+        """Copy the methods and constants of a class with slots into a subclass."""
+        about = {"__module__": old.__module__, "__qualname__": old.__qualname__, "__slots__": ()}
+        if issubclass(old, tuple):
+            about["__reduce__"] = lambda record: (old, tuple(record))
+        new: Any = self._keep(old, type(old.__name__, (old,), {**about, ORIGINAL: old}))
+        for base in old.__mro__[-2::-1]:
+            for name, value in vars(base).items():
+                if source.function_in(value) or isinstance(value, IntEnum):
+                    setattr(new, name, self.of(value))
+        if getattr(old.__new__, "__defaults__", None):
+            new.__new__ = self._made.get(id(old.__new__)) or self._function(old.__new__)
+        return cast(type, new)
 
     def _function(self, old: FunctionType) -> FunctionType:
         outer, cells = old.__globals__, old.__closure__ or ()

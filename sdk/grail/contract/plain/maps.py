@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from operator import call
 from typing import Any
 
+from grail.contract.forms.runs import original
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.entries import Entries
 from grail.contract.maps.journal import Numbers
@@ -125,7 +126,7 @@ class PlainEntries(Entries):
         if (type_ := self._type).shape.is_set:
             self._lacks("[..]")
         record = type_.record
-        if record and not isinstance(value, record):
+        if record and type(value) is not record and not isinstance(value, original(record)):
             misused(f"{self._name}: got {value!r:.40}", f"give a {record.__name__}")
         self._set(key, value if record else (value,))
 

@@ -269,6 +269,32 @@ def test_two_enums_with_the_same_names_keep_their_own_members():
     assert first.to_python(0) is enums[0].LOW
 
 
+class Task(NamedTuple):
+    stage: Stage = Stage.OPEN
+
+    def is_open(self):
+        return self.stage is Stage.OPEN
+
+
+@dataclass(slots=True)
+class Job:
+    stage: Stage = Stage.OPEN
+
+    def is_open(self):
+        return self.stage is Stage.OPEN
+
+
+def test_the_methods_of_all_records_know_the_members_of_an_int_enum():
+    class Board(PooledApp):
+        FIRST = Task()
+        job: Job = Job()
+
+        def are_open(self, task: Task):
+            return [each.is_open() for each in (task, Task(), self.FIRST, self.job, Job())]
+
+    assert grail.simulate().wallet("alice").deploy(Board).are_open(Task()) == (True,) * 5
+
+
 class Rank(Enum):
     CHIEF = 1
     NONE = 0
