@@ -475,11 +475,9 @@ class Id(Immutable):
         __str__ = __repr__ = __format__
 
         def __eq__(self, other: object) -> Condition:
-            if other is None:
-                return as_condition(False)
-            if not isinstance(other, type(self)):
+            if other is not None and not isinstance(other, type(self)):
                 misused(*mistyped(other, type_name(type(self))))
-            return Condition(equal(self.field, other.field))
+            return as_condition(other is not None and Condition(equal(self.field, other.field)))
 
         def __ne__(self, other: object) -> Condition:
             return ~(self == other)
@@ -590,13 +588,14 @@ def _fitted(field: Field, bits: int) -> UInt:
 
 
 def _any_signed(*values: object) -> bool:
-    return any(isinstance(each, Signed) or (type(each) is int and each < 0) for each in values)
+    return any(isinstance(n, Signed) or (isinstance(n, int) and int(n) < 0) for n in values)
 
 
 def as_signed(value: object) -> SInt:
     """Return any number as a signed integer. Raises `InvalidInput` for other types."""
     if isinstance(value, Signed):
         return value.sint
+    value = int(value) if isinstance(value, int) and int(value) < 0 else value  # of an `IntEnum`
     return SInt.constant(value) if type(value) is int else SInt.of(as_number(value).uint)
 
 

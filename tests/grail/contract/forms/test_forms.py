@@ -295,6 +295,17 @@ def test_the_methods_of_all_records_know_the_members_of_an_int_enum():
     assert grail.simulate().wallet("alice").deploy(Board).are_open(Task()) == (True,) * 5
 
 
+def test_a_negative_member_of_an_int_enum_is_a_signed_number():
+    sign = IntEnum("Sign", {"SHORT": -1})
+
+    class Book(PooledApp):
+        def profit(self, n: U64):
+            return sign.SHORT * n
+
+    assert (sim := grail.simulate()).wallet("alice").deploy(Book).profit(3) == -3
+    sim.check()
+
+
 class Rank(Enum):
     CHIEF = 1
     NONE = 0
