@@ -495,7 +495,13 @@ def _is_of_members(a: ast.expr, b: ast.expr, scope: Scope) -> bool:
     if not is_rewritten and (merging.get() is not None or (run and run._layout.enums)):  # noqa: SLF001
         return False  # an unknown member needs `merging.hooks`
     sides = sorted((a, b), key=lambda side: ast.unparse(side).startswith("self."))  # may branch
-    return any(isinstance(_value(each, scope), Enum | Choice) for each in sides)
+    return any(_is_member(each, scope) for each in sides)
+
+
+def _is_member(node: ast.expr, scope: Scope) -> bool:
+    if isinstance(node, ast.IfExp):
+        return _is_member(node.body, scope) and _is_member(node.orelse, scope)
+    return isinstance(_value(node, scope), Enum | Choice)
 
 
 def _is_identity(a: ast.expr, b: ast.expr, scope: Scope) -> bool:

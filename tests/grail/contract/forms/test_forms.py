@@ -302,7 +302,8 @@ def test_a_negative_member_of_an_int_enum_is_a_signed_number():
         def profit(self, n: U64):
             return sign.SHORT * n
 
-    assert (sim := grail.simulate()).wallet("alice").deploy(Book).profit(3) == -3
+    sim = grail.simulate()
+    assert sim.wallet("alice").deploy(Book).profit(3) == -3
     sim.check()
 
 
