@@ -640,7 +640,8 @@ def state_that(condition: object, message: str) -> None:
     if plain := in_python.get():
         plain.state_that(condition, message)
         return
-    enforce_zero((found := as_condition(condition)).yes.field - 1, message, **found.compared)
+    found = as_condition(condition)
+    enforce_zero(found.yes.field - 1, message, **found.compared)
 
 
 def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, Number]:
