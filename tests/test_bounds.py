@@ -90,6 +90,7 @@ NOT_MADE = {
     "Recorder": "its `fields` are wires of a circuit",
     "Views": "its `fields` are values for a reader",
     "Stored": "it writes a simulated map's entries, in memory",
+    "References": "it writes records into the state of a proof, in memory",
     "Simulation": "its `save` keeps a snapshot in memory",
     "Tree": "its file has a round trip and damaged forms in contract/maps/test_tree.py",
     "Coverage": "it goes only from pytest's workers to their parent",

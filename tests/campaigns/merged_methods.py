@@ -229,7 +229,7 @@ class Traced:
         """Return how a call ends, and its `Outcome` or the line that refuses it."""
         own = copy(sampled)
         own.described = self.whole
-        ending, outcome, failed = by_circuit(own, self.run, sample)
+        ending, outcome, failed, _ = by_circuit(own, self.run, sample)
         if failed is None:
             return ending, outcome
         # A path that refuses all calls has no circuit, so its fork gets the blame.

@@ -96,7 +96,7 @@ def test_a_refusal_has_the_kind_of_its_cause(deployed, name, argument, kind):
     with pytest.raises(Unsatisfied) as caught:
         alice.use(app.action(name)(argument))
     assert caught.value.kind is RefusalKind(kind)
-    assert bool(caught.value.hint) == (kind == "underflow")
+    assert bool(caught.value.hint) == (kind in ("underflow", "unknown_token"))
 
 
 RELEASED = {

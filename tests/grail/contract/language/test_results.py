@@ -168,7 +168,7 @@ def test_a_result_has_as_many_values_as_its_type():
         app_bytes._read_answer(['["Number","Number"]', [[1, 1]]])
 
 
-@pytest.mark.parametrize("result", ["()", "(a, None)", "(a, 1.5)", "(a,) * 65", "{'a': a}"])
+@pytest.mark.parametrize("result", ["()", "(a, ...)", "(a, 1.5)", "(a,) * 65", "{'a': a}"])
 @pytest.mark.filterwarnings("ignore:App runs here")
 def test_other_results_are_refused_by_both(result):
     app = app_of(f"    @action\n    def go(self, tx, a: U64):\n        return {result}\n")

@@ -99,7 +99,7 @@ def test_a_misuse_is_refused_with_its_line(method):
         (Map, {}),
         (Map[grail.OracleKey, U64], {}),
         (Map[U64, float], {}),
-        (Map[U64, Map[U64, U64]], {}),
+        (Map[U64, Map[U64, float]], {}),
         (Map[tuple[U64], U64], {}),
         (Map[U64, U64], {1: 2}),
     ],
