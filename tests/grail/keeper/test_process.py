@@ -28,7 +28,11 @@ def setup(keeper, net, then=""):
 """
 
 
-@pytest.mark.usefixtures("state")
+@pytest.fixture(autouse=True)
+def _own_state_folder(monkeypatch, tmp_path_factory):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("s")))  # short, for sockets
+
+
 def test_the_command_survives_kills_and_outages_and_ends_on_sigterm(tmp_path):
     (bot := tmp_path / "bot.py").write_text(BOT)
     log, main = tmp_path / "log", "from grail.cli import main; main()"
