@@ -21,7 +21,7 @@ from grail.storage.private_files import cache_root, check_private, private_folde
 
 _DIGEST = 32
 
-_COMPUTED = re.compile(r"[0-9a-f]{64}\.(about|app|files|gwp|path|pk|r1cs|same)")
+_COMPUTED = re.compile(r"[0-9a-f]{64}\.(about|app|files|gwp|path|pk|r1cs|reach|same)")
 """The names of the files that the compiler can make again."""
 
 _BLOCK = 4_096

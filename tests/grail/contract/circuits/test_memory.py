@@ -74,6 +74,16 @@ def test_the_cache_on_disk_loses_only_old_files_that_can_be_made_again(monkeypat
     assert [name for name in names if cache.load(name) is None] == [names[2]]
 
 
+def test_the_limit_on_disk_covers_all_files_of_a_compilation(monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    pooled_compiler._apps.clear()
+    packed_description(bank(3))
+    assert [*Cache().folder.iterdir()]
+    monkeypatch.setenv("GRAIL_CACHE_MB", "0")
+    Cache()._prune()
+    assert [*Cache().folder.iterdir()] == []
+
+
 def test_only_a_description_that_is_otherwise_too_large_is_folded(monkeypatch):
     plain = describe(app := bank(3))
     size = len(app_bytes.serialize(plain))
