@@ -27,6 +27,7 @@ from grail.draft.app_call import Called, Planned
 from grail.draft.escrow import OpenEscrow
 from grail.draft.other_apps import at_route
 from grail.errors import LimitMissed, Refused
+from grail.markup import is_member
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, script_fe
@@ -285,8 +286,8 @@ class Quoted:
 
 
 def _is_quantity(value: Value) -> TypeGuard[int]:
-    """Return whether a value may move within a limit. A hash is an `int` too, but may not."""
-    return isinstance(value, int) and not isinstance(value, bool | Digest)
+    """Return whether a value may move within a limit. A hash or an `IntEnum` may not."""
+    return isinstance(value, int) and not isinstance(value, bool | Digest) and not is_member(value)
 
 
 def quoted_part(
@@ -432,7 +433,7 @@ def _written(
         is_own = sender in zip((c.abi for c in shape.keys), write.key, strict=True)
         parts = zip(shape.values, write.old or shape.zeros, write.new or shape.zeros, strict=True)
         for i, (column, old, new) in enumerate(parts):
-            change = new - old if column.type in {"u64", "u128"} else None
+            change = new - old if column.is_number else None
             part = f"{name}.{column.name}" if len(shape.values) > 1 else name
             is_update = (shape.name, write.key, i) in updated
             place = call.app.contract, shape.name, column.name

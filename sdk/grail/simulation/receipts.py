@@ -362,7 +362,7 @@ def _kept(plan: Plan, sender: int) -> Quoted:
             is_own = (OWNER, sender) in zip((c.abi for c in shape.keys), at, strict=True)
             after = numbers or shape.zeros
             for column, was, now in zip(shape.values, old or shape.zeros, after, strict=True):
-                change = now - was if column.type in ("u64", "u128") else None
+                change = now - was if column.is_number else None
                 part = f"{name}.{column.name}" if len(after) > 1 else name
                 value, place = (
                     views.part(column, now),
