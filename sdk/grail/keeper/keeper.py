@@ -20,7 +20,7 @@ from grail.errors import ChainFull, GrailError, InvalidInput, escaped
 from grail.keeper.backend import Backend, Log, wallet_in_use
 from grail.keeper.failures import Failure, is_outage, longer, place_of
 from grail.keeper.handlers import Handler, Subscription, check_function, name_of
-from grail.payments.operation import keys_required
+from grail.payments.operation import once_required
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -307,7 +307,7 @@ class Keeper(StaysHere, Renderable):
 
         self._current = handler
         handler.calls += 1
-        with self._backend.sending(sent, keyed), keys_required(required=keyed is not None):
+        with self._backend.sending(sent, keyed), once_required(required=keyed is not None):
             return self._attempt(handler, function, is_last_try=is_last_try)
 
     def _attempt(

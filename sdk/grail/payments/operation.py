@@ -93,22 +93,22 @@ def under_key(once: object, call: bytes) -> bytes:
     return codec.encode(["once", read_key(once), sha256(call).digest()])
 
 
-_NEEDS_KEY = ContextVar("whether the running code may be repeated", default=False)
+_NEEDS_ONCE = ContextVar("whether the running code may be repeated", default=False)
 
 
 @contextmanager
-def keys_required(*, required: bool) -> Iterator[None]:
+def once_required(*, required: bool) -> Iterator[None]:
     """Set whether the calls of the `with` block must have idempotency keys."""
-    before = _NEEDS_KEY.set(required)
+    before = _NEEDS_ONCE.set(required)
     try:
         yield
     finally:
-        _NEEDS_KEY.reset(before)
+        _NEEDS_ONCE.reset(before)
 
 
-def check_has_key(once: object) -> None:
+def check_has_once(once: object) -> None:
     """Raise `InvalidInput` for a call without a key that a keeper might repeat."""
-    if once is None and _NEEDS_KEY.get():
+    if once is None and _NEEDS_ONCE.get():
         raise InvalidInput(
             "got a call without once= in a handler that may get its event again: nothing was paid",
             hint='give the call once=once, and each further call its own key: once=f"{once}-2"',

@@ -34,10 +34,10 @@ from grail.payments import ancestor_fees, coin_selection, hints, recovery, split
 from grail.payments.operation import (
     Coins,
     Operation,
-    check_has_key,
+    check_has_once,
     intent_of,
     key_of,
-    keys_required,
+    once_required,
 )
 from grail.payments.outbox import key_hash
 from grail.payments.receipt import Receipt
@@ -162,7 +162,7 @@ async def send(
     `fee_rate` is in sat/vB; see `Session.fee_rate`. An earlier transaction keeps its own rate.
     """
     session, account, fee_rate = wallet.session, wallet.account, limit(fee_rate, "sat/vB")
-    check_has_key(once)
+    check_has_once(once)
     intent = intent_of(operation.name, operation.identity, once)
     await lock_key(session, account.script, intent)
     with showing(operation.name, STEPS, shown=wallet.shown) as step:
@@ -179,7 +179,7 @@ async def send(
                 raise
             other = partial(send, wallet, fee_rate=fee_rate)
             purse = session.purse(account.script, unconfirmed=True, fee_rate=fee_rate)
-            with keys_required(required=False):  # a split pays nobody else
+            with once_required(required=False):  # a split pays nobody else
                 splits, left = await splitting.set_apart(
                     session, exc, operation.fee_limit, other, purse
                 )

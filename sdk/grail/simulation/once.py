@@ -11,7 +11,7 @@ from grail.contract.abi.message_shape import SIGNATURE
 from grail.contract.call import DEPLOY
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.constants import content
-from grail.payments.operation import check_has_key, key_taken, keys_required, read_key
+from grail.payments.operation import check_has_once, key_taken, once_required, read_key
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import HELD, Change, commit
 from grail.simulation.world import Deployed, World
@@ -37,9 +37,9 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
     world, hooks = wallet.simulation.world, wallet.simulation.hooks
     if not hooks:
         return _paid_once(wallet, key, identity, pay)
-    check_has_key(key)
+    check_has_once(key)
     height = world.height
-    with block_hooks.paused(), keys_required(required=False):  # `pay` may call this function too
+    with block_hooks.paused(), once_required(required=False):  # `pay` may call this function too
         result = _paid_once(wallet, key, identity, pay)
     if world.height != height:
         hooks.after_block()

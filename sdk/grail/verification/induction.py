@@ -21,7 +21,7 @@ from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.solver import Answer
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.steps import Step, Still, formula
+from grail.verification.steps import StateOnly, Step, formula
 from grail.verification.stored import HEIGHTS
 
 WAITING = ""
@@ -54,7 +54,7 @@ class Way(NamedTuple):
     """One path through a step, and the states of which the lemmas are assumed."""
 
     path: Path
-    step: Still
+    step: StateOnly
     assumed: Sequence[State]
 
 
@@ -84,7 +84,7 @@ class Induction:
         self.lemmas, self._unanswered = self.of_state, 0
 
     def _lemma(self, name: str, state: State) -> Term:
-        return formula(self.model, name, Still(state))
+        return formula(self.model, name, StateOnly(state))
 
     def _goal(self, name: str, way: Way) -> Term:
         if name in self.of_state:
@@ -114,10 +114,10 @@ class Induction:
             for path, after in self._befores(self.present, HEIGHT)
         )
 
-    def _step(self, action: str, of_state: bool) -> tuple[Still, tuple[State, ...]]:
+    def _step(self, action: str, of_state: bool) -> tuple[StateOnly, tuple[State, ...]]:
         model, state = self.model, self.state
         if action == WAITING and of_state:
-            return Still(TermCall(model, STATE, state, HEIGHT).state), (state,)
+            return StateOnly(TermCall(model, STATE, state, HEIGHT).state), (state,)
         if action == WAITING:
             later = t.add(HEIGHT, BLOCKS)
             paths.need(t.at_most(state.pool.fields["last_block"][0], HEIGHT))

@@ -26,7 +26,7 @@ def _plain(row: Sequence[Term]) -> tuple[Num, ...]:
 
 
 @dataclass(eq=False)
-class Still(Modelled):
+class StateOnly(Modelled):
     """The `step` of an invariant that reads only the state. Proofs may assume such an invariant."""
 
     WHAT = "`step`"
@@ -59,7 +59,7 @@ class Still(Modelled):
 
 
 @dataclass(eq=False)
-class Step(Still):
+class Step(StateOnly):
     """A call of an `action`; or without one, `blocks` pass. An unreadable action has no `tx`."""
 
     was: State
@@ -156,7 +156,7 @@ def _published(value: object) -> Any:
     return as_plain(numbers.number(value) if type(value) is int else value)
 
 
-def formula(model: Model, invariant: str, step: Still, known: Collection[Term] = ()) -> Term:
+def formula(model: Model, invariant: str, step: StateOnly, known: Collection[Term] = ()) -> Term:
     """Return when an invariant is true and raises no error, given some `known` facts."""
 
     def run() -> None:

@@ -320,7 +320,7 @@ class FormedMap:
         place = self._place(at := self._flat(key, ""))
         if enum := self._of.without_zero:
             name = self._of.shape.name
-            state_that(self.has(key), f"the key is not in {name}, and no member of {enum} is 0")
+            state_that(self.has(key), f"the key is not in {name}, and {enum} has no default member")
         return self._entries[at] if place is None else place.value()
 
     def __setitem__(self, key: object, value: object) -> None:
