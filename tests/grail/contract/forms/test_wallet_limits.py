@@ -49,7 +49,7 @@ class Club(PooledApp):
         self.cards[tx.sender] = Card(Role.MEMBER, Right.PAY, Badge(Role.ADMIN), None)
 
     @action
-    def into_a_map(self, tx):
+    def into_a_map(self, _tx):
         self.tiers[1] = self.tier
 
     @action
@@ -57,7 +57,7 @@ class Club(PooledApp):
         tx.open(self.Ticket(tier=self.tier))
 
     @action
-    def lower(self, tx):
+    def lower(self, _tx):
         self.tier = Tier.LOW
 
 
