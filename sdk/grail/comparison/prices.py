@@ -153,6 +153,8 @@ def _price_column(table: Table) -> tuple[int, str]:
     orders = (counts_rows(table.columns[at]) or cells.are_stamps(table.sample(at)) for at in likely)
     if not found and all(orders):
         found = by_name(table, numeric)
+    if not found and len(likely) > 1:
+        found = by_name(table, [at for at in numeric if _may_be_quote(table.name(at))])
     found = found or likely or numeric
     plain = [at for at in found if any(map(_is_plain, table.labels[at]))]
     if len(found := plain or found) > 1:
@@ -172,6 +174,11 @@ def _is_kind_of_price(name: str) -> bool:
     if word in {"", "rate"} or _DERIVED.intersection(parts):
         return False
     return QUANTITIES.isdisjoint(takewhile("per".__ne__, parts[parts.index(word) :]))
+
+
+def _may_be_quote(name: str) -> bool:
+    """Whether only the word tick speaks against a price. It also means a market's quote."""
+    return (_DERIVED | QUANTITIES).intersection(words(name)) == {"tick"}
 
 
 def _is_plain(name: str) -> bool:

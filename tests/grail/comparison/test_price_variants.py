@@ -135,6 +135,8 @@ GUESSED = {
     "candles that pandas saved": (lines("0,1,2,3,4", "{s},{o},{h},{l},{c}"), "column="),
     "a square root": (lines("time,sqrtPriceX96,eth_usd", "{t:%F},396{n},{c}"), "column="),
     "a kind of price": (lines("date,trades,tick price", "{t:%F},7,{c}"), "column="),
+    "the rate of a tick": (lines("date,trades,gas,tick rate", "{t:%F},7,9,{c}"), "column="),
+    "the last tick": (lines("date,trades,gas,last tick", "{t:%F},7,9,{c}"), "column="),
     "beside row numbers": (lines("id,last tick", "{n},{c}", 1), "column="),
     "a falling reserve": (pd.DataFrame({"price": PRICES, "reserve": RESERVES}), "order="),
     "a falling reserve without a name": (pd.DataFrame({"price": PRICES, 1: RESERVES}), "order="),
@@ -160,6 +162,7 @@ GUESSED = {
 REFUSED = {
     "two tickers": (TICKERS.to_csv(), {}, ["'Close BTC-USD', 'Close ETH-USD'", "column="]),
     "the close of two": (TICKERS, {"column": "Close"}, ["'Close BTC-USD', 'Close ETH-USD'"]),
+    "a rate that is no price": (lines("btc,eth,hash rate", "{o},{c},7"), {}, ["'btc', 'eth'"]),
     "no header": (lines("", "{s},{o},{c}"), {}, ["column=: 1, 2"]),
     "no such position": (lines("", "{s},{c}"), {"column": 2}, ["0 to 1"]),
     "no such order": (lines("", "{s},{c}"), {"order": "down"}, ["'down'", "newest first"]),
