@@ -711,7 +711,7 @@ def ceil_div(left: U64, right: U64) -> U64:
     if plain := in_python.get():
         return cast(U64, plain.ceil_div(left, right))
     if mixed := by_kind(left, right):
-        return cast(U64, mixed(ceil_div))
+        return cast(U64, mixed(ceil_div, is_blind=True))
     if _any_signed(left, right):
         return cast(U64, -(-any_number(left) // right))
     return cast(U64, rounded_up(divide(left, right)[0]))
@@ -764,7 +764,7 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
         return either(as_condition(condition), if_true, if_false)
     if mixed := by_kind(if_true, if_false):
-        return mixed(lambda *sides: where(condition, *sides))
+        return mixed(lambda *sides: where(condition, *sides), is_blind=True)
     if _any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)
         return cast(U64, Signed(signed.choose(as_condition(condition).yes, *sides)))

@@ -69,9 +69,9 @@ def guard() -> Field | None:
     return None if (flow := merging.get()) is None else flow.circuit.guard
 
 
-def by_kind(*operands: Any) -> Callable[[Callable[..., Any]], Any] | None:
+def by_kind(*operands: Any) -> Callable[..., Any] | None:
     """If one of these is a merged number of several kinds, return what applies a function."""
     for each in operands if merging.get() is not None else ():
         if apply := getattr(type(each), "_by_kind", None):
-            return lambda function: apply(function, *operands)
+            return lambda function, **how: apply(function, *operands, **how)
     return None

@@ -234,11 +234,16 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     # ---- operators
 
     @staticmethod
-    def _by_kind(function: Operator, *operands: Any, on_ints: Operator | None = None) -> Any:
+    def _by_kind(
+        function: Operator, *operands: Any, on_ints: Operator | None = None, is_blind: bool = False
+    ) -> Any:
         """Call a function once for each kind that its result may have, under that case's guard.
 
         The result is signed if an operand is. Without `on_ints`, it is never an `int`.
+        `is_blind` says that its value does not depend on the kinds.
         """
+        if is_blind and any(isinstance(each, Masked) for each in operands):
+            return Masked.through(function, *operands)
         origins = origins_of(*operands)
         if not all(map(is_number, operands)):
             raise TypeError(f"expected numbers, got {[type(each).__name__ for each in operands]}")
@@ -332,18 +337,27 @@ def _kind_blind(op: Operator) -> tuple[Operator, Operator]:
     return (lambda a, b: Masked.through(op, a, b)), (lambda a, b: Masked.through(op, b, a))
 
 
+def _difference(left: Any, right: Any) -> Any:
+    """Subtract with a `Masked`. Its kind matters if an unsigned difference could be negative."""
+    if any(isinstance(n, Signed) and not isinstance(n, Mixed) for n in (left, right)):
+        return operator.sub(*unmasked(left, right))
+    if not (isinstance(right, Masked) and any(left is each for each in right._operands)):
+        _needs_its_kind()
+    return Masked.through(operator.sub, left, right)  # `x & y` is at most an unsigned `x`
+
+
 class Masked(Mixed):
     """The result of `a & b` as a signed number, although it is unsigned if one operand is.
 
     Ids of released apps depend on that form. It serves only for what gives the same value with
-    either kind. Any other use, such as `-`, reads `_parts`, and so gives the method `Exact.AND`.
+    either kind. Any other use reads `_parts`, and so gives the method `Exact.AND`.
     """
 
     _enums: Enums = frozenset()
 
-    def __init__(self, number: Any, *, is_quotient: bool = False) -> None:
+    def __init__(self, number: Any, *operands: Any, is_quotient: bool = False) -> None:
         self._number, self.merged_at = number, origins_of(number)
-        self._is_quotient = is_quotient
+        self._operands, self._is_quotient = operands, is_quotient
         if _fills_a_signed_number(number):
             _needs_its_kind()
 
@@ -390,6 +404,12 @@ class Masked(Mixed):
     def __neg__(self) -> Any:
         return -self._number
 
+    def __sub__(self, other: object) -> Any:
+        return _difference(self, other)
+
+    def __rsub__(self, other: object) -> Any:
+        return _difference(other, self)
+
     __add__, __radd__ = _kind_blind(operator.add)
     __mul__, __rmul__ = _kind_blind(operator.mul)
     __floordiv__, __rfloordiv__ = _kind_blind(operator.floordiv)
@@ -434,7 +454,7 @@ def _anded(result: Any, *operands: Any) -> Any:
     if Kind.SIGNED not in parts or not any(_may_be_unsigned(each._parts) for each in views):
         return result
     if Exact.AND not in merging.get().plan.exact:
-        return Masked(result)
+        return Masked(result, *operands)
     when, number = parts.pop(Kind.SIGNED)
     signs = [_cases([each], keeps_ints=False).get(Kind.SIGNED, ZERO) for each in views]
     stays = _product([*signs, when])

@@ -44,7 +44,7 @@ def chosen(values, by, **names):
     return f"({''.join(first)}{values[-1]})".format(**names)
 
 
-def check(expression, left, right, rounds):
+def check(expression, left, right, rounds, app=APP):
     x, y = chosen(left, "i", u="a", s="c"), chosen(right, "j", u="b", s="d")
     pick = Random(expression).choice
     unsigned, signed = (0, 1, 7, 100, 2**64 - 1), (0, BIAS - 9, BIAS, BIAS + 5, 2**64 - 1)
@@ -52,7 +52,7 @@ def check(expression, left, right, rounds):
     numbers += [map(pick, (unsigned, unsigned, signed, signed)) for _ in range(rounds)]
     calls = product(map(tuple, numbers), range(len(left)), range(len(right)))
     given = [dict(zip("abcdij", (*values, i, j), strict=True)) for values, i, j in calls]
-    compare(class_of(APP.format(x, y, expression)), counts := Counter(), given=given, searched=0)
+    compare(class_of(app.format(x, y, expression)), counts := Counter(), given=given, searched=0)
     return counts
 
 
@@ -61,6 +61,18 @@ def test_an_operator_on_all_kinds(expression):
     counts = check(expression, EVERY_KIND, EVERY_KIND if expression in BINARY else ("0",), 1)
     assert counts["methods merged, forked and simulated"]
     assert counts["calls accepted"] >= 4
+
+
+MASKED = ["x - (x & y)", "(x & y) - d", "d - (x & y)", "where(a > 5, x & y, b)"]
+MASKED += ["ceil_div(x & y, b)", "ceil_div(b, x & y)"]
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("expression", MASKED)
+def test_a_mask_gives_the_right_value_where_nothing_shows_its_kind(expression):
+    app = APP.partition("tx.pay_in(")[0] + "return U64(result % 1_009), result < 0\n"
+    for pair in product([("0", "{u}"), ("13", "-6"), EVERY_KIND], [("-6",), EVERY_KIND]):
+        assert check(expression, *pair, 4, app)["calls accepted"]
 
 
 @pytest.mark.nightly
