@@ -111,7 +111,7 @@ REFUSED = {
         "minting an `OwnToken`": (hooks("tx.mint(1, token=self.yes)", OWN), "only the app's"),
     },
     "an action that takes orders": {
-        "coins with `any_token=True`": (
+        "a guarded coin with a token for which the pool has no field": (
             [
                 each.replace("(PooledApp)", "(PooledApp, any_token=True)")
                 for each in with_orders(
@@ -126,7 +126,7 @@ REFUSED = {
             with_orders("tx.call(sink.put(1), pay={self.gold: 1})", parameters="sink: Sink"),
             ESCROWS,
         ),
-        "a pool field with an app as a value": (with_orders("pass", "sink: Sink"), ESCROWS),
+        "an app value in a field of the pool": (with_orders("pass", "sink: Sink"), ESCROWS),
     },
     "a guarded coin's class": {
         "a map": (coin("m: Map[U64, U64] = Map()"), "only the app's own class"),
@@ -146,7 +146,7 @@ REFUSED = {
         "a coin": (through_interface("Box"), "not a coin of"),
         "a `Price`": (through_interface("Price"), NOT_SINGLE),
     },
-    "an app as a value": {
+    "an app value": {
         "a read of its fields": ([app(act("return safe.total", "safe: Safe"))], "as a value"),
     },
     "a child": {
@@ -166,7 +166,9 @@ REFUSED = {
             "a message cannot hold",
         ),
     },
-    "a result": {"a `Bytes32`": ([app(act("return x", "x: Bytes32"))], "253 bits")},
+    "a method's return value": {
+        "a `Bytes32`, such as a SHA-256 digest": ([app(act("return x", "x: Bytes32"))], "253 bits")
+    },
 }
 PAIRS = [(this, other) for this, row in REFUSED.items() for other in row]
 
