@@ -78,6 +78,15 @@ class HookedPool(grail.PooledApp):
         is_fair = y - self.holds(other) >= rest * y // (x + rest)
         return bool(is_fair and self.holds(sold) * self.holds(other) >= x * y)
 
+    @invariant
+    def providers_get_their_part(self, step: Step) -> bool:
+        """Shares are paid with their part of both tokens, rounded down."""
+        total = step.before.shares + self.locked_shares
+        return step.action != "remove" or all(
+            step.gets(step.sender, token) == step.given.shares * step.before.holds(token) // total
+            for token in (self.token0, self.token1)
+        )
+
 
 def main(net: grail.Connection) -> HookedPool:
     """Alice trades twice, and the second trade pays for the first one's size."""

@@ -29,6 +29,7 @@ def test_positions_cost_and_return_what_they_do_at_uniswap(deploy):
     ("lower", "sale", "given", "got"),
     [(0, "sell1", "token0", "token1"), (-120, "sell0", "token1", "token0")],
 )
+@pytest.mark.filterwarnings("ignore:.*this trade is large")  # it doubles the reserve
 def test_a_limit_order_is_filled_as_at_uniswap(deploy, lower, sale, given, got):
     pool = deploy(RangePool, root=Q96)
     pool.use("alice", "add", -WIDEST, WIDEST, 2 * E18)

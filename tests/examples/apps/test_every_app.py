@@ -5,12 +5,23 @@ from gallery import NAMES, app_in, told
 
 import grail
 
+NO_PROMISE_NEEDS = {
+    "hooked_pool": [
+        # Only words the refusal: `holds` refuses another token too.
+        "tx.require(token in (self.token0, self.token1), 'not a token of the...",
+        # An argument for an unknown callee, which no invariant can see.
+        "min(amount * ALL // x, ALL)",
+    ]
+}
+
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", NAMES)
 def test_the_audit_is_clean(name):
     audit = app_in(name).audit(progress=False)
-    assert audit.passed, str(audit)
+    unnoticed = [finding.rule.text for finding in audit.unnoticed]
+    expected = "", (), NO_PROMISE_NEEDS.get(name, [])
+    assert (audit.broken, audit.unused, unnoticed) == expected, str(audit)
 
 
 @pytest.mark.nightly

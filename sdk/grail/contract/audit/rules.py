@@ -55,6 +55,7 @@ def rules(app: type[Pooled]) -> list[Rule]:
     """Return all rules of an app and of the functions that it calls, sorted by file and line."""
     code, maps = code_of(app), maps_of(app)
     called = {name: code.called_by(name) for name in (*source.OWN, *actions_of(app))}
+    asked = code.called_by(*questions_of(app))  # an invariant may ask these after any step
     copies: dict[tuple[str, CodeType], list[FunctionType]] = {}  # a decorator makes several
     for function in _functions(code):
         own = printing.original_of(function.__code__)
@@ -62,7 +63,8 @@ def rules(app: type[Pooled]) -> list[Rule]:
     found: list[Rule] = []
     for (_, own), functions in copies.items():
         callers = [name for name in called if any(each in called[name] for each in functions)]
-        found += _rules(callers[0] if len(callers) == 1 else own.co_name, functions, maps)
+        has_one = len(callers) == 1 and not any(each in asked for each in functions)
+        found += _rules(callers[0] if has_one else own.co_name, functions, maps)
     return sorted(found, key=lambda rule: (rule.file, rule.line))
 
 

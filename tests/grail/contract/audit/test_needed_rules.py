@@ -103,3 +103,32 @@ def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monk
     breach = search.missed(rule)
     assert isinstance(breach, Breach)
     assert {deed.action for deed in breach.deeds} == {DEPLOY, "order", "fund", "carry_out"}
+
+
+class Ballot(PooledApp):
+    votes: U64 = 0
+
+    def has_won(self) -> bool:
+        return self.votes > 0 and self.votes % 2 == 0
+
+    @action
+    def vote(self, tx):
+        self.votes += 1
+
+    @action
+    def execute(self, tx):
+        tx.require(self.has_won(), "not won")
+        self.votes = 0
+
+    @grail.invariant
+    def even_votes_win(self, step):
+        return step.action != "vote" or self.has_won() == (self.votes % 2 == 0)
+
+
+def test_a_question_of_one_action_is_tried_after_all_actions():
+    search = Search(Ballot, 1)
+    games = search.play()
+    assert [next(games) for _ in range(3)] == [None] * 3
+    search._afterwards = lambda *_: None  # further games would find it by luck
+    [rule] = [each for each in rules(Ballot) if "% 2" in each.text]
+    assert search.missed(rule).promise.name == "even_votes_win"
