@@ -39,7 +39,9 @@ def no_member(enum: str) -> str:
 
 def missing_member(error: Exception) -> str:
     """Return that message if the error comes from a call such as `Stage(9)`, and else ""."""
-    steps = traceback.walk_tb(error.__traceback__) if isinstance(error, ValueError) else ()
+    if not isinstance(error, ValueError) or isinstance(error, InvalidInput):
+        return ""  # the compiler's own errors, such as `NeedsValue`, are `ValueError`s too
+    steps = traceback.walk_tb(error.__traceback__)
     calls = (frame for frame, _ in steps if frame.f_code is type(Enum).__call__.__code__)
     return next((no_member(frame.f_locals["cls"].__name__) for frame in calls), "")
 
