@@ -9,6 +9,7 @@ from grail.contract.abi.scalars import scalar
 from grail.contract.bytes32.long_texts import WithTexts
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.declarations.app_values import AppId, app_type, names_an_app
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.forms.packed import form_of, is_form
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import PublicKey
@@ -62,7 +63,7 @@ FIELD_CLASSES: Mapping[object, FieldClass] = _WithApps(
 
 FIELD_TYPES = {
     "int",
-    *(scalar(each.__name__).written for each in FIELD_CLASSES.values()),
+    *(scalar(stored_name(each)).written for each in FIELD_CLASSES.values()),
     *FIELD_CLASSES,
 }
 """The types of `FIELD_CLASSES` as they stand in annotations, with and without quotes."""

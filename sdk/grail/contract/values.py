@@ -420,10 +420,10 @@ class Signed(Number):
         return Signed(SInt.of(self.sint.parts()[1]))
 
 
-Wide.__name__, Signed.__name__ = "U128", "I64"  # descriptions and errors show these names
-Number.__qualname__, Wide.__qualname__, Signed.__qualname__ = "U64", "U128", "I64"  # for help only
+Number.__name__, Wide.__name__, Signed.__name__ = "U64", "U128", "I64"  # ids use `stored_name`
+Number.__qualname__, Wide.__qualname__, Signed.__qualname__ = "U64", "U128", "I64"
 
-NUMBERS: Mapping[str, type[Number]] = {each.__name__: each for each in (Number, Wide, Signed)}
+NUMBERS: Mapping[str, type[Number]] = {"Number": Number, "U128": Wide, "I64": Signed}
 """The types of numbers, by their names in an app's description."""
 
 

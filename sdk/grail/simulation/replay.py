@@ -25,6 +25,7 @@ from grail.contract.abi.defined import Compound
 from grail.contract.abi.scalars import APP, HASH, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import ListType
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, SATS, coins_of
 from grail.contract.maps.hashes import HASHED, Digest, Note
@@ -401,9 +402,11 @@ class _Sender:
         types = state.app.plain.methods[row.action].types
         for (name, hint), given in zip(types.items(), row.arguments, strict=True):
             if hint in FIELD_CLASSES:
-                found[name] = self._value(state, FIELD_CLASSES[hint].__name__, given)
+                found[name] = self._value(state, stored_name(FIELD_CLASSES[hint]), given)
             elif isinstance(hint, ListType):
-                found[name] = hint.made(given.rows, lambda t, n: self._value(state, t.__name__, n))
+                found[name] = hint.made(
+                    given.rows, lambda t, n: self._value(state, stored_name(t), n)
+                )
             elif isinstance(hint, MessageType):
                 found[name] = self._message(state, hint, given)
             elif escrows_of(hint):
@@ -455,7 +458,7 @@ class _Sender:
         self._reach(row.height - blocks_before(state.app.outline, self._world))
         wanted, pool = state.app.outline.method(DEPLOY).parameters, plain.kinds[0]
         given = {
-            field: self._value(state, type_.__name__, number)
+            field: self._value(state, stored_name(type_), number)
             for (field, type_), number in zip(pool.classes.items(), fields, strict=True)
             if field in wanted
         }

@@ -15,6 +15,7 @@ from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_v
 from grail.contract.abi.results import result_type
 from grail.contract.abi.scalars import scalar
 from grail.contract.any_token.amounts import widened
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.held import CARRIER
 from grail.contract.maps.journal import Column, EventShape, Numbers
 from grail.contract.plain.coins import Coin
@@ -82,7 +83,7 @@ class Views:
         if answer is None:
             return None
         type_, number = answer  # an older pickle has a class
-        text = type_ if isinstance(type_, str) else type_.__name__
+        text = type_ if isinstance(type_, str) else stored_name(type_)
         return result_type(text).to_python(number, self)
 
     def units(

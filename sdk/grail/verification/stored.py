@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from grail.contract import values
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, mutable_in
 from grail.contract.language.texts import MAX_TEXT
@@ -150,7 +151,7 @@ class Table:
     @property
     def sorts(self) -> tuple[str, ...]:
         """The names of the types of a key's terms."""
-        return (*(each.__name__ for each in self.keys),)
+        return (*(stored_name(each) for each in self.keys),)
 
     def with_any_rows(self, name: str, last_serial: Term | None = None) -> Table:
         """Return a table like this, with unknown rows."""

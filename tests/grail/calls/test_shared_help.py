@@ -2,6 +2,7 @@
 
 import inspect
 import linecache
+import pydoc
 import re
 from textwrap import dedent, indent
 from typing import NamedTuple
@@ -82,8 +83,9 @@ def test_a_simulated_call_shows_the_text_of_a_chain_and_then_its_difference():
 
 
 @pytest.mark.parametrize("name", ["U64", "U128", "I64"])
-def test_a_signature_shows_a_type_as_users_write_it(name):
+def test_help_and_signatures_show_a_type_as_users_write_it(name):
     assert inspect.formatannotation(getattr(grail, name)).endswith(f".{name}")
+    assert pydoc.describe(getattr(grail, name)) == f"class {name}"
 
 
 STAGE = """

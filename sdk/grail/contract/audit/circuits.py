@@ -14,6 +14,7 @@ from grail.contract.audit.simulation import Chain, Coin, Deed, Done, State, escr
 from grail.contract.bytes32.halves import stored_fields
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import Items
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.description import Method, Outcome
 from grail.contract.held import CARRIER, stored_types
 from grail.contract.maps.tree import Tree
@@ -146,7 +147,7 @@ class Circuits:
 
     def _stored(self, coin: Coin) -> Coin:
         """Return a coin with each `Bytes32` in two fields, as a circuit has it."""
-        means = [each.__name__ for each in self._chain.types[coin.kind].values()]
+        means = [stored_name(each) for each in self._chain.types[coin.kind].values()]
         return coin._replace(fields=stored_fields(means, coin.fields))
 
     def _own(self, coins: Sequence[Coin]) -> list[Coin]:

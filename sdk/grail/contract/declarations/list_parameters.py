@@ -15,6 +15,7 @@ from grail.contract.abi.composites import Items as Items  # noqa: PLC0414 -- pic
 from grail.contract.abi.composites import ListOf
 from grail.contract.abi.composites import length_input as length_input  # noqa: PLC0414
 from grail.contract.abi.scalars import scalar
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.values import Condition, Id, Number
 from grail.errors import InvalidInput
 
@@ -77,7 +78,7 @@ def list_type(
     [item, *more] = typing.get_args(hint) or (None,)
     is_tuple = typing.get_origin(item) is tuple
     parts = [classes.get(each) for each in (typing.get_args(item) if is_tuple else (item,))]
-    known = tuple(each for each in parts if each is not None and scalar(each.__name__).in_lists)
+    known = tuple(each for each in parts if each is not None and scalar(stored_name(each)).in_lists)
     if more or len(known) != len(parts) or not 1 + is_tuple <= len(parts) <= MAX_PARTS:
         raise InvalidInput(
             f"{what} is a list of items that a method cannot take",
@@ -97,4 +98,4 @@ def list_type(
             f"{what} has {most - least + 1} different lengths, expected at most {MAX_LENGTHS}",
             hint=f"each length is a circuit: allow fewer, or write Length({most}) for only one",
         )
-    return ListType(tuple(scalar(each.__name__) for each in known), least, most, known)
+    return ListType(tuple(scalar(stored_name(each)) for each in known), least, most, known)

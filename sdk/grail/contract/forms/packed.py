@@ -24,6 +24,7 @@ from grail.contract.abi.scalars import scalar
 from grail.contract.bytes32.halves import PIECE_BITS, input_names
 from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_values import AppId
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.declarations.type_hints import type_hints
 from grail.contract.forms import runs
 from grail.contract.forms.enums import Choice, choice_of
@@ -319,7 +320,7 @@ def _inner(what: str, hint: object, classes: Mapping[object, Any]) -> Any:
 
 @cache
 def _packed(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
-    types = {name: scalar(part.__name__) for name, part in parts}
+    types = {name: scalar(stored_name(part)) for name, part in parts}
     abi = OptionalType("", types) if record is None else RecordType(record.__name__, types)
     if not 0 < abi.pieces <= MAX_WORDS:
         raise InvalidInput(

@@ -12,6 +12,7 @@ from grail.contract import source
 from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_code import TX, AppCode
 from grail.contract.declarations.app_values import AppId, has_interface
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.declarations.type_hints import type_hints
 from grail.contract.forms.packed import is_form
 from grail.contract.held import (
@@ -57,7 +58,7 @@ class Signature(NamedTuple):
     def text(self) -> str:
         """What the caller and the callee must agree on, such as `on_swap(Number)Number`."""
         given, results = (
-            ",".join(each.__name__ for each in types)
+            ",".join(stored_name(each) for each in types)
             for types in (self.parameters.values(), self.results)
         )
         return f"{self.name}({given}){results}"

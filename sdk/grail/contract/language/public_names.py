@@ -8,7 +8,7 @@ from grail.contract.language.texts import MARK
 from grail.display.user_input import as_given
 
 _CLASSES = {
-    "U64": "Number Size PlainNumber Unsigned Quotient RoundedUp Member",
+    "U64": "Size PlainNumber Unsigned Quotient RoundedUp Member",
     "I64": "Signed",
     "bool": "Condition Truth",
     "str": "Text PlainText PlainLongText",

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 from grail.contract.abi.results import whole
 from grail.contract.bytes32.halves import width
 from grail.contract.bytes32.traced import Bytes32, Split
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.declarations.type_hints import type_hints
 from grail.contract.maps.hashes import checked_elements
 from grail.contract.maps.journal import (
@@ -192,10 +193,10 @@ def _empty_root(shape: MapShape) -> int:
 def column_of(name: str, type_: Any) -> Column:
     """Describe a part whose values have this class in a method."""
     if issubclass(type_, Split) and type_ is not Bytes32:
-        return Column(name, type_.__name__, f"text{type_.COUNT}")
+        return Column(name, stored_name(type_), f"text{type_.COUNT}")
     is_number = not issubclass(type_, Id | Condition)
     zero = type_.assigned(0).element.value if is_number else getattr(type_, "ZERO", 0)
-    return Column(name, type_.__name__, "bytes32" if type_ is Bytes32 else type_.TYPE, zero)
+    return Column(name, stored_name(type_), "bytes32" if type_ is Bytes32 else type_.TYPE, zero)
 
 
 def declared(

@@ -8,7 +8,7 @@ from enum import IntEnum
 from functools import cached_property, partial
 from itertools import chain
 from operator import call
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from grail.contract import values
 from grail.contract.abi.results import leaves, packed, type_text
@@ -19,6 +19,7 @@ from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.declarations.methods import getter_of
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.escrow import Escrow, escrow_class, escrows_of
 from grail.contract.forms.packed import Packed, PlainPacked, unpacked, validate_given
 from grail.contract.forms.references import release
@@ -161,7 +162,7 @@ class PlainApp:
         self.token_fields = [
             at for at, type_ in enumerate(pool.classes.values()) if type_ is values.Token
         ]
-        self.amounts = Amounts.of([t.__name__ for t in k.classes.values()] for k in self.kinds)
+        self.amounts = Amounts.of([stored_name(t) for t in k.classes.values()] for k in self.kinds)
         self._has_before = pool.plain.before is not PlainPool.before
         self._has_wide = self.layout.has_wide
         self.divisions = Divisions(self.layout)
@@ -409,7 +410,7 @@ class PlainApp:
 
 
 def _type_name(value: object) -> str:
-    return cast(type, class_of(value)).__name__
+    return stored_name(class_of(value))
 
 
 def _each(kind: type, read: Callable[[Any], Any], several: Sequence[Any]) -> Any:

@@ -13,6 +13,7 @@ from grail.contract.abi.scalars import IDENTITY, JOURNAL, U64
 from grail.contract.bytes32.halves import HIGH, wide_places
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.chosen_tokens import Chosen
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.description import SATS as SATS_REF
 from grail.contract.description import (
     CoinClass,
@@ -112,7 +113,7 @@ def describe_method(
 def field_types(held: type[Held], fields: Sequence[tuple[str, str]]) -> tuple[str, ...]:
     """Return each field's type name. For an item of the list `votes`, it is `Number[votes]`."""
     part = {name: of for of, several in several_of(held).items() for name in several.names}
-    own = [field_text(t.__name__, part.get(name, "")) for name, t in fields_of(held).items()]
+    own = [field_text(stored_name(t), part.get(name, "")) for name, t in fields_of(held).items()]
     own += [HIGH] * len(wide_places(own))
     own += [(IDENTITY if n in identity.FIELDS else JOURNAL).name for n, _ in fields[len(own) :]]
     return tuple(own[: len(fields)])
@@ -128,7 +129,7 @@ def type_name(hint: Any, app: type[Pooled]) -> str:
     if escrows := escrows_of(hint):
         return Escrows(escrows[0].__name__, is_list=hint is not escrows[0]).name
     coins = coins_of(hint)
-    return Coins(tuple(coin.__name__ for coin in coins)).name if coins else str(hint.__name__)
+    return Coins(tuple(coin.__name__ for coin in coins)).name if coins else stored_name(hint)
 
 
 def apps_named(app: type[Pooled]) -> dict[str, str]:

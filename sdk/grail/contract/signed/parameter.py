@@ -11,6 +11,7 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from grail.contract.abi.message_shape import MAX_FIELDS, SIGNATURE, MessageShape
 from grail.contract.bytes32.traced import Bytes32
+from grail.contract.declarations.stored_names import stored_name
 from grail.contract.declarations.type_hints import type_hints
 from grail.contract.language.running import fork
 from grail.contract.signed.keys import PublicKey, state_signed
@@ -174,5 +175,5 @@ def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> Mess
                 "name a coin by its serial number",
             )
     parts = tuple(classes[hints[name]] for name in names)
-    fields = tuple((name, part.__name__) for name, part in zip(names, parts, strict=True))
+    fields = tuple((name, stored_name(part)) for name, part in zip(names, parts, strict=True))
     return MessageType(record, parts, MessageShape(record.__name__, fields))

@@ -1,0 +1,16 @@
+"""The names under which descriptions, interfaces and signed messages record types."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from grail.contract.abi import scalars
+from grail.contract.values import Number
+
+
+def stored_name(type_: Any) -> str:
+    """Return the recorded name of a method's type. It is part of apps' ids, so it never changes.
+
+    It is the class's own name, except that `U64` is recorded as `Number`.
+    """
+    return scalars.U64.name if type_ is Number else str(type_.__name__)
