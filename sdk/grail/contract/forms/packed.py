@@ -21,7 +21,7 @@ from weakref import WeakKeyDictionary
 
 from grail.contract.abi.defined import MAX_WORDS, Compound, OptionalType, RecordType, words_of
 from grail.contract.abi.scalars import scalar
-from grail.contract.bytes32.halves import PIECE_BITS, input_names
+from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.stored_names import stored_name
@@ -38,7 +38,6 @@ from grail.errors import InvalidInput
 from grail.zk import location
 from grail.zk.circuit import Circuit, Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, decompose_whole
-from grail.zk.gadgets.integers import UInt
 
 
 class Packed(Split):
@@ -94,8 +93,7 @@ class Packed(Split):
     @classmethod
     def argument(cls, name: str, private: Callable[[str], Field]) -> Any:
         """Read a parameter."""
-        pieces = (UInt.awaiting(private(each), PIECE_BITS) for each in input_names(name, cls.COUNT))
-        return unpacked(cls(*pieces), name, is_argument=True)
+        return unpacked(cls.from_inputs(name, private), name, is_argument=True)
 
     def _groups(self) -> dict[str, list[Field]]:
         rest = iter(self.pieces)

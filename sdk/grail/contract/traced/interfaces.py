@@ -16,7 +16,7 @@ from typing import Any, cast
 
 from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
 from grail.contract.any_token.traced import is_same
-from grail.contract.bytes32.traced import Split, read_argument
+from grail.contract.bytes32.traced import Split
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.app_values import AppId, app_type
 from grail.contract.held import SATS, FieldClass, Pooled
@@ -99,7 +99,7 @@ class _Starting(_Inner):
 
     def _field(self, type_: FieldClass, name: str, port: tuple[int, int, int], at: int) -> object:
         if issubclass(type_, Split):
-            return read_argument(type_, name, self._facts.private_field)
+            return type_.from_inputs(name, self._facts.private_field)
         return super()._field(type_, name, port, at)
 
 
