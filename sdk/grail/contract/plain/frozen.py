@@ -11,7 +11,7 @@ import copy
 from collections.abc import Mapping, MutableMapping, MutableSequence, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass
-from enum import Enum, IntEnum
+from enum import Enum, IntEnum, IntFlag
 from functools import cached_property, partial
 from types import (
     CellType,
@@ -30,7 +30,7 @@ from grail.contract.forms.runs import ORIGINAL
 from grail.contract.functions.text_length import length
 from grail.contract.held import Pooled, code_of
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
-from grail.contract.plain.numbers import Member
+from grail.contract.plain.numbers import Member, defer_arithmetic
 from grail.contract.reflection.instructions import summary
 
 _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
@@ -90,6 +90,9 @@ class Frozen:
             return self._function(value) if is_own else value
         if isinstance(value, type) and issubclass(value, Exception):
             return value  # the caller compares a refusal's cause with his own class
+        named = value if issubclass(kind, type) else kind
+        if issubclass(named, IntFlag) and self._is_own(named.__module__):
+            defer_arithmetic(named)
         if isinstance(value, type):
             return (
                 self._enum(value)

@@ -399,6 +399,17 @@ def _deferring(own: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     )
 
 
+def defer_arithmetic(flags: type[int]) -> None:
+    """Let a number of the app compute `flags * number`, as `Member` does for an `IntEnum`.
+
+    This changes the class itself, because `in` refuses the members of a copy. Beside any other
+    operand, the flags act as before.
+    """
+    for word in ("add", "sub", "mul", "floordiv", "mod", "divmod", "lt", "le", "gt", "ge"):
+        if getattr(flags, name := f"__{word}__") is getattr(int, name):
+            setattr(flags, name, vars(Member)[name])
+
+
 def _add_operators() -> None:
     for word in "add sub mul floordiv mod divmod and or xor lt le gt ge eq ne".split():  # noqa: SIM905
         setattr(Member, f"__{word}__", _deferring(getattr(int, f"__{word}__")))
