@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
+from operator import is_
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
@@ -69,15 +70,25 @@ class Guard:
             return None if _is_compiling() and Correction.GUARDED_PRINTS.applies else look()
         if not call.shows or call.is_looking:
             return None
+        at = look.__code__.co_filename, look.__code__.co_firstlineno
+        variables, called, collected = _changeable(look), call.called, call.collected
         with _looking(call):
             try:
                 return look()
             except Exception as exc:  # the circuit has no look, so none may refuse the call
                 if quits_debugger(exc):
                     raise
-                at = location.place(look.__code__.co_filename, look.__code__.co_firstlineno)
-                sys.stderr.write(f"{at}: nothing was printed: {type(exc).__name__}: {exc}\n")
+                cause = f"{type(exc).__name__}: {exc}"
+                sys.stderr.write(f"{location.place(*at)}: nothing was printed: {cause}\n")
                 return None
+            finally:
+                for name, value, items in variables:
+                    if items is None:
+                        _report(at, f"may use up the iterator `{name}`", "make it a list first")
+                    elif len(value) != len(items) or not all(map(is_, value, items)):
+                        _report(at, f"changes the list `{name}`", "change it before the print")
+                if call.called is not called or call.collected is not collected:
+                    _report(at, "calls, deploys or collects", "assign the result, and print that")
 
     @staticmethod
     def allowed(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -88,6 +99,28 @@ class Guard:
         if not call.shows:
             return _nothing
         return _stop_in_notebook if function is breakpoint and _is_hook_idle() else function
+
+
+def _report(at: tuple[str, int], effect: str, hint: str) -> None:
+    sys.stderr.write(
+        f"{location.place(*at)}: this print {effect}, but a circuit skips prints, so a simulation "
+        f"may differ from a chain. Hint: {hint}\n"
+    )
+
+
+def _changeable(look: Any) -> list[tuple[str, Any, list[Any] | None]]:
+    """Return a look's variables that hold an iterator, or a list with a copy of it."""
+    variables: list[tuple[str, Any, list[Any] | None]] = []
+    for name, cell in zip(look.__code__.co_freevars, look.__closure__ or (), strict=True):
+        try:
+            value = cell.cell_contents
+        except ValueError:  # the variable has no value yet
+            continue
+        if type(value) is list:
+            variables.append((name, value, [*value]))
+        elif issubclass(type(value), Iterator) and not hasattr(value, "write"):  # `file=`
+            variables.append((name, value, None))
+    return variables
 
 
 @contextmanager

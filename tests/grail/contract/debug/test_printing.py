@@ -12,7 +12,7 @@ import pytest
 from debugged_apps import Shop, on_a_chain, refusal
 from IPython.core.debugger import Pdb
 
-from grail import U64, PooledApp, action
+from grail import SATS, U64, PooledApp, action, simulate
 from grail.contract.language import edition
 from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import describe, describe_as_released
@@ -104,6 +104,34 @@ def test_a_look_shows_values_and_leaves_the_call_as_it_is(load, look, capsys):
     out, err = capsys.readouterr()
     assert out.strip() == LOOKS[look]
     assert ("till_that_prints.py:30" in err) == ("b - 3" in look)
+
+
+@pytest.mark.parametrize(
+    ("look", "is_reported"),
+    [
+        ("parts = (n for n in (a, b))\nprint(list(parts))", True),
+        ("parts = zip((a,), (b,))\nfor each in parts:\n    print(each)", True),
+        ("parts = [a]\ndef longer(own):\n    own += [1]\nprint(longer(parts))", True),
+        ("parts = [a, b]\nprint(*reversed(parts))", False),
+        ("import sys\nparts = sys.stdout\nprint(a, file=parts)", False),
+    ],
+)
+def test_a_look_that_changes_a_variable_is_reported(load, look, is_reported, capsys):
+    run(load(look), shows=True)
+    out, err = capsys.readouterr()
+    assert out
+    assert ("`parts`" in err) == is_reported
+
+
+def test_a_look_that_collects_is_reported(capsys):
+    class Sweeper(PooledApp):
+        @action
+        def sweep(self, tx):
+            print(tx.collect(SATS))
+
+    alice = simulate().wallet("alice")
+    alice.use(alice.deploy(Sweeper).sweep())
+    assert "collects" in capsys.readouterr().err
 
 
 def test_looks_leave_the_id_as_it_is_and_do_nothing_in_the_compiler(load, capsys):
