@@ -31,6 +31,7 @@ from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import OpenEscrow
 from grail.errors import InvalidInput, escaped
+from grail.markup import is_member
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.protocol.charms.fact_list import Fact, Name
@@ -91,9 +92,7 @@ class CoinView(Renderable):
         return ("field", "value")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows: list[Sequence[Cell]] = [
-            (name, text_of(_cell(value))) for name, value in self.fields.items()
-        ]
+        rows: list[Sequence[Cell]] = [(name, _text(value)) for name, value in self.fields.items()]
         held = [amount(units, token) for token, units in self.holds.items()]
         return rows + [("holds", each) for each in held or ["nothing"]]
 
@@ -326,7 +325,13 @@ def serial_of(coin: CoinView) -> tuple[int, int]:
 def _cell(value: int | bool | str | list[int] | None) -> Cell:
     if isinstance(value, MapView | SetView):
         return told(value)
+    if is_member(value) or (isinstance(value, list) and any(map(is_member, value))):
+        return str(plain(value))
     return escaped(str(value)) if isinstance(value, bool | list | str | bytes) else value
+
+
+def _text(value: Any) -> str:
+    return "None" if value is None else text_of(_cell(value))
 
 
 def beside(
@@ -345,9 +350,7 @@ def units_told(held: Mapping[str, int]) -> str:
 
 def coin_told(coin: CoinView) -> str:
     """A coin's fields and what it holds, as one line of text."""
-    fields = [
-        f"{name} {text_of(_cell(value))}" for name, value in coin.fields.items() if name != "serial"
-    ]
+    fields = [f"{name} {_text(value)}" for name, value in coin.fields.items() if name != "serial"]
     return ", ".join([*fields, f"holds {units_told(coin.holds) or 'nothing'}"])
 
 
@@ -370,7 +373,7 @@ def pool_changes(before: CoinView | None, after: CoinView) -> dict[str, tuple[st
     unused = {"last_block": new.get("last_block"), "shares": 0, "opened": 0}
     old = values(before) if before else unused
     return {
-        name: (text_of(_cell(old.get(name))), text_of(_cell(value)))
+        name: (_text(old.get(name, "")), _text(value))
         for name, value in new.items()
         if not isinstance(value, MapView | SetView) and (name not in old or old[name] != value)
     }

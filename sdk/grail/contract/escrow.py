@@ -81,8 +81,9 @@ def escrow_class(app: type[Pooled]) -> type[Escrow] | None:
         fields = fields_of(held)
         wrong = [name for name, type_ in fields.items() if type_ is not Number]
         if wrong or len(fields) > MAX_TERMS:
+            what = f"{', '.join(wrong)} must be U64" if wrong else f"{len(fields) - 1} fields"
             raise InvalidInput(
-                f"{held.__name__}: {', '.join(wrong) or f'{len(fields) - 1} fields'}",
+                f"{held.__name__}: {what}",
                 hint=f"give an escrow at most {MAX_TERMS - 1} fields, all of type U64",
             )
     return found[0] if found else None

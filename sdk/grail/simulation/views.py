@@ -11,7 +11,7 @@ from typing import Any, cast
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
-from grail.client.maps.views import Event, MapView, SetView, entry_name, shown_value
+from grail.client.maps.views import Event, MapView, SetView, shown_writes
 from grail.contract.abi.results import result_type
 from grail.contract.abi.scalars import scalar
 from grail.contract.any_token.amounts import widened
@@ -188,11 +188,12 @@ class Views:
 
     def wrote(self, writes: Writes) -> dict[str, Any]:
         """Return the new values of maps' entries by name, such as `balances[bob]`."""
-        return {
-            entry_name(each.shape, key, self.part): shown_value(each.shape, numbers, self.part)
+        rows = [
+            (each.shape, key, numbers)
             for each, written in zip(self._plain.maps, writes, strict=True)
             for key, numbers in written.items()
-        }
+        ]
+        return shown_writes(rows, self.part)
 
     def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
         """Return the events of a call."""

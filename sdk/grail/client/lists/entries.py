@@ -31,7 +31,7 @@ from grail.client.name_clashes import AppWarning
 from grail.contract.abi.composites import Items, ListOf
 from grail.contract.abi.defined import Compound, OptionalType, RecordType
 from grail.contract.abi.scalars import Integer, TextType
-from grail.contract.abi.types import about
+from grail.contract.abi.types import Scalar, about
 from grail.contract.forms.packed import is_record
 from grail.contract.maps.journal import Column, MapShape, Numbers
 from grail.display.progress import say
@@ -281,8 +281,7 @@ def _entry(shape: MapShape, read: Read, row: Row, *, is_text: bool, is_first: bo
         for at, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
             if is_text:
                 _check_text(column, cell, is_needed=at < keys and not any(row.cells[:keys]))
-            is_whole = is_text and isinstance(column.abi, Integer) and _WHOLE.fullmatch(cell)
-            cells.append(column.abi.from_cell(cell.removesuffix(".0") if is_whole else cell))
+            cells.append(_value(column.abi, cell, is_text=is_text))
             numbers.append(read("", column, cells[-1]))
     except InvalidInput as exc:
         part = "" if at is None or len(columns) == 1 else f"{names_of(shape)[at]}: "
@@ -297,6 +296,17 @@ def _entry(shape: MapShape, read: Read, row: Row, *, is_text: bool, is_first: bo
     return Entry(tuple(numbers[:keys]), tuple(numbers[keys:]) or (1,), cells, row.place)
 
 
+def _value(type_: Scalar, cell: Any, *, is_text: bool) -> object:
+    """Convert a cell. Only in a text file do `none` and an empty text mean None for a `str`."""
+    if isinstance(type_, OptionalType):
+        is_literal = isinstance(type_.inner, TextType) and not is_text
+        if is_gap(cell) or (isinstance(cell, str) and not is_literal and type_.means_none(cell)):
+            return None
+        type_ = type_.inner
+    is_whole = is_text and isinstance(type_, Integer) and _WHOLE.fullmatch(cell)
+    return type_.from_cell(cell.removesuffix(".0") if is_whole else cell)
+
+
 def _miscounted(shape: MapShape, row: Row) -> InvalidInput:
     count = len(row.cells)
     hint = "write each entry in a line of its own, with commas, semicolons or tabs between values"
@@ -307,7 +317,7 @@ def _miscounted(shape: MapShape, row: Row) -> InvalidInput:
 
 
 def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
-    if not cell and (is_needed or not isinstance(column.abi, TextType)):
+    if not cell and (is_needed or not isinstance(column.abi, TextType | OptionalType)):
         raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
     if UNREADABLE in cell:
         raise InvalidInput(

@@ -231,7 +231,12 @@ class OptionalType(Compound):
 
     def from_text(self, text: str) -> object:
         """Take `none`, an empty text, or the text of an X."""
-        return None if text.strip() in {"", "none", "None"} else self.inner.from_text(text)
+        return None if self.means_none(text) else self.inner.from_text(text)
+
+    @staticmethod
+    def means_none(text: str) -> bool:
+        """Return whether a text stands for None. A member of a `StrEnum` never does."""
+        return text.strip() in {"", "none", "None"} and not is_member(text)
 
     def from_json(self, value: object) -> object:
         """Take null, or an X."""

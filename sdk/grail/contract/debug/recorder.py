@@ -245,7 +245,10 @@ class Recorder:
         texts = []
         for name, item in items[: MAX_ITEMS if levels else 0]:
             hidden = name in self._names or self._is_hidden(item)
-            if (shown := self._shown(item, is_hidden=hidden, levels=levels - 1)) is not None:
+            shown = self._shown(item, is_hidden=hidden, levels=levels - 1)
+            if item is None and not isinstance(value, PlainHeld):
+                shown = HIDDEN if hidden else "None"
+            if shown is not None:
                 text = repr(shown) if isinstance(shown, int) else shown
                 texts.append(f"{name}={text}" if name else text)
         return Said(opening + ", ".join(texts + [".."] * (len(items) > MAX_ITEMS)) + closing)

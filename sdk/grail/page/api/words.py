@@ -8,7 +8,7 @@ from typing import Any
 
 from grail.client.app_coins import CoinView
 from grail.client.app_results import CalledApp
-from grail.client.maps.views import MapView, Published, Record, SetView
+from grail.client.maps.views import MapView, Published, Record, SetView, is_removed
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
@@ -94,7 +94,7 @@ def change_rows(before: CoinView | None, after: CoinView, did: Published) -> lis
 def _write_rows(did: Published) -> list[tuple[str, str]]:
     rows = []
     for name, value in did.wrote.items():
-        said = "is removed" if value is None else f"{ARROW} {in_line(value)}"
+        said = "is removed" if is_removed(did.wrote, name) else f"{ARROW} {in_line(value)}"
         rows.append((_cut(escaped(name)), said))
     return rows
 
