@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from grail.contract.abi.composites import words
+from grail.contract.abi.defined import OptionalType
 from grail.contract.abi.types import about
 from grail.contract.call import DEPLOY
 from grail.contract.description import Description, Method
@@ -47,5 +48,7 @@ def _items(method: Method, name: str, value: object, items: Sequence[str]) -> li
             hint=f"write {name}=[.., ..]; in a shell, put commas between the items",
         )
     with about(method.name, name):
-        read = method.types[items[0]].from_text
-        return [read(item) if isinstance(item, str) else item for item in found]
+        type_ = method.types[items[0]]
+        if isinstance(type_, OptionalType) and not isinstance(value, str):
+            type_ = type_.inner  # in Python, a text is never None
+        return [type_.from_text(item) if isinstance(item, str) else item for item in found]

@@ -29,7 +29,7 @@ from grail.client.lists.sources import (
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.composites import Items, ListOf
-from grail.contract.abi.defined import Compound, OptionalType, RecordType
+from grail.contract.abi.defined import Compound, OptionalType, RecordType, none_or_cell
 from grail.contract.abi.scalars import Integer, TextType
 from grail.contract.abi.types import Scalar, about
 from grail.contract.forms.packed import is_record
@@ -300,7 +300,7 @@ def _value(type_: Scalar, cell: Any, *, is_text: bool) -> object:
     """Convert a cell. Only in a text file do `none` and an empty text mean None for a `str`."""
     if isinstance(type_, OptionalType):
         is_literal = isinstance(type_.inner, TextType) and not is_text
-        if is_gap(cell) or (isinstance(cell, str) and not is_literal and type_.means_none(cell)):
+        if is_gap(cell if is_literal else none_or_cell(type_, cell)):
             return None
         type_ = type_.inner
     is_whole = is_text and isinstance(type_, Integer) and _WHOLE.fullmatch(cell)

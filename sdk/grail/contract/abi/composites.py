@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from grail.contract.abi.defined import none_or_cell
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.names import Resolver
 from grail.contract.abi.scalars import U64, Integer, json_parts, part_number
@@ -100,8 +101,20 @@ class ListOf(AbiType):
                 hint="write each number as digits only, such as 1000",
             )
         if len(self.types) == 1:
-            return words(text)
-        return [tuple(part.strip() for part in word.split(":")) for word in words(text)]
+            return [*map(self._with_none, words(text))]
+        return [self._with_none(tuple(map(str.strip, word.split(":")))) for word in words(text)]
+
+    def from_json(self, value: object) -> object:
+        """Take an array or a text."""
+        if isinstance(value, list):
+            value = [*map(self._with_none, value)]
+        return super().from_json(value)
+
+    def _with_none(self, item: Any) -> Any:
+        if len(self.types) == 1:
+            return none_or_cell(self.types[0], item)
+        is_row = isinstance(item, tuple | list) and len(item) == len(self.types)
+        return type(item)(map(none_or_cell, self.types, item)) if is_row else item
 
 
 @dataclass(frozen=True)

@@ -231,12 +231,7 @@ class OptionalType(Compound):
 
     def from_text(self, text: str) -> object:
         """Take `none`, an empty text, or the text of an X."""
-        return None if self.means_none(text) else self.inner.from_text(text)
-
-    @staticmethod
-    def means_none(text: str) -> bool:
-        """Return whether a text stands for None. A member of a `StrEnum` never does."""
-        return text.strip() in {"", "none", "None"} and not is_member(text)
+        return None if none_or_cell(self, text) is None else self.inner.from_text(text)
 
     def from_json(self, value: object) -> object:
         """Take null, or an X."""
@@ -253,6 +248,13 @@ class OptionalType(Compound):
         """Return `none`, or the X."""
         value = self.shown(number, lambda part, n: part.to_json(n, names))
         return "none" if value is None else str(value)
+
+
+def none_or_cell(type_: Scalar, cell: object) -> object:
+    """Return None if a text of a shell, a form or a file stands for it, and else the cell."""
+    if isinstance(type_, OptionalType) and isinstance(cell, str) and not is_member(cell):
+        return None if cell.strip() in {"", "none", "None"} else cell
+    return cell
 
 
 def is_made_up(type_: Scalar, zero: int) -> bool:

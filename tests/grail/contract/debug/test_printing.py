@@ -12,7 +12,7 @@ import pytest
 from debugged_apps import Shop, on_a_chain, refusal
 from IPython.core.debugger import Pdb
 
-from grail import SATS, U64, PooledApp, action, simulate
+from grail import SATS, U64, Owner, PooledApp, action, simulate
 from grail.contract.language import edition
 from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import describe, describe_as_released
@@ -129,8 +129,15 @@ def test_a_look_that_collects_is_reported(capsys):
         def sweep(self, tx):
             print(tx.collect(SATS))
 
+        @action
+        def send(self, tx, to: Owner):
+            tx.pay_in(SATS, 5_000)
+            tx.pay_out(SATS, 5_000, to=to)
+
     alice = simulate().wallet("alice")
-    alice.use(alice.deploy(Sweeper).sweep())
+    first, second = alice.deploy(Sweeper), alice.deploy(Sweeper)
+    alice.use(first.send(second))
+    alice.use(second.sweep())
     assert "collects" in capsys.readouterr().err
 
 

@@ -9,6 +9,8 @@ import pytest
 
 import grail
 from grail import SATS, U64, Map, PooledApp, action
+from grail.contract.abi.composites import ListOf
+from grail.contract.field_classes import FIELD_CLASSES
 from grail.errors import Unsatisfied
 from grail.page.api.words import change_rows
 
@@ -85,6 +87,7 @@ class Hall(PooledApp):
     prices: Map[U64, U64 | None]
     names: Map[U64, str | None]
     sold: Map[Spot, Map[U64, U64]]
+    signs: list[str | None] = [...] * 2
     colour: Colour = Colour.RED
     walls: list[Colour] = [Colour.BLUE] * 2
     limit: U64 | None = None
@@ -96,7 +99,9 @@ class Hall(PooledApp):
 
 def hall(sim=None, **entries):
     alice = (sim or grail.simulate()).wallet("alice")
-    return alice.deploy(Hall(**{"prices": {}, "names": {}, "sold": {}, **entries}))
+    return alice.deploy(
+        Hall(signs=["", None], **{"prices": {}, "names": {}, "sold": {}, **entries})
+    )
 
 
 def test_a_map_with_none_is_read_from_its_own_frame_and_file(tmp_path):
@@ -108,7 +113,15 @@ def test_a_map_with_none_is_read_from_its_own_frame_and_file(tmp_path):
 
 def test_a_text_from_python_never_becomes_none():
     names = {1: "", 2: "none", 3: None}
-    assert hall(names=names).state.names == names
+    state = hall(names=names).state
+    assert (state.names, state.signs) == (names, ["", None])
+
+
+def test_a_list_from_a_shell_or_a_form_has_none_as_a_word():
+    text = FIELD_CLASSES[str | None].ABI
+    single, pairs = ListOf((text,), 1, 2), ListOf((text.inner, text), 1, 2)
+    assert single.from_text("none,x") == single.from_json(["none", "x"]) == [None, "x"]
+    assert pairs.from_text("none:none") == [("none", None)]
 
 
 def test_a_record_of_two_parts_is_one_key_of_a_nested_map():
