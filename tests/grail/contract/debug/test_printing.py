@@ -131,6 +131,7 @@ def test_a_look_that_collects_is_reported(capsys):
 
         @action
         def send(self, tx, to: Owner):
+            tx.collect(SATS)  # else no wallet would pay this app
             tx.pay_in(SATS, 5_000)
             tx.pay_out(SATS, 5_000, to=to)
 
