@@ -126,7 +126,10 @@ REFUSED = {
             with_orders("tx.call(sink.put(1), pay={self.gold: 1})", parameters="sink: Sink"),
             ESCROWS,
         ),
-        "an app value in a field of the pool": (with_orders("pass", "sink: Sink"), ESCROWS),
+        "an app value in any field of its pool, even one that it does not use": (
+            with_orders("pass", "sink: Sink"),
+            ESCROWS,
+        ),
     },
     "a guarded coin's class": {
         "a map": (coin("m: Map[U64, U64] = Map()"), "only the app's own class"),
