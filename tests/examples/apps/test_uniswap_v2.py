@@ -8,6 +8,8 @@ import pytest
 from app_drivers import REFUSED
 from uniswap_v2 import ONE, Pair
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*this trade is large")  # as Uniswap's cases are
+
 E18 = 10**18
 
 
