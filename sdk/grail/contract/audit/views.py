@@ -25,12 +25,15 @@ from grail.contract.audit.simulation import (
     State,
 )
 from grail.contract.bytes32.long_texts import class_for
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed
 from grail.contract.forms.runs import original
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, own_tokens_of, several_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.other_apps.reads import has_member
 from grail.contract.plain import numbers
+from grail.contract.plain.coins import PlainHeld
 from grail.contract.plain.field_types import class_of
 from grail.contract.plain.ids import PlainBytes, PlainId
 from grail.contract.plain.lists import PlainCells
@@ -208,12 +211,19 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
     """Convert an invariant's argument. Raises `TypeError` if no app has such a value."""
     value = ordinary(value)
     kind, declared = type(value), FIELD_CLASSES.get(hint)
+    if declared and issubclass(declared, Packed) and declared.RECORD is None:
+        _, declared = declared.PARTS.values()  # the X of `X | None`
+    if declared and issubclass(declared, Packed | Choice):
+        declared = None  # an invariant's number is not the one that these store
     if kind is int and declared in (None, Number, Wide, Signed):
         return numbers.Signed(value) if value < 0 or declared is Signed else numbers.Unsigned(value)
     if kind is bool:
         return numbers.condition(value)
     if isinstance(value, View):
-        return chain.plain.kinds[value._coin.kind].opened(value._coin, chain.places)
+        _, coin = chain.plain.asking(value._coin, chain.places, value._maps, value._height)
+        if inspect.getattr_static(type(coin), "height") is vars(PlainHeld)["height"]:
+            vars(coin).setdefault("height", numbers.Unsigned(value._height))
+        return coin
     if kind is str or kind is PlainText:
         text = getattr(value, "text", value)
         return chain.plain.types[declared or class_for(text)].assigned(text)
@@ -296,11 +306,15 @@ class LeftView:
 
 
 class PlainMap(dict[Any, Any]):
-    """A map as an invariant sees it. A missing key reads as 0, and stays absent."""
+    """A map as an invariant sees it. A missing key reads as in a method, and stays absent."""
 
     zero: Any
+    without_zero = ""
+    """The name of an enum in the values that has no default member."""
 
-    def __missing__(self, _: object) -> Any:
+    def __missing__(self, key: object) -> Any:
+        if enum := self.without_zero:
+            raise KeyError(f"{key!r} is missing, and {enum} has no default member: use .get()")
         return self.zero
 
     def has(self, key: object) -> bool:
@@ -352,5 +366,5 @@ def plain(of: Declared, content: Content, shown: Callable[[Any, int], int]) -> P
     if of.shape.is_set:
         return PlainSet(key(each) for each, (is_in,) in content.items() if is_in)
     found = PlainMap({key(each): value(numbers) for each, numbers in content.items()})
-    found.zero = value(of.shape.zeros)
+    found.zero, found.without_zero = value(of.shape.zeros), of.without_zero
     return found

@@ -1,0 +1,62 @@
+"""An invariant sees what a method sees, also through the methods that it calls."""
+
+from enum import Enum, IntEnum
+
+import pytest
+
+from grail import U64, Map, Owner, PooledApp, action
+from grail.contract.audit.simulation import OWNERS, Chain, Deed
+from grail.contract.audit.views import view_of
+
+
+class Role(Enum):
+    ADMIN = 1
+    GUEST = 2
+
+
+class Level(IntEnum):
+    HIGH = 5
+    NONE = 0
+
+
+class Club(PooledApp):
+    roles: Map[U64, Role] = Map()
+    teams: Map[U64, Map[U64, Role]] = Map()
+    levels: Map[U64, Level] = Map()
+    fees: Map[U64, U64] = {}  # noqa: RUF012
+
+    @action
+    def join(self, _tx):
+        self.roles[1] = self.teams[1][1] = Role.GUEST
+        self.fees[1] = 7 + sum(self._since(self))
+
+    def _since(self, earlier):
+        return self.height - earlier.height, earlier.fees.get(1, 0)
+
+    def matches(self, n: U64 | None, level: Level, one: Owner | None, other: Owner):
+        return n == 5, level == 0, one == other
+
+
+@pytest.fixture(scope="module")
+def views():
+    chain = Chain(Club)
+    state = chain.act(Deed(OWNERS[0], "deploy"), None).state
+    state = chain.act(Deed(OWNERS[0], "join"), state).state
+    return view_of(chain, state), view_of(chain, state.at(state.height + 3))
+
+
+def test_a_stranger_does_not_have_the_first_role(views):
+    club, _ = views
+    assert (club.roles[1], club.roles.get(2), club.levels[2]) == (Role.GUEST, None, Level.NONE)
+    for roles in club.roles, club.teams[1], club.teams[2]:
+        with pytest.raises(KeyError):
+            roles[2]
+
+
+def test_a_view_as_an_argument_keeps_its_height_and_its_maps(views):
+    earlier, club = views
+    assert club._since(earlier) == (3, 7)
+
+
+def test_an_argument_is_not_taken_for_a_stored_number(views):
+    assert views[0].matches(5, 0, OWNERS[1], OWNERS[1]) == (True, True, True)
