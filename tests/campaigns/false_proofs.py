@@ -1,8 +1,9 @@
-"""Three searches for a false proof of `grail.verify`.
+"""Four searches for a false proof of `grail.verify`.
 
 python tests/campaigns/false_proofs.py mutants COUNT FILE:CLASS...
 python tests/campaigns/false_proofs.py circuits FILE:CLASS...
 python tests/campaigns/false_proofs.py methods FIRST_SEED COUNT
+python tests/campaigns/false_proofs.py expressions FIRST_SEED COUNT
 """
 
 import ast
@@ -19,6 +20,7 @@ import random_records
 from map_forms import MAP_HEAD, REMOVING_HEAD
 from method_writer import Writer
 from proved_apps import induction, module_of, proved
+from random_expressions import expressions
 from random_methods import FAMILIES
 from two_meanings import HEAD, app_of
 from wide_forms import WIDE_HEAD, WideWriter
@@ -297,5 +299,8 @@ if __name__ == "__main__":
         case "circuits", *sources:
             for each in sources:
                 print(each, in_circuits(class_of(each)), flush=True)
+        case "expressions", first, count:
+            for seed in range(int(first), int(first) + int(count)):
+                print(seed, *expressions(seed))
         case "methods", first, count:
             print(methods(range(int(first), int(first) + int(count))))

@@ -4,6 +4,7 @@
 - `paths`, `numbers`, `values`, `loops`, `containers`: Python's values, made of terms.
 - `stored`, `coins`, `maps`: what an app stores.
 - `operators`, `functions`, `objects`, `trees`, `interpreter`: the Python that the model reads.
+- `reach`: prints and copied classes, by which a simulation may differ from a circuit.
 - `arguments`, `calls`, `steps`: one call, and what an invariant sees of it.
 - `induction`: the proof. `samples`: the model's check against plain Python.
 - `stories`, `program`: calls that break an invariant. `report`: the verdicts.

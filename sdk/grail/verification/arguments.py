@@ -53,7 +53,12 @@ def _argument(type_: Any, row: Terms) -> Any:
     value = stored.decoded(type_, row)
     if not current().in_invariant:
         _check(type_, value)
-    return own(value) if mutable_in(type_) else value
+    return _changeable(value) if mutable_in(type_) else value
+
+
+def _changeable(argument: object) -> Any:
+    """A method may change its argument. All invariants share one `step.given`."""
+    return argument if current().in_invariant else own(argument)
 
 
 def _check(type_: Any, value: object) -> None:
@@ -102,7 +107,7 @@ class ListParameter(Parameter):
         *shorter, most = self.hint.lengths
         count = next((n for n in shorter if decide(t.equal(rows[0][0], t.integer(n)))), most)
         need(t.equal(rows[0][0], t.integer(count)))
-        return own(self.hint.made(self._items(rows, count), _argument))
+        return _changeable(self.hint.made(self._items(rows, count), _argument))
 
     def numbers(self, given: Any, height: int) -> list[int]:
         cells = [len(given), *(cell for item in given for cell in self.hint.cells(item))]

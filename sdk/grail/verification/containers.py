@@ -85,8 +85,10 @@ def _check_key(key: object) -> None:
     if isinstance(key, tuple) and is_sequence(key):
         for each in key:
             _check_key(each)
-    elif type(key) is bytes or not (
-        is_constant(key) or key is NOBODY or type(key) in {Num, Cond, Id}
+    elif (
+        type(key) is bytes
+        or (isinstance(key, Id) and key.is_bytes)
+        or not (is_constant(key) or key is NOBODY or type(key) in {Num, Cond, Id})
     ):
         raise Unreadable("this value as a key")
 

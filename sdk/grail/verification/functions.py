@@ -48,6 +48,8 @@ _ABSENT: Any = object()
 
 
 def _sum(items: object, /, start: object = 0) -> Any:
+    if isinstance(start, str | bytes):
+        raise Refused
     parts = (loops.sum_of([n]) if isinstance(n, loops.Spread) else n for n in stream(items))
     return reduce(partial(binary, "add"), parts, start)
 
@@ -61,6 +63,8 @@ def _is_plain(value: object) -> bool:
 
 
 def _extreme(op: str, /, *given: object, key: Any = None, default: object = _ABSENT) -> Any:
+    if given[1:] and default is not _ABSENT:
+        raise Refused
     best = rank = _ABSENT
     for item in given if given[1:] else each(*given):
         new = item if key is None else key(item)
@@ -88,7 +92,8 @@ def _sorted(items: object, /, *, key: Any = None, reverse: object = False) -> li
     def rank(item: object) -> _Ranked:
         return _Ranked(item if key is None else key(item))
 
-    return own(sorted(each(items), key=rank, reverse=is_true(reverse)))
+    numbers.check_plain(reverse)
+    return own(sorted(each(items), key=rank, reverse=decide(numbers.condition(reverse))))
 
 
 def _map(function: Callable[..., Any], /, *several: object) -> Lazy:
@@ -127,7 +132,15 @@ def _plain(value: object) -> Num:
 
 
 def _bytes(value: object, /) -> Id:
-    return Id(id_term(Bytes32, value), Bytes32)
+    if not current().in_invariant:
+        raise Unreadable("a Bytes32 as Python's bytes")
+    return Id(id_term(Bytes32, value), Bytes32, is_bytes=True)
+
+
+def _hashlib_sha256(data: object, /) -> Namespace:
+    if type(data) is not bytes and not (isinstance(data, Id) and data.is_bytes):
+        raise Unreadable("hashlib.sha256() of this value: write grail.sha256()")
+    return Namespace({"digest": Builtin(lambda: _bytes(_sha256(data)))})
 
 
 # ---- the SDK's
@@ -138,6 +151,7 @@ def _where(condition: object, if_true: object, if_false: object) -> Any:
     for type_ in (side.type for side in sides if isinstance(side, Id)):
         if type_ in {hashes.Hash, Bytes32} and not current().in_invariant:
             return Id(t.choice(test, *(id_term(type_, side) for side in sides)), type_)
+    numbers.check_no_bool(*sides)
     return numbers.where(test, *sides)
 
 
@@ -145,6 +159,7 @@ def mul_div(a: object, b: object, c: object, *, round_up: object = False) -> Num
     """See `grail.mul_div`."""
     if not current().in_invariant and not this_run().model.chain.layout.has_wide:
         may_refuse("a quotient above 64 bits")
+    numbers.check_no_bool(a, b, c)
     return numbers.mul_div(a, b, c, round_up=is_true(round_up))
 
 
@@ -201,7 +216,9 @@ def _sha256_of(sizes: tuple[int, ...]) -> t.Function:
 
 def _sha256(*parts: object) -> Id:
     sizes = (*(len(part) if type(part) is bytes else 32 for part in parts),)
-    terms = (t.integer(int.from_bytes(p)) if type(p) is bytes else _bytes(p).term for p in parts)
+    terms = (
+        t.integer(int.from_bytes(p)) if type(p) is bytes else id_term(Bytes32, p) for p in parts
+    )
     return Id(_sha256_of(sizes)(*terms), Bytes32)
 
 
@@ -236,7 +253,7 @@ _MODELS: Mapping[object, Callable[..., Any]] = {
     sorted: _sorted,
     map: _map,
     zip: lambda *several, strict=False: Lazy(zip(*map(each, several), strict=is_true(strict))),
-    enumerate: lambda items, start=0: Lazy(enumerate(each(items), start)),
+    enumerate: lambda iterable, start=0: Lazy(enumerate(each(iterable), start)),
     reversed: _reversed,
     next: _next,
     list: lambda items=(), /: loops.listed(stream(items)),
@@ -252,7 +269,7 @@ _MODELS: Mapping[object, Callable[..., Any]] = {
     math.prod: lambda items, /, *, start=1: reduce(partial(binary, "mul"), each(items), start),
     itertools.pairwise: lambda items, /: Lazy(itertools.pairwise(each(items))),
     typing.cast: lambda _, value, /: value,
-    hashlib.sha256: lambda data, /: Namespace({"digest": Builtin(lambda: _sha256(data))}),
+    hashlib.sha256: _hashlib_sha256,
     **{getattr(operator, op): partial(binary, op) for op in ("add", "sub", "mul")},
     text_length.length: _length,
     values.where: _where,
@@ -269,6 +286,9 @@ _MODELS: Mapping[object, Callable[..., Any]] = {
     fixed_point.fixed_pow: _fixed_point(fixed_point.fixed_pow, Kind.UNSIGNED),
 }
 _BY_ID = {id(function): model for function, model in _MODELS.items()}
+_OF_NUMBERS = frozenset(
+    map(id, (values.isqrt, values.ceil_div, values.Number, values.Wide, values.Signed))
+)
 _ON_CONSTANTS = frozenset(map(id, (range, len, int, bytes, abs, pow, round, math.isqrt, math.comb)))
 
 
@@ -276,4 +296,6 @@ def model_of(function: Any, arguments: list[Any]) -> Callable[..., Any] | None:
     """Return what computes a known function for these arguments, or None."""
     if id(function) in _ON_CONSTANTS and all(map(is_constant, arguments)):
         return typing.cast(Callable[..., Any], function)
+    if id(function) in _OF_NUMBERS:
+        numbers.check_no_bool(*arguments)
     return _BY_ID.get(id(function))

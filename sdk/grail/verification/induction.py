@@ -11,8 +11,10 @@ from contextlib import suppress
 from functools import cache, cached_property, lru_cache
 from typing import NamedTuple
 
+from grail.contract import branches
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import actions_of
+from grail.errors import InvalidInput
 from grail.verification import paths
 from grail.verification.calls import TermCall
 from grail.verification.model import Model, State
@@ -103,8 +105,17 @@ class Induction:
         if paths.either():
             return TermCall(self.model, STATE, state, height).state
         exact = [path.facts for path, _ in self._befores(state, height) if path.is_exact]
-        paths.need(t.not_(paths.any_of(exact)))
+        paths.need(t.not_(paths.any_of(exact if self._before_compiles else [])))
         return state
+
+    @cached_property
+    def _before_compiles(self) -> bool:
+        """If not, a simulation may refuse it for a misuse, such as a `bool` in a `U64`."""
+        try:
+            branches.ways(self.model.chain.layout, STATE, trial=True)
+        except InvalidInput:
+            return False
+        return True
 
     @cached_property
     def _is_idle(self) -> bool:

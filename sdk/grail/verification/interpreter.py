@@ -6,6 +6,7 @@ import ast
 import copy
 import dataclasses
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from inspect import Parameter, Signature
@@ -13,7 +14,7 @@ from types import FunctionType, MethodType
 from typing import Any, NewType, NoReturn
 
 from grail.contract import source
-from grail.verification import functions, loops, objects, operators, paths, stored
+from grail.verification import functions, loops, objects, operators, paths, reach, stored
 from grail.verification.coins import Cells
 from grail.verification.containers import Pairs, container, dict_of, set_of
 from grail.verification.model import this_run, unreadable
@@ -71,6 +72,8 @@ def call(function: Any, /, *given: Any, **named: Any) -> Any:
         given = (partial(call, given[0]), *given[1:]) if function is map else given
         return known(*given, **named)
     if function is print:
+        if not named.keys() <= {"sep", "end"} or {*map(type, named.values())} - {str}:
+            paths.may_refuse("this option of print()")
         _message([*given, *named.values()])
         return None
     if given[1:] and type(given[1]) is str and not named:
@@ -181,14 +184,24 @@ class Scope:
         """Run a node, and give its line to an error."""
         try:
             paths.count_step()
-            is_skipped = node in self.source.skipped and not self.path.in_invariant
-            return None if is_skipped else run(node)
+            if node in self.source.skipped:
+                self._check_print(node)
+                if not self.path.in_invariant:
+                    return None
+            return run(node)
         except Refused:
             raise
         except Exception as cause:  # noqa: BLE001 -- it is raised again, as "not decided"
             error, file = unreadable(cause), self.source.function.__code__.co_filename
         error.place = error.place or location.place(file, node.lineno)
         raise error
+
+    def _check_print(self, look: ast.AST) -> None:
+        values = reach.classes_of(this_run().model.chain.plain)
+        for name in (each.id for each in ast.walk(look) if isinstance(each, ast.Name)):
+            with suppress(KeyError):  # a variable of the print's own loop
+                values.append(self._load(name))
+        reach.check_print(look, values, lambda function: functions.model_of(function, []))
 
     # ---- functions
 
@@ -211,6 +224,11 @@ class Scope:
         return Builtin(run)
 
     def _define(self, tree: Definition) -> Builtin:
+        hints = [each.annotation for each in ast.walk(tree.args) if isinstance(each, ast.arg)]
+        for hint in filter(None, (*hints, getattr(tree, "returns", None))):
+            for each in ast.walk(hint):  # whether Python computes these depends on its version
+                if type(each) is ast.Call or (type(each) is ast.Name and self._home(each.id)):
+                    _unknown(hint)
         pairs = zip(tree.args.kwonlyargs, tree.args.kw_defaults, strict=True)
         last = [*map(self.value, tree.args.defaults)]
         return self.function(tree, last, {name.arg: self.value(e) for name, e in pairs if e})
@@ -428,6 +446,8 @@ class Scope:
             case ast.JoinedStr():
                 return _message(self._values(node.values))
             case ast.FormattedValue():
+                if node.format_spec and self.path.in_invariant:
+                    _unknown(node)
                 return _message(self._values([*filter(None, (node.value, node.format_spec))]))
         _unknown(node)
 

@@ -159,13 +159,17 @@ class Lazy(Modelled):
     WHAT = "an iterator"
 
     def __init__(self, items: Iterator[Any]) -> None:
-        self._items, self._has_spread = items, False
+        self._items = items
+        self._reader: object = None
         paths.own(self)
 
     def stream(self) -> Iterator[Any]:
         paths.check_owned(self)
-        if self._has_spread:
-            self.lacks("a second use")
-        for item in self._items:
-            self._has_spread |= isinstance(item, Spread)
+        reader = object()
+        while self._reader in {None, reader}:
+            if (item := next(self._items, reader)) is reader:
+                return
+            if isinstance(item, Spread):  # this reader may stop at any of its items
+                self._reader = reader
             yield item
+        self.lacks("a second use")

@@ -67,8 +67,6 @@ class Entries(Modelled):
             return Entries(of, self._tables, self._level + 1, key)
         if self._is_set:
             self.lacks("a value")
-        if of.without_zero and not current().in_invariant:
-            need(self._has(key))
         row = self._table.row(key)[1:]
         if self._is_tuple:
             kind: Any = of.record
@@ -84,7 +82,10 @@ class Entries(Modelled):
         return super().attribute(name)
 
     def item(self, key: object) -> Any:
-        return self._value(self._key(key))
+        at = self._key(key)
+        if self._of.without_zero and not self._has_maps:
+            need(self._has(at))
+        return self._value(at)
 
     def set_item(self, key: object, value: Any) -> None:
         if not self._is_tuple:
@@ -176,7 +177,11 @@ class Entries(Modelled):
         if op == "eq":
             tests.append(loops.all_of(self.contains, other.stream()))
         if not self._is_set:
-            tests.append(loops.all_of(lambda k: equals(self.item(k), other.item(k)), self.stream()))
+
+            def is_equal(key: object) -> Term:
+                return equals(*(each._value(each._key(key)) for each in (self, other)))  # noqa: SLF001
+
+            tests.append(loops.all_of(is_equal, self.stream()))
         return t.and_(*tests)
 
     def do_keys(self) -> loops.Bag:

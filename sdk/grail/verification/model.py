@@ -13,7 +13,7 @@ from grail.contract.held import SATS
 from grail.contract.maps.declared import Declared
 from grail.contract.plain.coins import first_value
 from grail.contract.values import Number, Owner, Token
-from grail.verification import stored
+from grail.verification import reach, stored
 from grail.verification.numbers import check_ordinary
 from grail.verification.paths import Refused, Unreadable, current, decide
 from grail.verification.smt import terms as t
@@ -73,6 +73,7 @@ class Model:
             limits = _limits({f".{name}": type_ for name, type_ in types.items()})
             limits |= dict.fromkeys(self._holds, AMOUNTS)
             self.empty[kind] = Table((Number,), limits, (t.ZERO,) * len(limits))
+        self.doubled = reach.doubled(chain.plain)
         self.trees: dict[object, Any] = {}
         """The source of the functions that have been read."""
 
@@ -153,6 +154,7 @@ this_run = _run.get
 @contextmanager
 def running(model: Model) -> Iterator[Run]:
     """Begin a run. An error of the model itself decides nothing, so it becomes `Unreadable`."""
+    current().doubled = model.doubled
     token = _run.set(Run(model, References()))
     try:
         yield _run.get()

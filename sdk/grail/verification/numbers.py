@@ -76,8 +76,10 @@ _HARMLESS = frozenset(
 def check_ordinary(kind: type, *allowed: str) -> None:
     """Raise `Unreadable` if the author has given a class its own meaning for an operator."""
     allowed += ("__init__", "__new_member__") if issubclass(kind, Enum) else ()
+    if issubclass(kind, IntEnum) and any(int.__int__(each) != each._value_ for each in kind):
+        raise Unreadable(f"{kind.__name__}, whose members differ from their values")
     for base in (*getmro(kind), *getmro(type(kind))):
-        if base.__module__.startswith("grail.contract.") or not base.__flags__ & _HEAP_TYPE:
+        if base.__module__.startswith("grail.contract.") or not base.__flags__ & HEAP_TYPE:
             continue
         for name, member in vars(base).items():
             is_special = name.startswith("__") or name == "_missing_"
@@ -86,15 +88,16 @@ def check_ordinary(kind: type, *allowed: str) -> None:
                 is_data = not callable(member) and not hasattr(type(member), "__get__")
                 if function is None and (is_data or name in _SET_BY_PYTHON):
                     continue
-                if function is None or _is_written(function):
+                if function is None or is_written(function):
                     raise Unreadable(f"{kind.__name__}.{name}")
 
 
-_HEAP_TYPE = 1 << 9
+HEAP_TYPE = 1 << 9
 _SET_BY_PYTHON = frozenset({"__dict__", "__weakref__", "__format__", "__reduce_ex__"})
 
 
-def _is_written(function: FunctionType) -> bool:
+def is_written(function: FunctionType) -> bool:
+    """Return whether a function is neither Python's nor the SDK's."""
     module = function.__globals__.get("__name__", "")
     is_pythons = (
         module.startswith("namedtuple_") or "__create_fn__" in function.__code__.co_qualname
@@ -132,6 +135,12 @@ def check_plain(value: object) -> None:
     is_of_app = isinstance(value, Num) and value.kind is not Kind.PLAIN
     if current().in_invariant and (is_of_app or (isinstance(value, Cond) and not value.is_plain)):
         raise Unreadable("this use of a result of where() or the like: use Python's operators")
+
+
+def check_no_bool(*operands: object) -> None:
+    """The SDK's functions, and their results in an invariant, may raise an error for a `bool`."""
+    if current().in_invariant and any(isinstance(each, Cond | bool) for each in operands):
+        raise Unreadable("a bool as a number of the app: write int(..)")
 
 
 def glanced(value: object) -> Num:
@@ -173,6 +182,8 @@ def _operands(left: object, right: object, *, compares: bool = False) -> tuple[T
         if compares or number(right).kind is Kind.PLAIN or either():  # a proof covers both readings
             return number(left).term, glanced(right).term, Kind.PLAIN
     a, b = used(left), used(right)
+    if a.kind is not Kind.PLAIN or b.kind is not Kind.PLAIN:
+        check_no_bool(left, right)
     return a.term, b.term, Kind.PLAIN if a.kind is b.kind is Kind.PLAIN else _app_kind(a, b)
 
 
@@ -263,14 +274,14 @@ def negated(value: object) -> Num:
     return Num(t.ZERO, Kind.PLAIN if number(value).kind is Kind.PLAIN else Kind.SIGNED) - value
 
 
-def absolute(value: object) -> Num:
+def absolute(value: object, /) -> Num:
     """Return `abs(value)`."""
     if (a := used(value)).kind is Kind.UNSIGNED:
         raise Unreadable("abs() of an unsigned number")
     return _checked(t.choice(t.less(a.term, t.ZERO), t.neg(a.term), a.term), a.kind)
 
 
-def signed(value: object) -> Num:
+def signed(value: object, /) -> Num:
     """Return `I64(value)`."""
     return _checked(used(value).term, Kind.SIGNED)
 
@@ -292,7 +303,7 @@ def rounded_up(value: object) -> Num:
     return a
 
 
-def fitted(allowed: range, value: object) -> Num:
+def fitted(allowed: range, value: object, /) -> Num:
     """Convert a number to the type of a field, or refuse it."""
     a = used(value)
     if a.kind is not Kind.UNSIGNED:

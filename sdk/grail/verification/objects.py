@@ -13,6 +13,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.audit.views import View
 from grail.contract.held import check_assignable
+from grail.contract.plain.coins import PlainPool
 from grail.contract.reflection.instructions import summary
 from grail.contract.values import Number, Token
 from grail.verification import stored
@@ -52,6 +53,10 @@ class Super(Modelled):
         self.coin, self.bases = coin, order[order.index(after) + 1 :]
 
 
+def _is_sdks(base: type) -> bool:
+    return base.__module__.startswith("grail.contract.")
+
+
 def _lookup(bases: Sequence[type], name: str) -> tuple[type, Any]:
     return next(((b, vars(b)[name]) for b in bases if name in vars(b)), (object, _ABSENT))
 
@@ -73,18 +78,33 @@ def _bound(call: Caller, member: Any, name: str, instance: object, kind: type) -
 
 def _from_invariant(call: Caller, /, *given: object, **named: object) -> Any:
     """Call an app's method. It may get copies of lists, so from now on they must not change."""
-    values: list[Any] = [*given, *named.values()]
+    arguments = _with_items(*given, *named.values())
+    for each in filter(is_sequence, arguments):
+        current().owned.pop(id(each), None)
+    result = call(*given, **named)
+    if any(map(_is_text, arguments)) and any(map(_is_text, _with_items(result))):
+        raise Unreadable("a text that a method may hand back as one of the app")
+    return as_plain(result)
+
+
+def _with_items(*several: Any) -> list[Any]:
+    values = [*several]
     for each in values:
         count_step()
-        if is_sequence(each):
-            current().owned.pop(id(each), None)
-            values += each
-    return as_plain(call(*given, **named))
+        values += each if is_sequence(each) else ()
+    return values
+
+
+def _is_text(value: object) -> bool:
+    return isinstance(value, str | bytes) or (isinstance(value, Id) and value.is_bytes)
 
 
 def _of_coin(call: Caller, coin: Coin, bases: Sequence[type], name: str) -> Any:
     base, member = _lookup(bases, name)
-    if member is not _ABSENT and not base.__module__.startswith("grail.contract."):
+    if member is not _ABSENT and not _is_sdks(base):
+        is_behind = any(map(_is_sdks, bases[: bases.index(base)]))
+        if is_behind and _lookup(PlainPool.__mro__, name)[1] is not _ABSENT:
+            raise Unreadable(f"{base.__name__}.{name}: name that base class first")
         if not current().in_invariant or type(member) is classmethod:
             return _bound(call, member, name, coin, coin.held)
         return _bound(partial(_from_invariant, call), member, name, coin, coin.held)
@@ -109,7 +129,7 @@ def attribute(call: Caller, value: Any, name: str) -> Any:
     if isinstance(value, Coin):
         if name in _OF_VIEWS and current().in_invariant:
             base, _ = _lookup(value.held.__mro__, name)
-            if name != "holds" or not base.__module__.startswith("grail.contract."):
+            if name != "holds" or not _is_sdks(base):
                 value.lacks(f"`.{name}`")
         if not value.stores(name):
             return _of_coin(call, value, value.held.__mro__, name)
@@ -170,6 +190,8 @@ def construct(call: Caller, kind: Any, /, *given: Any, **named: Any) -> Any:
             return kind(*given)
         if issubclass(kind, Flag):
             raise Unreadable("flags that are made from an unknown number")
+        if _lookup(kind.__mro__, "value")[0] is not Enum:
+            raise Unreadable(f"{kind.__name__}(), which has its own `value`")
         for member in kind:
             if decide(equals(member.value, given[0])):
                 return member

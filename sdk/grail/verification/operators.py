@@ -7,11 +7,12 @@ from enum import Enum, Flag
 from typing import Any
 
 from grail.contract.held import SATS
+from grail.contract.values import NOBODY
 from grail.verification import loops, numbers
 from grail.verification.coins import Coin
 from grail.verification.containers import Items, Keys, container, set_of
 from grail.verification.numbers import Cond, Kind, Num, is_number
-from grail.verification.paths import Refused, Unreadable, current, decide, need, own
+from grail.verification.paths import Refused, Unreadable, check_single, current, decide, need, own
 from grail.verification.smt import terms as t
 from grail.verification.smt.quantifiers import pinned
 from grail.verification.smt.terms import Term
@@ -23,8 +24,10 @@ def plain_bool(test: Term) -> Cond | bool:
     return test is t.TRUE if test.op == "bool" else Cond(test)
 
 
-def binary(op: str, a: Any, b: Any) -> Any:
+def binary(op: str, a: Any, b: Any, /) -> Any:
     """Apply an arithmetic or a bitwise operator."""
+    if op == "mod" and isinstance(a, str | bytes) and isinstance(b, Enum):
+        raise Unreadable("the text of a member")
     if is_constant(a) and is_constant(b):
         try:
             return getattr(operator, op)(a, b)
@@ -75,6 +78,7 @@ def compare(op: str, a: Any, b: Any) -> Any:
     if op in {"eq", "ne"}:
         test = equals(a, b) if op == "eq" else t.not_(equals(a, b))
         is_of_app = Id in {type(a), type(b)} and not current().in_invariant
+        is_of_app |= current().in_invariant and a is NOBODY is b
         return Cond(test, is_plain=False) if is_of_app else plain_bool(test)
     if is_sequence(a) and is_sequence(b) and isinstance(a, list) == isinstance(b, list):
         differing = (pair for pair in zip(a, b, strict=False) if not decide(equals(*pair)))
@@ -88,6 +92,8 @@ def is_same(a: object, b: object) -> bool:
     """Return `a is b`."""
     if not any(each is None or each is SATS or isinstance(each, Enum) for each in (a, b)):
         raise Unreadable("`is` without None or a member of an enum")
+    if a is b:
+        check_single(type(a), "`is`")
     return a is b
 
 

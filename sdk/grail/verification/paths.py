@@ -38,6 +38,7 @@ class Path:
     - `limits`: those of the facts that only exclude an overflow.
     - `is_exact`: false if the app may also refuse for a reason that the facts lack.
     - `outer`, `keys`: in a loop over a map, the run around the loop, and the loops' variables.
+    - `doubled`: see `reach.doubled`.
     """
 
     def __init__(self, choices: list[bool], outer: Path | None, *, in_invariant: bool) -> None:
@@ -47,6 +48,7 @@ class Path:
         self.known: set[Term] = {*outer.known} if outer else {t.TRUE}
         self.keys: Terms = outer.keys if outer else ()
         self.top: Path = outer.top if outer else self
+        self.doubled: frozenset[type] = outer.doubled if outer else frozenset()
         self.owned: dict[int, object] = {}
         self.steps, self.is_exact, self.is_running = 0, True, True
 
@@ -143,6 +145,12 @@ def check_owned(value: object) -> None:
     """Raise `Unreadable` before a change that other paths or calls would see."""
     if id(value) not in current().owned:
         raise Unreadable("a change of an object that other calls, fields or rounds of a loop share")
+
+
+def check_single(kind: type, what: str) -> None:
+    """Raise `Unreadable` for a comparison that would tell a class from its copy."""
+    if kind in current().doubled:
+        raise Unreadable(f"{what} of {kind.__name__}, which a simulation copies only in part")
 
 
 def any_of(paths: Sequence[Sequence[Term]]) -> Term:

@@ -12,11 +12,11 @@ from typing import Any, NoReturn
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.held import Sats
 from grail.contract.language.texts import MAX_LONG_TEXT
-from grail.contract.maps.hashes import Digest, Hash
+from grail.contract.maps.hashes import Digest, Hash, Note
 from grail.contract.values import NOBODY, Owner, Text, text_number
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
-from grail.verification.paths import Refused, Unreadable, current, decide, need
+from grail.verification.paths import Refused, Unreadable, check_single, current, decide, need
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 
@@ -27,6 +27,8 @@ class Id:
 
     term: Term
     type: Any
+    is_bytes: bool = False
+    """Whether it is Python's own `bytes`."""
 
 
 @dataclass(eq=False)
@@ -140,6 +142,8 @@ def parts_of(record: Any) -> dict[str, Any]:
 
 def id_term(type_: type, value: object) -> Term:
     """Return the number of an id of this type, or of a constant that stands for one."""
+    if type_ is Note:
+        raise Unreadable("a note outside of a hash")
     is_text = issubclass(type_, Text)
     if isinstance(value, Id) and (
         value.type is type_ or (is_text and issubclass(value.type, Text))
@@ -200,6 +204,7 @@ def equals(a: Any, b: Any) -> Term:
         is_alike = isinstance(a, list) == isinstance(b, list) and len(a) == len(b)
         return t.and_(*map(equals, a, b)) if is_alike else t.FALSE
     if is_dataclass(a) and type(a) is type(b) and "__eq__" in vars(type(a)):
+        check_single(type(a), "`==`")
         names = [each.name for each in dataclasses.fields(a) if each.compare]
         return t.and_(*(equals(getattr(a, name), getattr(b, name)) for name in names))
     raise Unreadable("a comparison of these two types")

@@ -3,6 +3,7 @@
 import false_proofs
 import pytest
 from proved_apps import Boxes, Exchange, Lender, induction, proved, written
+from random_expressions import expressions
 
 from grail.verification import samples
 from grail.verification.stories import step_of
@@ -15,6 +16,8 @@ BUYS, BACKED = (
 LEMMA = "@invariant\ndef lemma(self, step):\n    return "
 RECORD = "@dataclasses.dataclass\nclass R:\n    x: int\n"
 TICKS = "def before(self, tx):\n    self.b += tx.blocks_since_last\n    "
+MEMBERS = "class E(enum.IntEnum):\n    A = 1\n"
+ECHO = "def _echo(self, x):\n    return x"
 
 # The action, the invariant and other members; what fills their gap to make it true, and false.
 TRAPS = {
@@ -58,6 +61,23 @@ TRAPS = {
     "so does a static one": ("self._add([])", "(x := []) or {} or len(x)", "@staticmethod\ndef _add(x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
     "a condition's product stays signed": (BUYS, BACKED, "", "", "cost = -(-((n != None) * n)) // U64(3)"),
     "an unreadable action": ("self.a = self.m.after(n, 0)", "{} or self.a == step.before.a", MAP, "step.action", "False"),
+    "a missing member is an error": ("self.m[n] = Stage.OPEN", "[self.m{}]", "m: Map[U64, Stage] = Map()", ".get(1)", "[1]"),
+    "a print empties an iterator": ("x = {}\nprint(sum(x) / 2)\nself.a = 1 - sum(x)", "self.a == 0", "", "[1]", "map(abs, [1])"),
+    "a print's helper extends a list": ("x = []\nprint(self._f(x))\nself.a = len(x)", "self.a == 0", "def _f(self, x):\n    n = 0\n    {}", "n += len(x)", "x += [1]"),
+    "a print pays under another name": ("f = {}\nprint(self, tx.sender, f(SATS, 1))", "self.holds(SATS) == 0", "", "max", "tx.pay_in"),
+    "a print calls a library": ("x = [0]\nprint({}(x, 0, 1))\nself.a = x[0]", "self.a == 0", "", "", "operator.setitem"),
+    "a print calls __repr__": ("r = self.R(0)\nprint(r)\nself.a = r.x", "self.a == 0", RECORD + "    def __repr__(self):\n        {} = 1\n        return ''", "x", "self.x"),
+    "a member and its copy": ("self.a = 0 if self.G.X is self.E.A else 1", "self.a == 0", MEMBERS + "class G:\n    {}\nG.X = E.A", "pass", "__slots__ = ()"),
+    "a record and its copy": ("self.a = 0 if self.G.X == self.R(1) else 1", "self.a == 0", RECORD + "class G:\n    {}\nG.X = R(1)", "pass", "__slots__ = ()"),
+    "a copied member's value": ("self.a = self.E.A.value - {}", "self.a == 0", MEMBERS + "E.A._value_ = {}", 1, 0),
+    "a copied member's text": ("self.a = len('%s' % {}) - 1", "self.a == 0", MEMBERS, 1, "self.E.A"),
+    "an enum's own value": ("e = self.E(n)\nself.a = n", "self.a != 1", "class E(enum.Enum):\n    {}", "A = 2", "A = 1\n    value = property(lambda _: 2)"),
+    "an annotation runs": ("def f(x: {}):\n    pass", "self.shares == 0", "", "list[U64]", "tx.mint(1)"),
+    "a text comes back as a number": ("self.a = self._echo(n)", "{0}('aa') < {0}('b')", ECHO, "(lambda x: x)", "self._echo"),
+    "hashlib takes no field": ("self.a = n", "[hashlib.sha256({}(self.h))]", "h: Bytes32", "bytes", ""),
+    "Python's bytes give a bool": ("h = {}(sha256(b''))\nself.a = 1 if ~(h == h) else 0", "self.a == 0", "", "", "bytes"),
+    "two readers of an iterator": ("self.m[n] = n", "[g := map(abs, [0, *{}]), h := map(abs, g), next(h), any(g), sum(h)][-1] == 0", MAP, "[1]", "self.m.values()"),
+    "a misuse refuses `before`": ("self.a = n", "self.b == step.height", "def before(self, tx):\n    self.b = tx.height\n    self.a = {}", 1, "self.a > 0"),
 }  # fmt: skip
 
 
@@ -66,6 +86,50 @@ def test_only_the_true_twin_is_proved(trap):
     *texts, true, false = TRAPS[trap]
     twins = [written(*(text.format(gap) for text in texts)) for gap in (true, false)]
     assert ["promise" in proved(induction(each)) for each in twins] == [True, False]
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        "where(True, True, False)",
+        "U64(True)",
+        "U64(1) == True",
+        "mul_div(1, True, 1)",
+        "(NOBODY == NOBODY) - 2",
+        "f'{self.a:s}'",
+        "print(1, sep=5)",
+        "max(1, 2, default=0)",
+        "abs(value=self.a)",
+        "sum(['a'], '')",
+        "sorted([1], reverse=SATS)",
+    ],
+)
+def test_an_invariant_that_may_raise_is_not_proved(error):
+    assert not proved(induction(written("self.a = n", f"[{error}]")))
+
+
+def test_a_changed_argument_stays_changed():
+    promise = "not step.action or [step.given.v{}.pop(), len(step.given.v)][1] == 1"
+    go, v = "assert len(v) == 1", "v: typing.Annotated[list[U64], 1]"
+    twins = [written(go, promise.format(gap), parameters=v) for gap in ("[:]", "")]
+    assert [proved(induction(each)) for each in twins] == [{"promise"}, set()]
+
+
+def test_notes_are_not_compared():
+    app = written("self.a = 1 if ~(n == n) else 0", "self.a == 0", parameters="n: Note")
+    assert not proved(induction(app))
+
+
+def test_a_later_base_class_may_not_decide_the_height():
+    bases = type("Fixed", (), {"height": 0}), written("self.a = self.height", "self.a == 0")
+    twins = [type("App", each, {}) for each in (bases, bases[::-1])]
+    assert [proved(induction(each)) for each in twins] == [{"promise"}, set()]
+
+
+def test_the_model_agrees_with_the_audit_on_random_expressions():
+    read, wrong = expressions(0)
+    assert read > 20
+    assert wrong == []
 
 
 def test_an_oracle_may_sign_any_price():

@@ -5,6 +5,7 @@ import secrets
 
 import false_proofs
 import pytest
+from random_expressions import expressions
 
 pytestmark = pytest.mark.nightly
 
@@ -25,6 +26,12 @@ def test_no_circuit_allows_what_the_model_refuses(source):
     counts = false_proofs.in_circuits(false_proofs.class_of(f"{false_proofs.ROOT}/{source}"))
     assert counts["allowed"]
     assert counts["refused"]
+
+
+def test_the_model_agrees_with_the_audit_on_random_expressions():
+    results = [*map(expressions, range(SEED, SEED + 300))]
+    assert sum(read for read, _ in results) > 5_000
+    assert [each for _, wrong in results for each in wrong] == []
 
 
 def test_no_broken_mutant_is_proved():

@@ -1,0 +1,153 @@
+"""What code can reach without the model running it. There a simulation may differ from a circuit.
+
+- A simulation runs prints, and a circuit skips them. So a print must change nothing.
+- A simulation runs a copy of the class, but does not copy all that it uses, such as an `Enum`.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from enum import Enum
+from functools import partial
+from inspect import getmro
+from types import FunctionType, MethodType, ModuleType, SimpleNamespace
+from typing import Any
+
+from grail.contract import source
+from grail.contract.call import Call
+from grail.contract.debug.printing import CHANGES
+from grail.contract.forms.runs import original
+from grail.contract.plain.app import PlainApp
+from grail.contract.reflection.instructions import summary
+from grail.verification.containers import Pairs
+from grail.verification.loops import Bag, Lazy
+from grail.verification.numbers import HEAP_TYPE, is_written
+from grail.verification.paths import Unreadable
+from grail.verification.values import Builtin
+
+_CHANGES = CHANGES | {name for name, each in vars(Call).items() if callable(each)}
+_READERS = frozenset(
+    {"print", "breakpoint", "repr", "str", "format", "hex", "bin", "float", "dict", "isinstance"}
+    | {"round", "range", "type", "super"}
+)
+"""Python's functions that change nothing, beside those that the model knows."""
+
+
+def _is_authors(kind: type) -> bool:
+    module = kind.__module__
+    file = getattr(sys.modules.get(module), "__file__", None) or ""
+    return bool(kind.__flags__ & HEAP_TYPE) and not source.is_foreign(module, file)
+
+
+def _parts(value: Any) -> Iterator[Any]:
+    """Yield what a value has, apart from the members of a class or a module."""
+    if isinstance(value, FunctionType):
+        yield from (value.__defaults__, value.__kwdefaults__)
+        if is_written(value):
+            names = *summary(value.__code__).globals, *value.__code__.co_freevars
+            for name in names:
+                own = source.value_of(value, name)
+                yield vars(builtins).get(name) if own is None else own
+    elif isinstance(value, partial):
+        yield from (value.func, value.args, value.keywords)
+    elif function := source.function_in(value):
+        yield from (function, value.__self__) if isinstance(value, MethodType) else (function,)
+    elif isinstance(value, dict | Pairs):
+        yield from value.items()
+    elif isinstance(value, list | tuple | set | frozenset):
+        yield from value
+    if isinstance(value, type):
+        yield from value if issubclass(value, Enum) else ()
+    elif _is_authors(type(value)) or type(value) is SimpleNamespace:
+        yield from (type(value), *source.attributes(value).values())
+
+
+def _members(holder: Any, names: set[str]) -> Iterator[Any]:
+    """Yield the members of these names, and the author's own operators."""
+    if isinstance(holder, ModuleType):
+        yield from (each for name, each in vars(holder).items() if name in names)
+        return
+    for base in filter(_is_authors, getmro(holder)):
+        is_replaced = original(holder) is not holder and base is not holder
+        for name, member in vars(base).items():
+            is_operator = name.startswith("__") and source.function_in(member)
+            is_used = name in names or (is_operator and is_written(is_operator))
+            if is_used and not (is_replaced and name in vars(holder)):
+                yield member
+
+
+def _reached(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Iterator[Any]:
+    """Yield each value that code can get from the roots, by attributes that it names."""
+    seen, waiting, names = dict[int, Any](), [*roots], {*attributes}
+    while waiting:
+        if id(value := waiting.pop()) not in seen:
+            seen[id(value)] = value
+            yield value
+            waiting += _parts(value)
+            if isinstance(value, FunctionType) and is_written(value):
+                names.update(summary(value.__code__).names)
+                waiting += (code.co_consts for code in source.codes(value.__code__))
+            elif type(value) is str:  # for `getattr`
+                names.add(value)
+        if not waiting:
+            holders = (each for each in seen.values() if isinstance(each, type | ModuleType))
+            waiting = [m for each in holders for m in _members(each, names) if id(m) not in seen]
+
+
+def classes_of(app: PlainApp) -> list[Any]:
+    """Return the classes of an app's coins, records and enums."""
+    forms = (getattr(each, "RECORD", getattr(each, "ENUM", None)) for each in app.layout.forms)
+    return [*filter(None, (*app.layout.classes, *forms, *(each.of.record for each in app.maps)))]
+
+
+def doubled(app: PlainApp) -> frozenset[type]:
+    """Return the classes of which a simulation can meet both the copy and the original."""
+    copy_of = app.types.copy_of
+    reached = _reached(map(copy_of, classes_of(app)), {*app.methods, *source.OWN})
+    return frozenset(e for e in reached if isinstance(e, type) and copy_of(e) is not e)
+
+
+def _may_change(tree: ast.AST) -> bool:
+    """Return whether code may change a value that it has not made."""
+    nodes = [*ast.walk(tree)]
+    counters = {n.target for n in nodes if isinstance(n, ast.AugAssign)}
+    constants = (n for n in nodes if isinstance(n, ast.Assign) and type(n.value) is ast.Constant)
+    scalars = {*counters, *(target for each in constants for target in each.targets)}
+    stored = (n for n in nodes if isinstance(n, ast.Name) and type(n.ctx) is ast.Store)
+    may_be_lists = {n.id for n in stored if n not in scalars}
+    may_be_lists |= {n.arg for n in nodes if isinstance(n, ast.arg)}
+    may_be_lists |= {n.name for n in nodes if isinstance(n, ast.MatchAs) and n.name}
+    for node in nodes:
+        match node:
+            case ast.Attribute(attr=name) if name in _CHANGES or name.startswith("__"):
+                return True
+            case ast.Attribute() | ast.Subscript() if type(node.ctx) is not ast.Load:
+                return True
+            case ast.AugAssign(ast.Name(name)) if name in may_be_lists:
+                return True
+            case ast.Nonlocal() | ast.Global() | ast.Import() | ast.ImportFrom():
+                return True
+    return False
+
+
+def check_print(look: ast.AST, values: Iterable[Any], is_known: Callable[[Any], object]) -> None:
+    """Raise `Unreadable` unless a print, which has these values at hand, changes nothing."""
+
+    def only_reads(value: Any) -> bool:
+        if isinstance(value, Lazy | Bag | Builtin | Iterator):
+            return value is sys.stdout or value is sys.stderr
+        if isinstance(value, FunctionType) and is_written(value):
+            return (tree := source.tree_of(value)) is not None and not _may_change(tree)
+        if isinstance(value, type) and (_is_authors(value) or issubclass(value, Exception)):
+            return True
+        if not callable(value) or isinstance(value, staticmethod | partial) or is_known(value):
+            return True
+        library = source.library_of(value)
+        return library == "math" or any(value is vars(builtins)[name] for name in _READERS)
+
+    names = (each.attr for each in ast.walk(look) if isinstance(each, ast.Attribute))
+    if _may_change(look) or not all(map(only_reads, _reached(values, names))):
+        raise Unreadable("a print that may change something: compute its values in a line before")
