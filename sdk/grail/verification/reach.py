@@ -11,10 +11,10 @@ import builtins
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
-from functools import partial
+from functools import cached_property, partial
 from inspect import getmro
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
-from typing import Any
+from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.call import Call
@@ -29,6 +29,7 @@ from grail.verification.paths import Unreadable
 from grail.verification.values import Builtin
 
 _CHANGES = CHANGES | {name for name, each in vars(Call).items() if callable(each)}
+_CHANGES |= {name for name in vars(set) if name.endswith("update")}
 _READERS = frozenset(
     {"print", "breakpoint", "repr", "str", "format", "hex", "bin", "float", "dict", "isinstance"}
     | {"round", "range", "type", "super"}
@@ -53,6 +54,8 @@ def _parts(value: Any) -> Iterator[Any]:
                 yield vars(builtins).get(name) if own is None else own
     elif isinstance(value, partial):
         yield from (value.func, value.args, value.keywords)
+    elif isinstance(value, cached_property):
+        yield value.func
     elif function := source.function_in(value):
         yield from (function, value.__self__) if isinstance(value, MethodType) else (function,)
     elif isinstance(value, dict | Pairs):
@@ -105,7 +108,7 @@ def classes_of(app: PlainApp) -> list[Any]:
 
 def doubled(app: PlainApp) -> frozenset[type]:
     """Return the classes of which a simulation can meet both the copy and the original."""
-    copy_of = app.types.copy_of
+    copy_of = cast(Any, app.types).copy_of
     reached = _reached(map(copy_of, classes_of(app)), {*app.methods, *source.OWN})
     return frozenset(e for e in reached if isinstance(e, type) and copy_of(e) is not e)
 

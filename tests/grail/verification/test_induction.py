@@ -66,6 +66,7 @@ TRAPS = {
     "a print's helper extends a list": ("x = []\nprint(self._f(x))\nself.a = len(x)", "self.a == 0", "def _f(self, x):\n    n = 0\n    {}", "n += len(x)", "x += [1]"),
     "a print pays under another name": ("f = {}\nprint(self, tx.sender, f(SATS, 1))", "self.holds(SATS) == 0", "", "max", "tx.pay_in"),
     "a print calls a library": ("x = [0]\nprint({}(x, 0, 1))\nself.a = x[0]", "self.a == 0", "", "", "operator.setitem"),
+    "a print changes a set": ("x = set([1])\nprint(x.{}([1]))\nself.a = 1 - len(x)", "self.a == 0", "", "difference", "difference_update"),
     "a print calls __repr__": ("r = self.R(0)\nprint(r)\nself.a = r.x", "self.a == 0", RECORD + "    def __repr__(self):\n        {} = 1\n        return ''", "x", "self.x"),
     "a member and its copy": ("self.a = 0 if self.G.X is self.E.A else 1", "self.a == 0", MEMBERS + "class G:\n    {}\nG.X = E.A", "pass", "__slots__ = ()"),
     "a record and its copy": ("self.a = 0 if self.G.X == self.R(1) else 1", "self.a == 0", RECORD + "class G:\n    {}\nG.X = R(1)", "pass", "__slots__ = ()"),

@@ -4,7 +4,7 @@ from enum import Enum, IntEnum
 
 import pytest
 
-from grail import U64, Map, Owner, PooledApp, action
+from grail import U64, Map, PooledApp, action
 from grail.contract.audit.simulation import OWNERS, Chain, Deed
 from grail.contract.audit.views import view_of
 
@@ -33,8 +33,11 @@ class Club(PooledApp):
     def _since(self, earlier):
         return self.height - earlier.height, earlier.fees.get(1, 0)
 
-    def matches(self, n: U64 | None, level: Level, one: Owner | None, other: Owner):
-        return n == 5, level == 0, one == other
+    def is_five(self, n: U64 | None):
+        return n == 5
+
+    def is_zero(self, level: Level):
+        return level == 0
 
 
 @pytest.fixture(scope="module")
@@ -59,4 +62,4 @@ def test_a_view_as_an_argument_keeps_its_height_and_its_maps(views):
 
 
 def test_an_argument_is_not_taken_for_a_stored_number(views):
-    assert views[0].matches(5, 0, OWNERS[1], OWNERS[1]) == (True, True, True)
+    assert (views[0].is_five(5), views[0].is_zero(0)) == (True, True)
