@@ -49,7 +49,6 @@ nb_execution_mode = "off"
 
 autodoc_default_options = {"members": True, "member-order": "bysource", "show-inheritance": True}
 autodoc_typehints_format = "short"
-autodoc_preserve_defaults = True
 autodoc_use_type_comments = False  # there are none, and the search for them takes time
 python_use_unqualified_type_names = True
 default_role = "literal"

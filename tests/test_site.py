@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from runpy import run_path
 
 import pytest
 import site_build
 
+import grail
+
 pytestmark = pytest.mark.docs
 
+CONTENTS = run_path(str(site_build.ROOT / "docs" / "extensions" / "contents.py"))
 MOVED = run_path(str(site_build.ROOT / "docs" / "extensions" / "moved.py"))
 
 
 @pytest.fixture(scope="module")
 def site() -> Path:
     """Pages that did not change since the last build are not read again, as `make docs` does."""
-    # Lists beside the pages, defaults as they were written and colours take long, and have no link.
-    without = ("toc_object_entries=0", "autodoc_preserve_defaults=0", "highlight_language=none")
+    # Lists beside the pages and colours take long, and have no link.
+    without = ("toc_object_entries=0", "highlight_language=none")
     site_build.build(*(f"-D{each}" for each in without))
     return site_build.SITE
 
@@ -35,6 +39,15 @@ def test_pages_of_the_repository_are_there(site: Path) -> None:
         assert (site / f"{page}.html").is_file(), page
     reference = (site / "docs" / "reference" / "connection.html").read_text()
     assert "grail.connection.blocking_wallet.Wallet.peg_in" in reference
+
+
+def test_the_reference_shows_the_listed_names_as_users_write_them(site: Path) -> None:
+    pages = "".join(each.read_text() for each in (site / "docs" / "reference").glob("*.html"))
+    signatures = re.findall(r'<dt class="sig [^>]* id="([^"]+)">\n(.*descclassname.*)', pages)
+    assert {anchor for anchor, _ in signatures} == {*map(".".join, CONTENTS["listed"]())}
+    shown = {re.search(r"grail[\w.]+", re.sub("<.*?>", "", text))[0] for _, text in signatures}
+    assert shown >= {"grail.contract.held.Held", *(f"grail.{name}" for name in grail.__all__)}
+    assert 'id="grail.contract.price.Oracle.sign"' in pages, "a member of an internal base class"
 
 
 def test_the_site_shows_what_the_notebook_gave(site: Path) -> None:

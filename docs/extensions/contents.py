@@ -7,10 +7,13 @@ module's own section there, made from the docstrings of these names.
 from __future__ import annotations
 
 import re
+from functools import cache
+from importlib import import_module
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from sphinx.addnodes import desc_content
     from sphinx.application import Sphinx
 
 TREES = {
@@ -48,6 +51,7 @@ MODULE = re.compile(r"^- \[`(grail[\w.]*)`\]\((\S+)\):(.*(?:\n  .*)*)$", re.MULT
 NAME = re.compile(r"`(\w+)`")
 
 
+@cache
 def listed() -> list[tuple[str, str]]:
     """Each name that the reference lists, after its module."""
     pages = sorted((Path(__file__).parents[1] / "reference").glob("*.md"))
@@ -62,11 +66,45 @@ def tree(caption: str, pages: list[str]) -> str:
     return "\n" + "\n".join(lines) + "\n"
 
 
-def reference(module: re.Match[str]) -> str:
-    """A module's section."""
-    name, members = module[1], ", ".join(NAME.findall(module[3]))
-    shown = f".. automodule:: {name}\n   :members: {members}"
-    return f"\n## `{name}`\n\n[Source]({module[2]})\n\n```{{eval-rst}}\n{shown}\n```\n"
+def is_exported(module: str, name: str) -> bool:
+    """Whether `grail.NAME` is this name of the module."""
+    grail = import_module("grail")
+    return name in dir(grail) and getattr(grail, name) is getattr(import_module(module), name)
+
+
+def documented_bases(module: str, names: list[str]) -> set[str]:
+    """The base classes that are listed, or not ours. A class shows the members of its others."""
+    classes = (getattr(import_module(module), name) for name in names)
+    bases = {base for each in classes for base in getattr(each, "__mro__", ())[1:]}
+    pairs = {(base.__module__, base.__name__) for base in (*bases, object)}
+    internal = {pair for pair in pairs if pair[0].startswith("grail")} - {*listed()}
+    return {name for _, name in pairs - internal}
+
+
+def reference(item: re.Match[str]) -> str:
+    """A module's section. Its title has the names that `grail` exports, or else the module."""
+    module, names = item[1], NAME.findall(item[3])
+    title = ", ".join(f"`grail.{name}`" for name in names if is_exported(module, name))
+    shown = f".. automodule:: {module}"
+    shown += f"\n   :inherited-members: {', '.join(sorted(documented_bases(module, names)))}"
+    return (
+        f"\n## {title or f'`{module}`'}\n\n[Source]({item[2]})\n\n```{{eval-rst}}\n{shown}\n```\n"
+    )
+
+
+def skip_unlisted(app: Sphinx, owner: str, name: str, *_: object) -> bool | None:
+    """Leave out a module's internal names. With `inherited-members`, autodoc takes no list."""
+    module = app.env.current_document.autodoc_module
+    return (module, name) not in listed() if owner == "module" else None
+
+
+def shorten(_app: Sphinx, _domain: str, _kind: str, content: desc_content) -> None:
+    """Show an exported name as `grail.NAME`. Its anchor keeps the module, so old links work."""
+    from sphinx.addnodes import desc_addname
+
+    for signature in content.parent.children[:-1]:
+        if is_exported(signature.get("module"), signature.get("fullname")):
+            signature.next_node(desc_addname).replace_self(desc_addname("grail.", "grail."))
 
 
 def add(_app: Sphinx, page: str, source: list[str]) -> None:
@@ -80,4 +118,6 @@ def add(_app: Sphinx, page: str, source: list[str]) -> None:
 def setup(app: Sphinx) -> dict[str, bool]:
     """What Sphinx calls."""
     app.connect("source-read", add)
+    app.connect("autodoc-skip-member", skip_unlisted)
+    app.connect("object-description-transform", shorten)
     return {"parallel_read_safe": True, "parallel_write_safe": True}

@@ -18,6 +18,7 @@ from grail.protocol.charms.fact_list import FieldRef
 from grail.runtime.old_names import old_members
 
 FieldType = Literal["bool", "u64", "u128", "id", "blob"]
+"""The types in which a state stores its fields."""
 
 
 @dataclass(frozen=True)
