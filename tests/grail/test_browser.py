@@ -3,6 +3,7 @@
 import hashlib
 import subprocess
 import sys
+from runpy import run_path
 from types import SimpleNamespace
 
 import pytest
@@ -13,6 +14,7 @@ import grail
 import grail_devnet
 from grail import browser
 from grail.connection.connection import Connection
+from grail.contract import source
 from grail.display.frames import library
 from grail.errors import Unavailable
 
@@ -57,6 +59,13 @@ def test_a_package_that_cannot_be_fetched_says_what_to_do(monkeypatch, listed, c
     with pytest.raises(Unavailable) as refusal:
         library("plots", "a plot")
     assert hint in refusal.value.hint
+
+
+def test_a_zipped_standard_library_is_not_taken_for_the_authors_code(monkeypatch):
+    monkeypatch.setattr("ast.__file__", "/lib/python314.zip/ast.pyc")
+    is_foreign = run_path(source.__file__)["is_foreign"]
+    assert is_foreign("dataclasses", "/lib/python314.zip/dataclasses.py")
+    assert not is_foreign("shop", "/drive/shop.py")
 
 
 LIKE_PYODIDE = """

@@ -10,6 +10,7 @@ import sysconfig
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
+from pathlib import Path
 from tokenize import TokenError
 from types import CellType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 
@@ -23,7 +24,8 @@ Function = ast.FunctionDef | ast.Lambda
 OWN = ("start", "before")
 """Methods of the SDK that an app may override."""
 
-_LIBRARY = sysconfig.get_path("stdlib")
+STANDARD_LIBRARY = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file__).parent)
+"""How the file names of Python's own modules begin. In a browser, they are in a zip file."""
 
 
 def is_authors(module: str | None, own: Collection[str | None] = ()) -> bool:
@@ -141,7 +143,7 @@ def is_foreign(module: str, file: str) -> bool:
     """Return whether code of this module and file belongs to the SDK or the standard library."""
     if module == "grail" or module.startswith("grail."):
         return not module.startswith("grail.apps.")
-    return file.startswith(("<frozen", _LIBRARY)) and not is_installed(file)
+    return file.startswith(STANDARD_LIBRARY) and not is_installed(file)
 
 
 def library_of(called: object) -> str:
@@ -149,7 +151,7 @@ def library_of(called: object) -> str:
     found = getattr(called, "__func__", called)
     if isinstance(found, FunctionType):  # the app's own file may have the name of a standard module
         file = found.__code__.co_filename
-        if not file.startswith(("<frozen", _LIBRARY)) or is_installed(file):
+        if not file.startswith(STANDARD_LIBRARY) or is_installed(file):
             return ""
     owner = getattr(called, "__self__", None)
     name = getattr(found, "__module__", None) or type(owner).__module__

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.calls.tracebacks import LIBRARIES, app_steps
+from grail.contract.source import STANDARD_LIBRARY
 from grail.display import Cell, Renderable, notebook
 from grail.errors import NodeError, QuorumNotReached, Unavailable
 
@@ -79,6 +80,6 @@ def place_of(error: Exception) -> str:
     ]
     if not lines:
         return ""
-    installed = sysconfig.get_path("stdlib"), sysconfig.get_path("purelib")
+    installed = *STANDARD_LIBRARY, sysconfig.get_path("purelib")
     file, line = next((each for each in lines[::-1] if not each[0].startswith(installed)), lines[0])
     return f"{Path(file).name}, line {line}"
