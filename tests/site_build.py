@@ -5,10 +5,13 @@ python tests/site_build.py    into build/site
 
 from __future__ import annotations
 
+import fcntl
 import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
 from html.parser import HTMLParser
@@ -24,6 +27,15 @@ class BuildFailed(Exception):
     """Sphinx warned or stopped; the text is what it said."""
 
 
+@contextmanager
+def locked() -> Iterator[None]:
+    """Keep other processes from building the site. Two nightly campaigns do so."""
+    SITE.parent.mkdir(exist_ok=True)
+    with SITE.with_suffix(".lock").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
 def build(*more: str) -> None:
     """Run Sphinx, warnings as errors.
 
@@ -32,14 +44,15 @@ def build(*more: str) -> None:
     Raises: BuildFailed.
     """
     options = ["-W", "--keep-going", "-q", "-j", "2", "-b", "html", "-c", "docs", *more]
-    done = subprocess.run(
-        [sys.executable, "-m", "sphinx", *options, ".", str(SITE)],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        timeout=SECONDS,
-        check=False,
-    )
+    with locked():
+        done = subprocess.run(
+            [sys.executable, "-m", "sphinx", *options, ".", str(SITE)],
+            cwd=ROOT,
+            capture_output=True,
+            text=True,
+            timeout=SECONDS,
+            check=False,
+        )
     if done.returncode:
         shutil.rmtree(SITE, ignore_errors=True)  # or the next build would not say it again
         raise BuildFailed(done.stderr[-4_000:])

@@ -9,6 +9,7 @@ from pathlib import Path
 from runpy import run_path
 
 import pytest
+import site_build
 from lite_site import Notebook, in_firefox, serving
 from tabs import PATIENCE, expect
 
@@ -34,7 +35,10 @@ def site(tmp_path_factory):
         with (run / "lite").open("a") as built:  # the workers share one build
             lock(built.fileno())
             if not os.fstat(built.fileno()).st_size:
-                subprocess.run([ROOT / "lite" / "build.sh"], check=True)
+                site_build.build()
+                manual = "--manual=/manual", "--with-manual"  # as in `make lite`
+                with site_build.locked():
+                    subprocess.run([ROOT / "lite" / "build.sh", *manual], check=True)
                 built.write("done")
     with serving(folder or ROOT / "build" / "lite" / "site") as server:
         yield server
@@ -95,6 +99,9 @@ def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path
     sources = book.sources()
     for at in range(len(sources)):
         book.run(at)
+    expect(tab.locator(".jp-OutputArea .grail table").first).to_be_visible()
+    receipt = tab.locator(".jp-CodeCell").last.locator(".jp-OutputArea-output").last
+    expect(receipt.locator(".grail svg").first).to_be_visible()
     assert book.printed("test_a_round_trip_gains_nothing(grail.simulate())") == ""
     classes = [source for source in sources if "\nclass " in f"\n{source}"]
     asking = f"from grail.apps.shipped import shipped\n{IDS}"
@@ -104,10 +111,42 @@ def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path
     assert book.heap() <= LARGEST_HEAP
 
 
-def test_the_first_example_of_the_readme_runs(tab):
-    example = re.search(r"(?s)```python\n(.*?)```", (ROOT / "README.md").read_text())[1]
+def test_the_links_of_the_tutorial_and_the_first_page_open_the_manual(tab):
+    tab.get_by_role("link", name="The manual").click()
+    tab.wait_for_url("**/manual/docs/index.html")
+    tab.go_back()
+    opened(tab, "tutorial")
+    links = tab.locator(".jp-MarkdownOutput a:not(.jp-InternalAnchorLink)")
+    expect(links.last).to_have_text("The quickstart")
+    for link in links.all():
+        with tab.expect_popup() as popup:
+            link.click()
+        expect(popup.value.locator("article h1")).to_be_visible()
+        if "#" in popup.value.url:
+            expect(popup.value.locator(":target")).to_be_attached()
+        popup.value.close()
+
+
+def examples(page):
+    return re.findall(r"(?s)```python\n(.*?)```", (ROOT / page).read_text())
+
+
+def test_records_enums_and_keepers_work_and_verify_says_that_it_cannot(tab):
     book = opened(tab, "00_")
-    assert "alice and 12 of 16 operators" in book.run(0, example)
+    types = examples("docs/types.md")
+    [record], [enum] = ([each for each in types if name in each] for name in ("Loan:", "(Enum):"))
+    for example in (record, enum, *examples("docs/keepers.md")):
+        book.run(0, example)
+    with_proofs = record.replace("simulate()", "local(automine=True)")
+    book.run(0, f"{with_proofs}\n{enum}\nassert alice.use(credit.borrow(1, 5)).fee > 0")
+    keeper = examples("docs/keepers.md")[0].replace("simulate(", "local(")
+    book.run(0, keeper.replace("deploy(Bell)", "deploy(Bell); net.mine()"))
+    assert "cannot work in a browser" in book.run(0, examples("docs/proofs.md")[0], fails=True)
+
+
+def test_the_first_example_of_the_readme_runs(tab):
+    book = opened(tab, "00_")
+    assert "alice and 12 of 16 operators" in book.run(0, examples("README.md")[0])
     assert book.heap() <= LARGEST_HEAP
 
 
