@@ -35,18 +35,21 @@ async def exchanges(session: Session) -> list[AsyncDeployedApp]:
     contracts = sorted(session.ledger.contracts(), key=bytes)
     likely = [each for each in contracts if _names_two_tokens(session, each)]
     known = _parsed.setdefault(session, Bounded(MAX_KEPT))
-    await _look_for(session, (each for each in likely if each.vk not in known))
-    room, new = MAX_PARSED, [each for each in likely if each.vk not in known]
+    # A large exchange pushes others out of the cache. They must stay in this list.
+    listed = {each.vk: entry[0] for each in likely if (entry := known.get(each.vk))}
+    room, new = MAX_PARSED, [each for each in likely if each.vk not in listed]
+    await _look_for(session, new)
     for contract in sorted(
         new, key=lambda each: len(session.known_apps.description(each.vk) or "")
     ):
-        if contract.vk not in known and is_trusted(session, contract):
-            await _parse(session, contract, known)
-        elif contract.vk not in known and room > 0:
-            room -= await _parse(session, contract, known)
+        is_free = is_trusted(session, contract)
+        if contract.vk not in listed and (is_free or room > 0):
+            size = await _parse(session, contract, known)
+            room -= 0 if is_free else size
+            (listed[contract.vk],) = known.get(contract.vk) or (None,)
     found = []
     for contract in likely:
-        if (description := (known.get(contract.vk) or (None,))[0]) is not None:
+        if (description := listed.get(contract.vk)) is not None:
             with suppress(GrailError):
                 check_app(session, description.compiled)
                 found.append(AsyncDeployedApp(session, description, contract))

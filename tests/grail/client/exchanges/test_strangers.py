@@ -129,6 +129,13 @@ def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
         assert net.route(x, y, MILLION).taken == 900_000
 
 
+def test_L12_an_exchange_that_fills_the_cache_hides_no_other(net, monkeypatch):
+    monkeypatch.setattr(listing, "MAX_KEPT", 1_000)
+    net.wallet("alice").deploy(Skimmer(x="A", y="C", percent=1, keeper=net.wallet("bob")))
+    other = net.connect()
+    assert [other.route("A", "C", MILLION).taken for _ in range(3)] == [MILLION] * 3
+
+
 class Orphan(Skimmer):
     keeper: Owner = grail.NOBODY
 
