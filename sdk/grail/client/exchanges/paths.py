@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from itertools import combinations, permutations
 from math import prod
@@ -254,10 +254,19 @@ class _Search:
     toll: int
     per_sat: float
     budget: Budget
+    prunes: bool = True
+    """Whether an exchange that has accepted one way skips the worse ones."""
+    refusing: set[Contract] = field(default_factory=set)
+    """The exchanges that have refused the last trade of a longest path."""
 
     def best(self, give: App, take: App, units: int) -> PathQuote | None:
         """The best swap whose prices can be measured."""
-        ways = self.ways(take, give, units) if self.buying else self.ways(give, take, units)
+        ends = (take, give) if self.buying else (give, take)
+        ways = self.ways(*ends, units)
+        trusted = [market for market in self.markets if not self.budget.limits(market)]
+        if any(market.contract in self.refusing for market in trusted):
+            # An exchange with a maximum may accept the smaller offer of a way that was skipped.
+            ways += replace(self, markets=trusted, prunes=False).ways(*ends, units)
         for way in self._ranked(ways, units):
             hops = way.hops[::-1] if self.buying else way.hops
             with suppress(InvalidInput), self.budget.measuring([hop.market for hop in hops]):
@@ -306,12 +315,14 @@ class _Search:
         """Add a trade to each way, unless the exchange has accepted one that is as good."""
         (market, side), accepted, found = hop, list[_Way](), list[_Way]()
         for way in ways:
-            if any(self._covers(each, way) for each in accepted):
+            if self.prunes and any(self._covers(each, way) for each in accepted):
                 continue
             try:
                 with self.budget.trying(market):
                     fill = (market.buy if self.buying else market.sell)(side, way.amount)
             except InvalidInput:
+                if len(way.hops) == MAX_POOLS - 1:
+                    self.refusing.add(market.contract)
                 continue
             acting, read = fill.run.called | {market.contract}, fill.run.read
             if _fit_together(uses := (*way.uses, (acting, read))):

@@ -161,3 +161,12 @@ def test_L12_a_good_price_for_one_unit_wins_no_route():
     pool = Stall(0, (0, 1), (10**9, 10**9), plenty, plenty, nothing, nothing)
     bait = Stall(1, (0, 1), (1, 1_000), 1, plenty, nothing, nothing)
     assert routed([pool, bait], 0, 1, 10**6) == (pool,)
+
+
+def test_a_worse_first_pool_is_used_if_the_last_refuses_the_better_ones_output():
+    def stall(number, tokens, reserves, accepts=10**9):
+        return Stall(number, tokens, reserves, 10**9, accepts, frozenset(), frozenset())
+
+    good, poor = stall(0, (0, 1), (9_000, 9_000)), stall(1, (0, 1), (9_000, 4_000))
+    middle, capped = stall(2, (1, 2), (9_000, 9_000)), stall(3, (2, 3), (9_000, 9_000), accepts=60)
+    assert routed([good, poor, middle, capped], 0, 3, 100) == (poor, middle, capped)
