@@ -8,6 +8,7 @@ import re
 import warnings
 from collections import Counter
 from contextlib import redirect_stdout, suppress
+from hashlib import sha256
 from random import Random
 from unittest import mock
 
@@ -103,6 +104,8 @@ class Lockstep:
             value = hint.member_at(random.choice(hint.stored_numbers()))
         elif hint is grail.Hash:
             value = grail.hash(random.randrange(3))
+        elif hint is grail.Bytes32:
+            value = random.choice((bytes(32), sha256(bytes(32)).digest()))
         elif hint is grail.Owner:
             value = random.choice(self.people)
         elif hint is grail.Token:

@@ -199,7 +199,7 @@ def judge(seed, *, calls=12, unique=False):
     except branches.TooManyWays:
         return "too many paths"
     except InvalidInput as error:
-        if "has room for" not in str(error):
+        if not any(limit in str(error) for limit in ("has room for", "writes maps more than")):
             raise
         return "too many writes"
     if not traced.runs["act"]:
