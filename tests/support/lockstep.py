@@ -38,6 +38,8 @@ class Stop(Exception):
 
 def while_open(name, app_class, net):
     """Run a story as far as its app takes calls, and return the app."""
+    if name == "uniswap_factory":  # the story's two tokens have their pair already
+        net.wallet("alice").issue(10**12, "TIN")
     if name not in ENDING:
         return story(name, net)
     (deployed, waits), mine = ENDING[name], type(net).mine
@@ -53,8 +55,9 @@ def while_open(name, app_class, net):
 
 
 def without_hashes(value):
-    """Hashes of owners, tokens and notes differ between networks."""
-    return re.sub("[0-9a-f]{64}", "#", repr(value))
+    """Hashes of owners, tokens and notes differ between networks, and so does their order as keys."""
+    text = re.sub("[0-9a-f]{64}", "#", repr(value))
+    return re.sub(r"'#': \d+(, '#': \d+)+", lambda run: ", ".join(sorted(run[0].split(", "))), text)
 
 
 def told(receipt):
