@@ -78,6 +78,7 @@ def run(release: str, folder: Path, *options: str) -> dict[str, str]:
     (root / OUTCOMES).touch()
     for module in ("released_tests.py", "public_tests.py"):
         shutil.copy(Path(__file__).with_name(module), root)
+        (root / "tests/campaigns" / module).unlink(missing_ok=True)  # it would be imported first
     command = [
         *(sys.executable, "-m", "pytest", "-q", "-p", "released_tests", "--tb=short"),
         *("-m", "not nightly and not ext and not containers", "--continue-on-collection-errors"),
@@ -90,7 +91,9 @@ def run(release: str, folder: Path, *options: str) -> dict[str, str]:
         env.pop(name, None)
     code = subprocess.run(command, cwd=root, env=env, check=False).returncode
     assert code in {0, 1}, f"pytest ended with {code}"
-    return dict(map(json.loads, (root / OUTCOMES).read_text().splitlines()))
+    outcomes = dict(map(json.loads, (root / OUTCOMES).read_text().splitlines()))
+    assert outcomes, "the plugin has recorded no test"
+    return outcomes
 
 
 def surprises(release: str, outcomes: dict[str, str]) -> list[str]:
