@@ -263,6 +263,9 @@ NAMES: dict[str, str | tuple[str, str]] = {
     "grail.charms.history:Judge": "grail.protocol.charms.history:Validator",
     "grail.charms.history:Judged": "grail.protocol.charms.history:Validated",
     "grail.contract.description:DeadEnd": "grail.contract.description:FailingPath",
+    "grail.contract.pooled_compiler:note_removing": (
+        "grail.contract.pooled_compiler:trace_if_needed"
+    ),
     "grail.contract.held:Running": "grail.contract.call:Call",
     "grail.contract.description:Way": "grail.contract.description:ExecutionPath",
     "grail.display:Shown": "grail.display:Renderable",
