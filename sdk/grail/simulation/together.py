@@ -40,7 +40,7 @@ from grail.simulation.receipts import (
     size_warning,
 )
 from grail.simulation.views import Views
-from grail.simulation.world import World
+from grail.simulation.world import Deployed, World
 from grail.wallet.named_values import Gets
 
 
@@ -196,11 +196,17 @@ class SimulatedTogether(Block[SimulatedSum]):
     def _so_far(self) -> tuple[Any, ...]:
         return _with_carriers([SimulatedReceipt(step.plan) for step in self._steps])
 
+    def _check_new(self, app: Deployed) -> None:
+        """Refuse a second step of one app before its action runs, as a chain's wallet does."""
+        apps = *(each.plan.state.app for each in self._steps), app
+        check_apps([SimulatedApp(self._wallet.simulation, each) for each in apps])
+
     def use(self, action: Any, /, *given: object, **named: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
         self._check_open()
         world, sender = self._world, self._wallet.number
         if isinstance(action, SimulatedPreview):
+            self._check_new(action.plan.state.app)
             plan = action.again(world, sender, given, named, shows=False)
             step = _Step(plan, shown=quoted(action.plan))
         else:
@@ -208,12 +214,11 @@ class SimulatedTogether(Block[SimulatedSum]):
             links = self._links(wanted.method, arguments, keywords)
             read = wanted.parameters.read(world, arguments, keywords)
             state = world.state_of(wanted.deployed)
+            self._check_new(state.app)
             plan = Plan(world, state, wanted.name, read, sender, shows=False)
             values = {**dict(zip(wanted.method.parameters, arguments, strict=False)), **keywords}
             step = _Step(plan, wanted, values, links)
-        plans = [each.plan for each in (*self._steps, step)]
-        check_apps([SimulatedApp(self._wallet.simulation, each.state.app) for each in plans])
-        _check_acting(plans)
+        _check_acting([each.plan for each in (*self._steps, step)])
         if step.shown is None and not self._limits.wants_gain and (said := size_warning(plan)):
             warn(UserWarning(said))
         seen = SimulatedPreview(plan)

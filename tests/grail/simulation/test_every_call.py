@@ -8,6 +8,7 @@ import warnings
 from collections import Counter
 from pathlib import Path
 from random import Random
+from unittest.mock import ANY
 
 import pytest
 from effects import APPS, EFFECTS, TOKENS, Money, Other, Stage
@@ -131,6 +132,8 @@ def run(call, names):
     """Return a call's outcome, the types of its warnings, and the height after it."""
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
+        if "together" in call:  # the manual says that a simulated block gives none
+            warnings.simplefilter("ignore", grail.PrivacyWarning)
         found = outcome(lambda: eval(call, names))
     return found, sorted(each.category.__name__ for each in said), names["net"].height
 
@@ -259,4 +262,18 @@ def test_random_calls_agree_and_keep_each_supply(stages, seed):
     found = compared(
         stages, "; ".join([*(random_call(random) for _ in range(40)), "net.balances()"])
     )
-    assert {name: pair for name, pair in found.items() if name not in ALLOWED} == {}
+    assert {name: pair for name, pair in found.items() if not is_documented(name, *pair)} == {}
+
+
+def is_documented(name, ours, real):
+
+    # The stage opens its apps without their classes, so a chain knows no line.
+    return name in ALLOWED or (real == ("Unsatisfied", 0) and ours == ("Unsatisfied", ANY))
+
+
+def test_a_second_step_of_an_app_is_invalid_even_if_its_action_would_refuse(stages):
+    for stage in stages:
+        words, block = stage.net.app("W"), stage.alice.together()
+        block.use(words.write())
+        with pytest.raises(grail.errors.InvalidInput):
+            block.use(words.unhide(stage.alice.note(words, 5)))
