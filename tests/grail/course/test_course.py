@@ -46,11 +46,12 @@ def solved(source: str, name: str) -> str:
 def shell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     """What runs cells in a notebook, in this process and in a folder of its own."""
     from IPython.core.interactiveshell import InteractiveShell
+    from traitlets.config import Config
 
     monkeypatch.chdir(tmp_path)
     # Constraints are checked all the same; the notebooks in front have proofs of the usual kind.
     monkeypatch.setattr(grail, "local", partial(grail.local, proofs=False))
-    made = InteractiveShell.instance()
+    made = InteractiveShell.instance(config=Config(HistoryManager=Config(hist_file=":memory:")))
     yield made
     network = made.user_ns.get("net")
     if network is not None:
