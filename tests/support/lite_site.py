@@ -114,7 +114,8 @@ RUN = """async ([at, source]) => {
     if (source !== null) cell.model.sharedModel.setSource(source);
     content.deselectAll();
     content.activeCellIndex = content.widgets.indexOf(cell);
-    await jupyterapp.commands.execute("notebook:run-cell");
+    const late = new Promise((_, fail) => setTimeout(fail, 900_000, Error("the cell does not end")));
+    await Promise.race([jupyterapp.commands.execute("notebook:run-cell"), late]);
     return cell.model.toJSON();
 }"""
 
