@@ -132,6 +132,8 @@ def judged(kind, seed, *, stated, steps=12):
             assert gained >= -5 * max(market, 1)
             if best:
                 rounding = (8 if kind == "ranges" else 2) * max(market, 1)
+                if kind == "ranges":  # the model may keep dust in a range that the app has emptied
+                    rounding += had / 10**15
                 missed.append(float((best - gained - rounding) / best))
 
         def trade(self, side, fill):
