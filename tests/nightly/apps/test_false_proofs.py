@@ -28,6 +28,7 @@ def test_no_circuit_allows_what_the_model_refuses(source):
     assert counts["refused"]
 
 
+@pytest.mark.filterwarnings("ignore::SyntaxWarning")  # some expressions are meant to raise
 def test_the_model_agrees_with_the_audit_on_random_expressions():
     results = [*map(expressions, range(SEED, SEED + 300))]
     assert sum(read for read, _ in results) > 5_000
