@@ -61,10 +61,10 @@ class Split(Id):
     @classmethod
     def argument(cls, name: str, private: Callable[[str], Field]) -> Self:
         """Read a parameter, as its method sees it."""
-        return cls.from_inputs(name, private)
+        return cls._from_inputs(name, private)
 
     @classmethod
-    def from_inputs(cls, name: str, private: Callable[[str], Field]) -> Self:
+    def _from_inputs(cls, name: str, private: Callable[[str], Field]) -> Self:
         """Read private inputs. The range of the pieces is proven at their first use."""
         bits = [cls.BITS % PIECE_BITS or PIECE_BITS, *[PIECE_BITS] * (cls.COUNT - 1)]
         return cls(*map(UInt.awaiting, map(private, input_names(name, cls.COUNT)), bits))

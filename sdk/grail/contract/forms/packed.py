@@ -93,7 +93,7 @@ class Packed(Split):
     @classmethod
     def argument(cls, name: str, private: Callable[[str], Field]) -> Any:
         """Read a parameter."""
-        return unpacked(cls.from_inputs(name, private), name, is_argument=True)
+        return unpacked(cls._from_inputs(name, private), name, is_argument=True)
 
     def _groups(self) -> dict[str, list[Field]]:
         rest = iter(self.pieces)

@@ -99,7 +99,7 @@ class _Starting(_Inner):
 
     def _field(self, type_: FieldClass, name: str, port: tuple[int, int, int], at: int) -> object:
         if issubclass(type_, Split):
-            return type_.from_inputs(name, self._facts.private_field)
+            return type_._from_inputs(name, self._facts.private_field)
         return super()._field(type_, name, port, at)
 
 
