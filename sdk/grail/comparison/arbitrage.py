@@ -57,7 +57,14 @@ def best_trade(
             if error <= PRECISION * profit:
                 return tight(market, side, fill)
             amount, factor = fill.offered, 1.05 if error < profit / 10 else 3.0
-    best = market.tried(side, best_amount(lambda n: gain(market.tried(side, n)), amount, factor))
+
+    def selling(units: int) -> float | None:
+        return gain(market.tried(side, units))
+
+    amount, guessed = best_amount(selling, amount, factor), amount
+    if larger := _beyond_rounding(selling, amount or guessed, 3 * max(worth, 1)):
+        amount = best_amount(selling, larger)
+    best = market.tried(side, amount)
     if worth > 2 and (gain(best) or 0) < 100 * worth:  # the profit is a saw: search its teeth
 
         def buying(wanted: int) -> Fill | None:
@@ -65,7 +72,9 @@ def best_trade(
                 return market.buy(side, wanted)
             return None
 
-        wanted = best_amount(lambda n: gain(buying(n)), best.taken if best else int(amount / worth))
+        wanted = best_amount(
+            lambda n: gain(buying(n)), best.taken if best else int(guessed / worth)
+        )
         if wanted and (gain(bought := buying(wanted)) or 0) > (gain(best) or 0):
             best = bought
     return best and tight(market, side, best)
@@ -73,6 +82,21 @@ def best_trade(
 
 def _amount(units: float) -> int:
     return max(1, min(int(units), MAX_AMOUNT))
+
+
+def _beyond_rounding(profit: Profit, amount: int, rounding: float) -> int:
+    """A larger amount with a clearly higher profit, or 0.
+
+    In a deep pool, a profit of a few units rises so slowly that its rounding looks like a peak.
+    """
+    first = profit(amount)
+    while first is not None and first < 5 * rounding and (amount := 3 * amount) <= MAX_AMOUNT:
+        found = profit(amount)
+        if found is None or found < first - rounding:
+            break
+        if found > max(first, 0) + rounding:
+            return amount
+    return 0
 
 
 def _by_hyperbola(

@@ -170,6 +170,10 @@ def test_the_figures_are_the_models_or_nan_and_no_better_trade_is_left(kind, sta
     check(kind, range(2), stated)
 
 
+def test_rounding_hides_no_larger_trade_in_a_deep_pool():
+    check("ranges", [48], True)
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("stated", [True, False])
 @pytest.mark.parametrize("kind", KINDS)
