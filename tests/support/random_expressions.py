@@ -58,19 +58,23 @@ def _expression(random, depth):
 
 
 def expressions(seed, count=40):
+    """Return what `compared` finds for random expressions."""
+    random = Random(seed)
+    return compared([_expression(random, random.choice((1, 2))) for _ in range(count)])
+
+
+def compared(texts):
     """Return how many results the model has, and the expressions for which its result is wrong.
 
     An expression stands in an invariant, or in a method of the app that the invariant calls.
     """
-    random = Random(seed)
-    texts = [_expression(random, random.choice((1, 2))) for _ in range(count)]
     functions = "".join(f"def f{at}(self):\n    return {each}\n" for at, each in enumerate(texts))
     module = module_of(
         f"{HEAD}{functions}def agrees(self, step):\n    return READ(self) == EXPECTED\n"
         "def ends(self, step):\n    return [READ(self)]\n"
         "def through_app(self):\n    return getattr(self, NAME)()\n"
     )
-    app, names = module.App, [f"_f{at}" for at in range(count)]
+    app, names = module.App, [f"_f{at}" for at in range(len(texts))]
     app._agrees, app._ends = module.agrees, module.ends
     for name in names:
         setattr(app, name, getattr(module, name[1:]))

@@ -79,6 +79,7 @@ def compare(op: str, a: Any, b: Any) -> Any:
         test = equals(a, b) if op == "eq" else t.not_(equals(a, b))
         is_of_app = Id in {type(a), type(b)} and not current().in_invariant
         is_of_app |= current().in_invariant and a is NOBODY is b
+        is_of_app |= (a is None and _is_of_app(b)) or (b is None and _is_of_app(a))
         return Cond(test, is_plain=False) if is_of_app else plain_bool(test)
     if is_sequence(a) and is_sequence(b) and isinstance(a, list) == isinstance(b, list):
         differing = (pair for pair in zip(a, b, strict=False) if not decide(equals(*pair)))
@@ -86,6 +87,12 @@ def compare(op: str, a: Any, b: Any) -> Any:
     if op in {"le", "ge"} and isinstance(a, Modelled) and isinstance(b, Modelled):
         return plain_bool(a.compare("le", b) if op == "le" else b.compare("le", a))
     raise Unreadable("a float" if float in {type(a), type(b)} else "the order of these values")
+
+
+def _is_of_app(value: object) -> bool:
+    if isinstance(value, Cond):
+        return not value.is_plain
+    return isinstance(value, Num) and value.kind is not Kind.PLAIN
 
 
 def is_same(a: object, b: object) -> bool:

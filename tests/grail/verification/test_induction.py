@@ -3,7 +3,7 @@
 import false_proofs
 import pytest
 from proved_apps import Boxes, Exchange, Lender, induction, proved, written
-from random_expressions import expressions
+from random_expressions import NUMBERS, compared, expressions
 
 from grail.verification import samples
 from grail.verification.stories import step_of
@@ -130,6 +130,13 @@ def test_a_later_base_class_may_not_decide_the_height():
 def test_the_model_agrees_with_the_audit_on_random_expressions():
     read, wrong = expressions(0)
     assert read > 20
+    assert wrong == []
+
+
+def test_the_model_agrees_with_the_audit_on_what_a_comparison_with_none_gives():
+    forms = "({} == None) - 2", "(None != {}) < 2", "not ({} == None)"
+    read, wrong = compared([form.format(each) for form in forms for each in NUMBERS.split(";")])
+    assert read > 40
     assert wrong == []
 
 
