@@ -208,7 +208,7 @@ class LargeRegister(Register):
 
 def test_records_need_no_upgrade_and_a_large_journal_waits_for_a_quorum(tmp_path, monkeypatch):
     python = install("82f20601", tmp_path) / "python"
-    founding = FOUND.replace('not hasattr(grail, "Interface")', 'grail.__version__ == "0.6.0"')
+    founding = FOUND.replace('"Interface"', '"verify"')
     with tempfile.TemporaryDirectory() as state:
         monkeypatch.setenv("XDG_STATE_HOME", state)
         subprocess.run([python, "-c", founding], cwd=state, check=True)
