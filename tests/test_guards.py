@@ -28,7 +28,7 @@ def test_every_guard_is_in_the_code() -> None:
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("letter", "ARSCGZDPW")
+@pytest.mark.parametrize("letter", sorted({threat[0] for threat, _ in guards()}))
 def test_every_guard_is_missed(letter: str) -> None:
     run(*{threat for threat, _ in guards() if threat[0] == letter})
 
