@@ -123,6 +123,10 @@ class Nodes:
             self.counts["refused by the nodes"] += 1
         self._signed.setdefault(tx.txid, tx)
 
+    def forget(self) -> None:
+        """Forget the transactions that were noted."""
+        self._signed.clear()
+
     # Mempools
 
     def _waiting(self) -> set[Txid]:
