@@ -92,7 +92,7 @@ def guards(threats: Sequence[str] = ()) -> list[tuple[str, str]]:
     return [(threat, guard) for threat, guard in found if not threats or threat in threats]
 
 
-def noticed(threat: str, guard: str) -> str:
+def noticed(threat: str, guard: str, *, stops_early: bool = True) -> str:
     """The first test of the threat that fails without the guard; empty when none does."""
     files = [str(p) for p in sorted(TESTS.rglob("test_*.py")) if f"_{threat}_" in p.read_text()]
     chosen = ["-k", f"_{threat}_", "-m", "not devnet and not docs and not ext and not nightly"]
@@ -101,7 +101,7 @@ def noticed(threat: str, guard: str) -> str:
             sys.executable,
             "-m",
             "pytest",
-            "-xq",
+            "-xq" if stops_early else "-q",
             "--tb=no",
             "-p",
             "no:cacheprovider",
@@ -115,6 +115,8 @@ def noticed(threat: str, guard: str) -> str:
         check=False,
     )
     failed = re.search(r"^FAILED \S+::(\w+)", done.stdout, re.MULTILINE)
+    if not failed and stops_early and "\nERROR " in done.stdout:  # a fixture has ended the run
+        return noticed(threat, guard, stops_early=False)
     return failed[1] if failed else ""
 
 

@@ -142,7 +142,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize(("text", "error"), REFUSED.values(), ids=REFUSED)
-def test_refuses(text, error):
+def test_C12_refuses(text, error):
     with pytest.raises(DecodeError) as caught:
         codec.decode(bytes.fromhex(text), free_keys=True)
     assert type(caught.value) is error

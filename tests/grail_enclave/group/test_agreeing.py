@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
 from enclave_world import ALICE, ask, rule, sign, vote
 from rosters_world import Rosters
 
+from grail.crypto.schnorr import KeyPair
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Status
 from grail.protocol.requests.roster import NextRoster
@@ -23,6 +25,16 @@ def test_R14_who_changes_his_mind_a_hundred_times_uses_nothing_up() -> None:
         ask(fickle, frames.NEXT_ROSTER_AGREE, other.fields()).unwrap()
     world.named(members)
     assert {Status.from_fields(ask(e, frames.STATUS).unwrap()).epoch for e in world.of()} == {1}
+
+
+@pytest.mark.parametrize(("quorum", "size"), [(2, 2), (3, 5), (4, 6)])
+def test_R3_the_next_roster_keeps_the_least_quorum_and_more_than_two_thirds(quorum, size):
+    world = Rosters()
+    members = [*world.members[-1], KeyPair.generate(), KeyPair.generate()]
+    roster = world._next(1, members)
+    weak = NextRoster.gathered(replace(roster, keys=roster.keys[:size], quorum=quorum), {})
+    reply = ask(world.of()[0], frames.NEXT_ROSTER_AGREE, weak.fields())
+    assert (rule(reply), reply.refusal.got) == ("RosterInvalid", f"{quorum} of {size}")
 
 
 def restart(world: Rosters, count: int) -> None:

@@ -417,3 +417,18 @@ def test_signers_of_both_kinds_pass() -> None:
 @pytest.mark.parametrize("rule", case.rules(action_rules))
 def test_every_rule_is_needed(rule: SpellRule) -> None:
     needed(case, rule)
+
+
+@pytest.mark.parametrize(
+    ("change", "got"),
+    [
+        ({"locktime": 0}, "0"),
+        ({"locktime": 500_000_000}, "500000000"),
+        ({"sequences": dict.fromkeys(range(3), 0xFFFFFFFF)}, "ffffffff"),
+    ],
+)
+def test_G12_an_action_reads_only_a_height_that_bitcoin_enforces(change, got):
+    book.batch().check()
+    with pytest.raises(SpellIncorrect) as caught:
+        replace(book.batch(), **change).check()
+    assert (caught.value.rule, str(caught.value.got)) == ("HeightStale", got)

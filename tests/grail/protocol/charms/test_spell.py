@@ -48,13 +48,14 @@ def payload(proof: Any = PROOF, **change: Any) -> bytes:
     return encode([body(**change), proof])
 
 
-def invalid(tx: Tx, rule: str = "SpellInvalid") -> None:
+def invalid(tx: Tx, rule: str = "SpellInvalid") -> SpellIncorrect:
     with pytest.raises(SpellIncorrect) as caught:
         spells.parse(tx)
     assert caught.value.rule == rule, caught.value
     assert spells.readable(tx) is None
     assert caught.value.got
     assert caught.value.expected
+    return caught.value
 
 
 def test_the_plain_spell_is_read() -> None:
@@ -124,8 +125,9 @@ def test_C10_output_indexes() -> None:
     """outs may be as long as the outputs below the OP_RETURN, and no longer."""
     for n_outs in (0, 1, 2):
         assert spells.parse(carrier(payload(tx={"outs": [{}] * n_outs}, app_public_inputs={})))
-    for n_outs in (3, 4, 100):
-        invalid(carrier(payload(tx={"outs": [{}] * n_outs}, app_public_inputs={})))
+    for n_outs, got in (3, "output 2"), (4, "4"), (100, "100"):
+        error = invalid(carrier(payload(tx={"outs": [{}] * n_outs}, app_public_inputs={})))
+        assert error.got == got
     tx = carrier(payload())
     invalid(replace(tx, outputs=(tx.outputs[2], *tx.outputs[:2])))
 
@@ -377,7 +379,7 @@ def test_C20_a_payload_larger_than_the_cap() -> None:
     room = spells.MAX_PAYLOAD - len(spelled(60_000)) + 60_000
     assert len(spelled(room)) == spells.MAX_PAYLOAD
     assert spells.parse(carrier(spelled(room))) is not None
-    invalid(carrier(spelled(room + 1)))
+    assert invalid(carrier(spelled(room + 1))).got == str(spells.MAX_PAYLOAD + 1)
 
 
 @given(st.binary(max_size=200))
