@@ -5,6 +5,7 @@ from collections import Counter
 import pytest
 import serial_orders
 
+from grail.contract.checks import same_meaning
 from grail.contract.other_apps import reads
 from grail.contract.traced import other_apps
 from grail_enclave.rules import signing_rules
@@ -59,6 +60,7 @@ FAULTS = {
 @pytest.mark.parametrize("fault", FAULTS)
 def test_the_judge_finds_a_fault_of_0_5(fault, monkeypatch):
     FAULTS[fault](monkeypatch)
+    monkeypatch.setattr(same_meaning, "check", lambda *_: None)  # it finds some before the judge
     with pytest.raises(serial_orders.Differs):  # noqa: PT012
         for seed in range(30):
             serial_orders.play(seed, 40, simulated_too=False)
