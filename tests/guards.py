@@ -113,6 +113,7 @@ def noticed(threat: str, guard: str, *, stops_early: bool = True) -> str:
         capture_output=True,
         text=True,
         check=False,
+        timeout=600,  # without a guard, a test may never end
     )
     failed = re.search(r"^FAILED \S+::(\w+)", done.stdout, re.MULTILINE)
     if not failed and stops_early and "\nERROR " in done.stdout:  # a fixture has ended the run

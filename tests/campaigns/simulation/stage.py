@@ -187,6 +187,8 @@ class Play:
         if self.life is not None:
             await anyio.sleep(max(0.0, healed - clock()))
         while self.life is not None:
+            for station in self.stations:  # no user's frame may come that would start it
+                station.start_if_due()
             rounds = (clock() - healed) / PERIOD
             if self.life.calm(self.stations, rounds):
                 self.monitor.counts[f"in step after {rounds:.0f} rounds"] += 1

@@ -261,13 +261,16 @@ class Station:
         for instance in self.instances:
             instance.up = instance.up and self.sick == kinds.CLONED
 
+    def start_if_due(self) -> None:
+        """Start the enclave that follows a killed one, if its time has come."""
+        if any(when <= seconds() for when in self.due):
+            self.due = [when for when in self.due if when > seconds()]
+            self.start()
+
     @property
     def running(self) -> list[Instance]:
         """The enclaves that are up; those that are due start first."""
-        late = [when for when in self.due if when <= seconds()]
-        if late:
-            self.due = [when for when in self.due if when > seconds()]
-            self.start()
+        self.start_if_due()
         if self.sick not in kinds.FORGETFUL and seconds() > self.began + REPLACED:
             for older in self.instances[:-1]:
                 older.up = False

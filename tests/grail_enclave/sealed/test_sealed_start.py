@@ -246,7 +246,7 @@ def test_no_secret_is_in_clear_in_anything_that_a_host_keeps(operator):
 
 LIES = {
     "read": [
-        [[b"a", b""]],  # for ever
+        [[b"a", b""]],  # again and again
         [[b"b", b""], [b"a", b""]],
         [[b"a", None]],
         "rows",
@@ -260,6 +260,8 @@ LIES = {
 @pytest.mark.parametrize(("kind", "lie"), [(k, lie) for k, lies in LIES.items() for lie in lies])
 def test_P6_a_host_that_lies_gets_a_typed_error(operator, kind, lie):
     with operator.host() as calls:
-        calls._handlers[kind] = (lambda _after: lie) if kind == "read" else (lambda: lie)
+        pages = iter([lie] * 10)
+        calls._handlers[kind] = (lambda _: next(pages, [])) if kind == "read" else (lambda: lie)
         with pytest.raises(DecodeError):
             asyncio.run(begun(operator))
+    assert len([*pages]) >= 8
