@@ -435,3 +435,13 @@ def test_D4_it_listens_on_loopback_alone(tmp_path, world, monkeypatch):
     assert (asked["host"], asked["port"]) == ("127.0.0.1", 18_000)
     assert LOOPBACK == "127.0.0.1"
     assert asked["ws"] == "none"
+
+
+def test_a_request_passes_after_the_wait_that_its_refusal_names():
+    now = 0.0
+    quota = Quota(1, 100, lambda: now, seconds=0.3)
+    quota.take("a", 0)
+    with pytest.raises(Refused) as caught:
+        quota.take("a", 0)
+    now += int(caught.value.hint.split()[1])
+    quota.take("a", 0)

@@ -27,9 +27,10 @@ FAILURES = {
     "429": "The requester has exceeded its quota, or a queue is full.",
     "503": "The enclave or the node is down.",
 }
-"""The error responses of the host, by HTTP status. Every path can return 403 and 421."""
+"""The error responses of the host, by HTTP status."""
 
-EVERYWHERE = ("403", "421")
+WITHOUT_BODY = ("403", "421", "429")
+"""The errors that a request without a body can get."""
 
 
 def describe(
@@ -56,7 +57,7 @@ def describe(
 
 
 def _operation(endpoint: Endpoint, *, needs_token: bool) -> dict[str, Any]:
-    failures = FAILURES if endpoint.takes else {code: FAILURES[code] for code in EVERYWHERE}
+    failures = FAILURES if endpoint.takes else {code: FAILURES[code] for code in WITHOUT_BODY}
     operation: dict[str, Any] = {
         "operationId": endpoint.name,
         "summary": endpoint.summary,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable
 
@@ -46,7 +47,7 @@ class Quota:
             raise Refused(
                 "QuotaExceeded",
                 "this requester has exceeded its quota per minute",
-                hint=f"wait {max(short):.0f} s",
+                hint=f"wait {math.ceil(max(short))} s",
             )
 
     def charge(self, requester: str, size: int) -> None:

@@ -425,6 +425,7 @@ def test_the_description_refers_to_schemas_that_are_there_and_match_the_answers(
             schemas = described["components"]["schemas"]
             status = (await client.get("/v1/status")).json()
             assert set(schemas["HostStatus"]["properties"]) == set(status)
+            assert "429" in described["paths"]["/v1/status"]["get"]["responses"]
             assert set(schemas["Problem"]["properties"]) == set(Problem.__struct_fields__)
             assert set(references(described)) == {
                 f"#/components/schemas/{name}" for name in schemas
