@@ -102,6 +102,18 @@ def warn_of_others(session: SendContext, script: bytes, intent: bytes, built: As
         warnings.warn(f"a call was cut short before: {what}. {job.txid}: {outcome}", stacklevel=2)
 
 
+def note_dropped(session: SendContext, script: bytes, built: Assembled) -> None:
+    """Say if a transaction takes the wallet's coins from a payment whose caller has a receipt."""
+    own = {each.coin.outpoint for each in built.spends if each.coin.output.script == script}
+    for sent in session.outbox.dropped_rivals(session.ledger, own):
+        if session.outbox.pending.get(sent.txid) is None:
+            notebook.say(  # not a warning, which a program's filter could turn into an error
+                f"the node has dropped an earlier {sent.what}, {sent.txid}, and does not take it "
+                "again. The present call spends its coins, so only one of the two can confirm. "
+                'Repeat the earlier call if net.fate(receipt) then says "lost"'
+            )
+
+
 def note_finished(what: str, receipt: Receipt) -> None:
     """Tell a user that this call finished an interrupted one, and is not a second payment."""
     notebook.note(

@@ -380,6 +380,7 @@ async def _build(call: _Call) -> Assembled:
     if not call.warned:
         call.warned = True
         hints.warn_of_others(session, script, call.intent, built)
+    hints.note_dropped(session, script, built)
     return built
 
 
