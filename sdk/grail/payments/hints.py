@@ -6,7 +6,7 @@ import warnings
 from collections.abc import Iterable
 
 from grail.calls import open_payments
-from grail.display import amount, notebook
+from grail.display import amount, notebook, progress
 from grail.draft.assembled import Assembled
 from grail.errors import Unavailable
 from grail.payments.flow import flow_of
@@ -107,7 +107,7 @@ def note_dropped(session: SendContext, script: bytes, built: Assembled) -> None:
     own = {each.coin.outpoint for each in built.spends if each.coin.output.script == script}
     for sent in session.outbox.dropped_rivals(session.ledger, own):
         if session.outbox.pending.get(sent.txid) is None:
-            notebook.say(  # not a warning, which a program's filter could turn into an error
+            progress.say(  # not a warning, which a program's filter could turn into an error
                 f"the node has dropped an earlier {sent.what}, {sent.txid}, and does not take it "
                 "again. The present call spends its coins, so only one of the two can confirm. "
                 'Repeat the earlier call if net.fate(receipt) then says "lost"'
