@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+import re
 import secrets
 
 import model_campaign
@@ -17,6 +18,8 @@ pytestmark = pytest.mark.nightly
 
 FIRST = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 48)
 TRANSACTIONS = 20_000
+MODELLED = re.compile(r"grail\.protocol\.charms\.(?!call_)\w+_rules:")
+"""The slow model has neither calls between apps nor the enclave's rules for signing."""
 
 
 def test_G5_two_models_agree_on_many() -> None:
@@ -27,7 +30,7 @@ def test_G5_two_models_agree_on_many() -> None:
     assert not compared.missing, compared.distribution()
 
 
-@pytest.mark.parametrize("guard", sorted({guard for _, guard in guards() if "_rules:" in guard}))
+@pytest.mark.parametrize("guard", sorted({guard for _, guard in guards() if MODELLED.match(guard)}))
 def test_G5_a_missing_rule_is_found(guard: str) -> None:
     """The engine without one of its guards, and a transaction tells."""
     assert model_campaign.noticed(guard, FIRST, TRANSACTIONS)
