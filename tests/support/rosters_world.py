@@ -32,7 +32,7 @@ from grail.types import OutPoint, XOnlyKey
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail_enclave.enclave import Enclave
-from grail_enclave.group.membership import terms_of
+from grail_enclave.group.membership import FIRST, terms_of
 from grail_enclave.state.records import Records
 from grail_host.group.key_handover import pass_key_on
 from grail_host.runtime.members import Members
@@ -158,7 +158,7 @@ class Rosters(World):
         key = enclave._key.public
         self.lives[key], self._fed[key] = enclave, self.chain.pinned.height
         self.feed_all()
-        if key in self.epoch0.keys:
+        if key in self.epoch0.keys and enclave._records.get(FIRST) is None:  # only at the founding
             ask(enclave, frames.FIRST_ROSTER_ACCEPT, self.first_roster.fields()).unwrap()
         story = [self.deploy_record(), *map(self.spell_record, range(1, len(self.spells) + 1))]
         for record in story if told else []:

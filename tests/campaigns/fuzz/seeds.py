@@ -237,7 +237,7 @@ def messages() -> list[bytes]:
     key, of, head = simulator.keys(16)[3], simulator.proposal("T", "ab"), _head()
     lock = signed.LockName(simulator.NFT, 2, of.family)
     told = signed.Told(of.outpoints[0], None), signed.Told(of.outpoints[1], lock)
-    nonces = ceremonies.three()[1].commit().commitments
+    nonces = (b"\x02" + bytes(key.public)) * 2  # each process must sign the same seeds
     made: Sequence[signed.Message] = (
         signed.Vote(head, 0, of.family, of.outpoints).signed(key),
         signed.Open(head, 3, of.family).signed(key),
