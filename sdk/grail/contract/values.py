@@ -420,11 +420,13 @@ class Signed(Number):
         return Signed(SInt.of(self.sint.parts()[1]))
 
 
-Number.__name__, Wide.__name__, Signed.__name__ = "U64", "U128", "I64"  # ids use `stored_name`
+Wide.__name__, Signed.__name__ = "U128", "I64"
 Number.__qualname__, Wide.__qualname__, Signed.__qualname__ = "U64", "U128", "I64"
 
-NUMBERS: Mapping[str, type[Number]] = {"Number": Number, "U128": Wide, "I64": Signed}
+NUMBERS: Mapping[str, type[Number]] = {each.__name__: each for each in (Number, Wide, Signed)}
 """The types of numbers, by their names in an app's description."""
+
+Number.__name__ = "U64"  # only after `NUMBERS`: descriptions and ids keep the class's own name
 
 
 def stored(type_: type[Number], value: int) -> int:
