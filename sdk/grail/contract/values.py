@@ -13,7 +13,7 @@ from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
-from grail.contract.language import powers, signs
+from grail.contract.language import powers, relations, signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.formulas import formula, named
 from grail.contract.language.public_names import described, mistyped, type_name
@@ -34,7 +34,7 @@ from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets import bitwise, signed, wide
 from grail.zk.gadgets.bits import Bool, equal, is_zero, select
-from grail.zk.gadgets.integers import MAX_BITS, UInt, less, name_of, square_root
+from grail.zk.gadgets.integers import MAX_BITS, UInt, name_of, square_root
 from grail.zk.gadgets.signed import SInt
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
@@ -778,25 +778,10 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     return cast(U64, Number(UInt(chosen, max(a.bound, b.bound))))
 
 
-def _less(a: Any, b: Any) -> Bool:
-    return a.less(b) if isinstance(a, SInt) else less(a, b)
-
-
-_HOLDS: Mapping[str, tuple[str, Callable[[UInt | SInt, UInt | SInt], Bool]]] = {
-    "less than": ("({} < {})", _less),
-    "at least": ("({} >= {})", lambda a, b: ~_less(a, b)),
-    "more than": ("({} > {})", lambda a, b: _less(b, a)),
-    "at most": ("({} <= {})", lambda a, b: ~_less(b, a)),
-    "": ("({} == {})", lambda a, b: equal(a.field, b.field)),
-    "other than": ("({} != {})", lambda a, b: ~equal(a.field, b.field)),
-}
-
-
 def _compared(left: Number, expected: str, right: object) -> Condition:
     if right is None and expected in {"", "other than"}:
         return as_condition(bool(expected))
     with_sign = _any_signed(left, right)
     a, b = (as_signed(each) if with_sign else as_number(each).uint for each in (left, right))
-    written, holds = _HOLDS[expected]
-    yes = named(holds(a, b), written, a, b)
+    yes = relations.holds(a, expected, b)
     return signs.compared(Condition(yes, {"got": a.field, expected or "just": b.field}))
