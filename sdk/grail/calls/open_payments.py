@@ -91,6 +91,16 @@ class CallContext:
         self._at_end.append(step)
         _OPEN.add(self)
 
+    def abandon(self, steps: list[Step]) -> None:
+        """End an inner call that has failed, and that registered `steps`. Its records stay open."""
+        for step in steps:
+            if step in self._if_acknowledged:
+                self._if_acknowledged.remove(step)
+            elif step in self._at_end:
+                self._at_end.remove(step)
+                with suppress(GrailError):
+                    step()
+
     def settle(self) -> None:
         """If the call has ended, run the functions that were registered for its end."""
         if not self.acknowledged and not self.failed:
@@ -106,6 +116,9 @@ _OPEN: set[CallContext] = set()
 """The calls of this process whose registered functions have not run yet."""
 
 _CURRENT: ContextVar[CallContext | None] = ContextVar("the running call", default=None)
+
+_STEPS: ContextVar[tuple[list[Step], ...]] = ContextVar("the steps of paying calls", default=())
+"""What each paying call of this task has registered. Several calls can share a `CallContext`."""
 
 
 def settle() -> None:
@@ -243,7 +256,7 @@ def on_acknowledged(txid: str, step: Step) -> None:
     if context is None:
         step()
     else:
-        context.on_acknowledged(txid, step)
+        context.on_acknowledged(txid, _noted(step))
 
 
 def at_end(step: Step) -> None:
@@ -252,7 +265,13 @@ def at_end(step: Step) -> None:
     if context is None:
         step()
     else:
-        context.at_end(step)
+        context.at_end(_noted(step))
+
+
+def _noted(step: Step) -> Step:
+    for steps in _STEPS.get():
+        steps.append(step)
+    return step
 
 
 def pays(
@@ -261,18 +280,25 @@ def pays(
     """Decorate a coroutine function that pays, so that its errors name the payments it has sent.
 
     `Portal.call` recognises such functions, and tells a user who stops the call whether anything
-    was paid.
+    was paid. If the function fails or is cancelled, its payments stay unfinished, even if an outer
+    call goes on and returns.
     """
 
     @wraps(method)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
         with call_context() as context:
-            before = len(context.paid)
+            before, steps = len(context.paid), list[Step]()
+            outer = _STEPS.set((*_STEPS.get(), steps))
             try:
                 return await method(*args, **kwargs)
-            except GrailError as exc:
-                _tell(exc, context.paid[before:])
+            except BaseException as exc:
+                context.abandon(steps)
+                if isinstance(exc, GrailError):
+                    _tell(exc, context.paid[before:])
                 raise
+            finally:
+                with suppress(ValueError):  # the call has ended in another context
+                    _STEPS.reset(outer)
 
     call.pays = True  # type: ignore[attr-defined]
     return call

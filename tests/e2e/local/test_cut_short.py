@@ -7,9 +7,11 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+import anyio
 import pytest
 from chain_life import Life
 from programs import another, keeping_in
+from wallet_campaign import CUT_WHEN_SENT, cutting_when_sent
 
 from grail import U64, Guarded, PooledApp, action
 from grail.connection.connection import Connection
@@ -152,3 +154,30 @@ def test_S18_what_ctrl_c_did_not_stop_any_more_is_not_done_twice(
         alice.pay(50_000, bob)
         net.mine()
         assert bob.balance().sats == before + paid
+
+
+@pytest.mark.parametrize("at_once", [True, False])
+def test_S18_a_swap_that_is_cancelled_inside_a_longer_call_is_not_done_twice(life, at_once):
+    """The longer call returns, but its caller has not got the swap's receipt."""
+    net, alice = life.net, life.alice
+    asked, before = (life.pool, net.zkbtc, 12_345), alice.balance().units(net.zkbtc)
+
+    async def interrupted():
+        await alice.inner.swap(*asked)
+        raise TimeoutError
+
+    async def impatient():
+        with anyio.CancelScope() as scope:  # a repeat awaits the ledger after it has found the swap
+            CUT_WHEN_SENT.set(scope)
+            await alice.inner.swap(*asked)
+        assert scope.cancelled_caught
+        return await alice.inner.swap(*asked) if at_once else None
+
+    with pytest.raises(TimeoutError):
+        net.portal.call(interrupted)
+    with cutting_when_sent():
+        receipt = net.portal.call(impatient) or alice.swap(*asked)
+    net.mine()
+    assert alice.balance().units(net.zkbtc) == before - 12_345
+    assert receipt.earlier
+    assert not alice.retry()
