@@ -5,10 +5,12 @@ from __future__ import annotations
 import ast
 import builtins
 import os
+import re
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from itertools import accumulate, pairwise
 from pathlib import Path
 from symtable import symtable
 
@@ -33,14 +35,31 @@ def outermost(node: ast.AST) -> Iterator[ast.AST]:
             yield from outermost(inner)
 
 
+def ends(node: ast.AST, text: bytes, starts: list[int]) -> Iterator[tuple[str, int]]:
+    """The variables that a node names, each with the offset at which its name ends."""
+
+    def after(pattern: str) -> int:
+        return re.compile(rf"\b{pattern}\b".encode()).search(text, starts[node.lineno - 1]).end()
+
+    match node:
+        case ast.Name(id=name) | ast.MatchAs(name=name) | ast.MatchStar(name=name) if name:
+            yield name, starts[node.end_lineno - 1] + node.end_col_offset
+        case ast.ExceptHandler(name=str(name)):
+            yield name, after(f"as {name}")
+        case ast.Nonlocal(names=names):
+            yield from ((name, after(name)) for name in names)
+
+
 def renamed(source: str) -> tuple[str, int]:
     """The module with another name for each local variable, and how many there are.
 
     Parameters keep theirs, since a caller may use them. So do variables with the name of something
     else that their function may mean: a module's, Python's, that of an inner function or class.
+    All other text stays, because pages quote lines of the apps.
     """
-    tree, count = ast.parse(source), 0
-    others = {*dir(builtins), *symtable(source, "", "exec").get_identifiers()}
+    tree, text, cuts, count = ast.parse(source), source.encode(), set(), 0
+    starts = [0, *accumulate(map(len, text.splitlines(keepends=True)))]
+    others = {"__tracebackhide__", *dir(builtins), *symtable(source, "", "exec").get_identifiers()}
     for function in outermost(tree):
         nodes = list(ast.walk(function))[1:]
         if any(isinstance(node, ast.ClassDef) for node in nodes):
@@ -57,18 +76,13 @@ def renamed(source: str) -> tuple[str, int]:
                     names.discard(name)
                 case ast.alias(name=name, asname=known):
                     names.discard(known or name)
-        for node in nodes:
-            match node:
-                case ast.Name(id=name) if name in names:
-                    node.id = f"{name}_renamed"
-                case ast.ExceptHandler() | ast.MatchAs() | ast.MatchStar() if node.name in names:
-                    node.name = f"{node.name}_renamed"
-                case ast.Nonlocal():
-                    node.names = [
-                        f"{name}_renamed" if name in names else name for name in node.names
-                    ]
+        uses = [use for node in nodes for use in ends(node, text, starts)]
+        # Python 3.11 gives a wrong place for some names in f-strings.
+        names -= {name for name, end in uses if not text.endswith(name.encode(), 0, end)}
+        cuts |= {end for name, end in uses if name in names}
         count += len(names)
-    return ast.unparse(tree), count
+    parts = (text[a:b] for a, b in pairwise([0, *sorted(cuts), len(text)]))
+    return b"_renamed".join(parts).decode(), count
 
 
 def test_with_other_names_for_all_local_variables_the_unit_tests_pass(tmp_path: Path) -> None:
@@ -86,7 +100,7 @@ def test_with_other_names_for_all_local_variables_the_unit_tests_pass(tmp_path: 
     shutil.rmtree(tree / "sdk" / "native")
     (tree / "sdk" / "native").symlink_to(ROOT / "sdk" / "native")
     (tmp_path / "shared").symlink_to(ROOT.parent / "shared")  # the published vectors
-    marks = "not devnet and not docs and not ext and not nightly"
+    marks = "not slow and not containers and not nightly"  # as `make test`
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", marks]
     paths = os.pathsep.join(str(tree / package) for package in PACKAGES)
     environment = {**os.environ, "PYTHONPATH": paths}
