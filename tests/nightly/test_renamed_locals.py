@@ -23,6 +23,11 @@ PACKAGES = ("sdk", "enclave", "devnet")
 LEFT_OUT = shutil.ignore_patterns(
     ".git", ".venv", ".tools", ".cache", ".*_cache", "target", "build"
 )
+NOT_FOR_A_COPY = (
+    "grail_host/test_aws_machine.py",  # its sandbox lacks the installed checkout
+    "test_dockerfile.py",  # asks git
+    "test_readme.py::test_lines_of_the_page_about_safe_apps_stand_in_the_apps",  # compares quotes
+)
 CAUGHT = ast.ExceptHandler | ast.MatchAs | ast.MatchStar
 
 
@@ -102,6 +107,7 @@ def test_with_other_names_for_all_local_variables_the_unit_tests_pass(tmp_path: 
     (tmp_path / "shared").symlink_to(ROOT.parent / "shared")  # the published vectors
     marks = "not slow and not containers and not nightly"  # as `make test`
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", marks]
+    command += [f"--deselect=tests/{each}" for each in NOT_FOR_A_COPY]
     paths = os.pathsep.join(str(tree / package) for package in PACKAGES)
     environment = {**os.environ, "PYTHONPATH": paths}
     subprocess.run(command, cwd=tree, env=environment, check=True)

@@ -32,7 +32,7 @@ from grail.protocol.rounds.voting import Acceptor
 
 SCHEDULES = 24
 """From seed 1 on: enough to reach every fault. `make nightly` plays thousands, each time others."""
-LIVING = 40
+LIVING = 60
 """Of those with a roster, which has more that can befall it."""
 
 
