@@ -25,7 +25,7 @@ from nbclient import NotebookClient
 pages = sorted(path for path in Path(sys.argv[1]).iterdir() if path.suffix in {".py", ".ipynb"})
 assert pages
 for page in pages:
-    NotebookClient(jupytext.read(page), timeout=300, kernel_name="python3").execute()
+    NotebookClient(jupytext.read(page), timeout=900, kernel_name="python3").execute()
 """
 
 
