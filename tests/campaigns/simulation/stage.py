@@ -346,8 +346,8 @@ class Play:
     # After the storm.
 
     def _fresh(self) -> Iterator[str]:
-        """For each contested outpoint an entry that nobody asked for."""
-        asked = {name for client in self.clients for name in client.asked}
+        """For each contested outpoint an entry that nobody asked for, not even at a higher fee."""
+        asked = {name.rstrip("+") for client in self.clients for name in client.asked}
         hurt = {event.entry.rstrip("+") for event in self.schedule.events}  # a raise has its coins
         used: set[str] = set()
         for letter in self.schedule.letters:
