@@ -211,7 +211,10 @@ def test_a_network_whose_folder_was_removed_ends_itself(daemon) -> None:
     wait_until_gone(processes)
     while start_time(manager.pid) == manager.started:  # it has its own end to come
         time.sleep(0.01)
-    assert left_behind() == []
+    # A process may make the folder again before it ends. The next start clears such a folder.
+    assert left_behind() in ([], [daemon.path])
+    assert daemon.manager() is None
+    assert not (daemon.path / "network.json").exists()
 
 
 @pytest.mark.nightly
