@@ -26,7 +26,9 @@ class Edition(IntEnum):
     """Release 0.5, commit 7af970ec."""
     FIFTH = 5
     """Release 0.6, commit 82f20601."""
-    CURRENT = 6
+    SIXTH = 6
+    """Release 0.7, commit 43f0cde6."""
+    CURRENT = 7
 
 
 class Correction(Enum):
@@ -51,10 +53,10 @@ class Correction(Enum):
     SAME_EVERYWHERE = Edition.FIFTH, "a class has the id that it has in a plain file"
     MERGED_BRANCHES = Edition.FIFTH, "branches merge if a method has too many execution paths"
     PASSING_TOKENS = Edition.FIFTH, "`any_token=True` counts in a caller without such coins"
-    FIXED_PAYMENTS = Edition.CURRENT, "an external action fixes each amount of its payments"
-    WHOLE_CLASS = Edition.CURRENT, "all code of a class counts, wherever it stands, and no other"
-    SAME_MEANING = Edition.CURRENT, "all methods' circuits do what Python does on sample calls"
-    EXACT_MERGING = Edition.CURRENT, "a branch merges only where that keeps Python's meaning"
+    FIXED_PAYMENTS = Edition.SIXTH, "an external action fixes each amount of its payments"
+    WHOLE_CLASS = Edition.SIXTH, "all code of a class counts, wherever it stands, and no other"
+    SAME_MEANING = Edition.SIXTH, "all methods' circuits do what Python does on sample calls"
+    EXACT_MERGING = Edition.SIXTH, "a branch merges only where that keeps Python's meaning"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since
