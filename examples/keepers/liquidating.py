@@ -22,6 +22,7 @@ def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -
     def liquidate() -> None:
         price = json.loads(Path(prices).read_text())
         for loan in app.positions:
-            if price["value"] <= loan.liquidated_at:
-                with keeper.reporting():  # a rival may be faster, or this loan too large for us
+            with keeper.reporting():  # a rival may be faster, or this loan too large for us
+                # None means that no collateral is left. Such a loan blocks `supply` until closed.
+                if loan.liquidated_at is None or price["value"] <= loan.liquidated_at:
                     keeper.wallet.use(app.liquidate(loan, price), fee_limit=MOST_FEE)

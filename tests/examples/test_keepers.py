@@ -114,6 +114,18 @@ def test_orders_that_do_not_pay_their_fee_cost_the_keeper_nothing(chain):
     assert keeper.wallet.balance().sats == before > chain.funds
 
 
+def test_large_orders_that_do_not_pay_their_fee_hold_up_no_others(chain):
+    alice, market = chain.wallet("alice"), chain.app("M")
+    with clearing(chain):
+        chain.mine()
+    for _ in range(2):
+        alice.place(market, {"USD": 10_000, SATS: 3_000}, least=9_950)
+        alice.place(market, {"USD": 10**8, SATS: 600}, least=97 * 10**6)
+    with clearing(chain):
+        chain.mine()
+    assert [order.holds["sats"] for order in market.positions] == [600, 600]
+
+
 def test_a_deposit_that_cannot_be_pegged_in_holds_up_no_other(net):
     erin = net.wallet("erin")
     erin.deposit(50_000, delay=144)
@@ -136,8 +148,10 @@ def test_the_liquidator_takes_each_bad_loan_that_he_can_pay(net, tmp_path):
     net.mine()
     price, file = oracles.sign(bank, 10**7), tmp_path / "price.json"
     alice.use(bank.supply(10**7, price))
-    for amount, collateral in ((700_000, 10**7), (70_000, 10**6), (20_000, 10**6)):
+    for amount, collateral in ((75_000, 10**6), (700_000, 10**7), (70_000, 10**6), (20_000, 10**6)):
         alice.use(bank.borrow(amount, collateral, price))
+    alice.use(bank.liquidate_part(1, 66_500, oracles.sign(bank, 7 * 10**6)))
+    assert bank.positions[0].liquidated_at is None  # all its collateral is sold
     file.write_text(json.dumps(dict(oracles.sign(bank, 8 * 10**6))))
     example("liquidating")(keeper := zoe.keep(), net, "BANK", str(file))
     net.mine()
