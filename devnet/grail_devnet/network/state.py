@@ -369,6 +369,7 @@ class Claim:
             else:
                 self.folder.clear()
                 self.folder.path.rmdir()
+        fcntl.flock(self._lock, fcntl.LOCK_UN)  # a forked child may have the folder open too
         os.close(self._lock)
         self._lock = -1
 

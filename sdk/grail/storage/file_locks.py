@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 from grail.errors import Unavailable
 
@@ -22,3 +24,20 @@ def lock(handle: int, *, wait: bool = True) -> None:
     import fcntl
 
     fcntl.flock(handle, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+
+
+@contextmanager
+def unlocking(handle: int) -> Iterator[None]:
+    """Release a file's lock after the block, in the process that has entered the block.
+
+    Closing the file is not enough, because a forked child's copy of the handle keeps the lock.
+    """
+    import fcntl
+
+    process = os.getpid()
+    try:
+        yield
+    finally:
+        if os.getpid() == process:
+            with suppress(OSError):  # some file systems have no locks
+                fcntl.flock(handle, fcntl.LOCK_UN)

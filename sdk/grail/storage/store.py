@@ -155,7 +155,8 @@ class DiskStore:
             raise unwritable(folder, exc) from exc
         try:
             file_locks.lock(handle)
-            yield
+            with file_locks.unlocking(handle):
+                yield
         finally:
             os.close(handle)
 

@@ -243,6 +243,7 @@ def _locked(folder: Path) -> Iterator[None]:
             ) from None
         except OSError:
             pass  # some file systems have no locks
-        yield
+        with file_locks.unlocking(handle):
+            yield
     finally:
         os.close(handle)
