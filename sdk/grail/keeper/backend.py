@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import Literal, Protocol
 
@@ -80,3 +80,9 @@ def wallet_in_use(name: str) -> InvalidInput:
         f"another keeper is using the wallet {name}",
         hint="stop that one first, or give each keeper a wallet of its own",
     )
+
+
+def unknown_event(app: str, event: str, names: Sequence[str]) -> InvalidInput:
+    """Return the error for an event that is not among the `names` of an app's events."""
+    hint = f"it emits: {', '.join(names) or 'nothing'}"
+    return InvalidInput(f"{app} has no event {event!r:.60}", hint=hint)

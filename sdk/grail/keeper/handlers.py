@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterator
+import math
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from hashlib import sha256
-from typing import Any
+from types import CodeType
+from typing import Any, NamedTuple
 
+from grail.calls.user_warnings import warn
 from grail.client.app_history import AppEvent
 from grail.client.maps.views import Event
+from grail.display import notebook
 from grail.display.user_input import as_given
 from grail.errors import Reorganised, WrongArguments
 from grail.keeper.backend import Backend, Feed
@@ -23,6 +27,9 @@ MAX_DELIVERED = 200
 
 QUICK_TRIES = 6
 """A failed event is tried again after each block this often. Then the pauses double."""
+
+RETRY = (-math.inf, 0)
+"""The position of an event whose call the handler has already read past."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -42,6 +49,18 @@ class KeeperEvent(Event):
         if name in ("sender", "height", "action", "txid"):
             return getattr(self._action, name)
         raise AttributeError(f"{self.name} has no {name!r}: it has {', '.join(self.values)}")
+
+
+class Delivery(NamedTuple):
+    """An event that is due.
+
+    `position` sorts the events of one `Subscription.stream` in the chain's order. It has the call,
+    as a negative index into the app's confirmed calls, and then the event's index in that call.
+    """
+
+    id: str
+    event: KeeperEvent
+    position: tuple[float, int]
 
 
 @dataclass(eq=False)
@@ -66,14 +85,40 @@ class Handler:
         """Whether this is the same handler again, or a new `def` of it, as in a notebook.
 
         Functions that one loop or one factory makes share their code, and are separate handlers.
+        So are two functions named `_` in one file or cell.
         """
         if (self.events and self.events.id) != (old.events and old.events.id):
             return False
         now, before = inspect.unwrap(self.function), inspect.unwrap(old.function)
         if not (inspect.isfunction(now) and inspect.isfunction(before)) or now is before:
             return bool(now == before)
+        if self.name == "_" and _are_in_one_file(now.__code__, before.__code__):
+            return False
         is_namesake = (now.__module__, now.__qualname__) == (before.__module__, before.__qualname__)
         return is_namesake and now.__code__ is not before.__code__ and self.name != "<lambda>"
+
+
+def _are_in_one_file(first: CodeType, second: CodeType) -> bool:
+    """Whether two functions are defined at different lines of the same file or cell."""
+    return first.co_filename == second.co_filename and first.co_firstlineno != second.co_firstlineno
+
+
+def warn_of_name_clash(new: Handler, replaced: Sequence[Handler]) -> None:
+    """Warn if a handler replaces another one, although both are probably meant to run."""
+    function = inspect.unwrap(new.function)
+    if not replaced or not inspect.isfunction(function):
+        return
+    code = function.__code__
+    old_codes = [inspect.unwrap(old.function).__code__ for old in replaced]
+    if code in old_codes:  # the same cell has run again
+        return
+    is_in_script = notebook.shell() is None and _are_in_one_file(code, old_codes[0])
+    if new.name == "_" or is_in_script:
+        message = (
+            f"the handler {new.name} replaces an earlier one of that name, which no longer runs. "
+            "To run both, give them different names"
+        )
+        warn(UserWarning(message))
 
 
 def name_of(function: object) -> str:
@@ -116,6 +161,11 @@ class Subscription:
         return f"{self.name} {self.feed.id} {self.event}"
 
     @property
+    def stream(self) -> tuple[str, int]:
+        """The app and the confirmations. Handlers that share these get events in one order."""
+        return self.feed.id, self.confirmations
+
+    @property
     def cursor(self) -> Cursor:
         """The handler's stored place."""
         return self.backend.progress.state.cursors[self.id]
@@ -149,12 +199,16 @@ class Subscription:
                 hint="check what it has paid for undone events, and raise confirmations=",
             )
 
-    def due(self) -> Iterator[tuple[str, KeeperEvent]]:
-        """Yield the events to handle now, with their ids: first the repeats, then the new ones."""
+    def due(self, tip: int) -> Iterator[Delivery]:
+        """Yield the events to handle at the height `tip`: first the repeats, then the new ones."""
         cursor, feed = self.cursor, self.feed
         self._check_payments()
-        yield from self._ready([*cursor.due])
-        for call, height in feed.after(cursor.call, cursor.height, self.confirmations):
+        # Blocks may arrive during a round, but all positions must count from the same last call.
+        max_height = tip + 1 - self.confirmations
+        unread = feed.after(cursor.call, cursor.height, self.confirmations)
+        calls = [(call, height) for call, height in unread if height <= max_height]
+        yield from self._ready([*cursor.due], -len(calls) - 1)
+        for index, (call, height) in enumerate(calls, -len(calls)):
             action = feed.action(call)
             if not feed.depth(call):  # a reorganisation during this round
                 return
@@ -168,11 +222,11 @@ class Subscription:
                     cursor.start = max(cursor.start, oldest)
             cursor.due += new
             cursor.call, cursor.height = call, height
-            yield from self._ready(new, action)
+            yield from self._ready(new, index, action)
 
     def _ready(
-        self, ids: list[str], known: AppEvent | None = None
-    ) -> Iterator[tuple[str, KeeperEvent]]:
+        self, ids: list[str], cursor_index: int, known: AppEvent | None = None
+    ) -> Iterator[Delivery]:
         for event in ids:
             if self._failed.get(event, (0, 0))[1] > self.backend.height:
                 continue
@@ -181,7 +235,13 @@ class Subscription:
                 self.done(event)
             elif depth >= self.confirmations and (action := known or self.feed.action(call)):
                 emitted = action.events[int(at)]
-                yield event, KeeperEvent(emitted.name, emitted.values, action)
+                position = (cursor_index, int(at)) if call == self.cursor.call else RETRY
+                yield Delivery(event, KeeperEvent(emitted.name, emitted.values, action), position)
+
+    def is_confirmed(self, event: str) -> bool:
+        """Whether an event still has its confirmations."""
+        call = event.rpartition("/")[0]
+        return (self.feed.depth(call) or 0) >= self.confirmations
 
     def _check_payments(self) -> None:
         """Forget the final payments. An event whose payment was displaced is due again."""

@@ -18,8 +18,9 @@ from grail.display import Cell, Html, Listed, Renderable, inside, notebook
 from grail.display.user_input import as_given, limit, whole
 from grail.errors import ChainFull, GrailError, InvalidInput, escaped
 from grail.keeper.backend import Backend, Log, wallet_in_use
+from grail.keeper.event_queue import EventQueue
 from grail.keeper.failures import Failure, is_outage, longer, place_of
-from grail.keeper.handlers import Handler, Subscription, check_function, name_of
+from grail.keeper.handlers import Handler, Subscription, check_function, name_of, warn_of_name_clash
 from grail.payments.operation import once_required
 
 F = TypeVar("F", bound=Callable[..., object])
@@ -35,7 +36,8 @@ class Keeper(StaysHere, Renderable):
     """Calls handlers after each block. `wallet.keep()` starts one; docs/keepers.md has the rules.
 
     A *round* finishes the keeper's interrupted transactions, and then calls the handlers in the
-    order in which they were added. `wallet` is the keeper's wallet.
+    order in which they were added. The handlers of one app with equal confirmations get its events
+    in the chain's order. `wallet` is the keeper's wallet.
     """
 
     def __init__(self, wallet: Any, backend: Backend) -> None:
@@ -126,6 +128,7 @@ class Keeper(StaysHere, Renderable):
         """Inside a handler: report an error of the `with` block, and go on after the block.
 
         An outage or `ChainFull` still ends the handler, because the next call would meet it too.
+        After a reported error, an event handler with `once` gets its event again.
 
         Example:
             for deposit in erin.deposits():
@@ -142,6 +145,7 @@ class Keeper(StaysHere, Renderable):
     def _add(self, new: Handler) -> None:
         self._check_running()
         others = [old for old in self._handlers if not new.redefines(old)]
+        warn_of_name_clash(new, [old for old in self._handlers if old not in others])
         if new.events is not None:
             if any(old.events and old.events.id == new.events.id for old in others):
                 raise InvalidInput(
@@ -221,7 +225,7 @@ class Keeper(StaysHere, Renderable):
         self._load(discard=True)
         for handler in self._handlers:
             if handler.events is not None and not self._is_stopped:
-                with suppress(GrailError):  # its app is undone too, and `_deliver` reports that
+                with suppress(GrailError):  # its app is undone too, and the next round reports that
                     handler.events.begin()
                     self._backend.progress.save()
 
@@ -261,37 +265,65 @@ class Keeper(StaysHere, Renderable):
         for txid in backend.unfinished():
             if not self._outage:
                 self._call(self._itself, partial(backend.finish, txid))
-        for handler in self._handlers:
+        handlers = self._handlers
+        queues = {each: EventQueue(each, each.events) for each in handlers if each.events}
+        for handler in handlers:
             if self._is_stopped:
                 break
             if handler.events is None:
                 self._call(handler, handler.function)
-            else:
-                self._attempt(handler, partial(self._deliver, handler, handler.events))
+                continue
+            stream = handler.events.stream
+            group = [queue for queue in queues.values() if queue.events.stream == stream]
+            if group[0].handler is handler:
+                tip = backend.height
+                for queue in group:
+                    self._attempt(queue.handler, partial(self._open_queue, queue, tip))
+            self._attempt(handler, partial(self._drain_queue, queues[handler], group))
         backend.progress.save()
 
-    def _deliver(self, handler: Handler, events: Subscription) -> None:
-        if events.id not in self._backend.progress.state.cursors:
-            events.begin()
-        self._attempt(handler, events.check_chain)
-        for id_, event in events.due():
-            if self._is_stopped:
+    def _open_queue(self, queue: EventQueue, tip: int) -> None:
+        if queue.events.id not in self._backend.progress.state.cursors:
+            queue.events.begin()
+        self._attempt(queue.handler, queue.events.check_chain)
+        queue.open(tip)
+
+    def _drain_queue(self, own: EventQueue, group: Sequence[EventQueue]) -> None:
+        """Deliver one handler's events, each after all earlier events of its group.
+
+        The group's later events wait for their handlers' turns, so block handlers keep their place.
+        """
+        while not self._is_stopped and not own.is_postponed:
+            own.fill()
+            if own.head is None:
                 return
-            self._note(f"{handler.name}: got {event!r}")
-            call = partial(handler.function, event)
-            if not events.keyed:
-                events.done(id_)
-                self._backend.progress.save()
-                self._call(handler, call, is_last_try=True)
-                continue
-            call = partial(call, once=events.key(id_))
-            match self._call(handler, call, partial(events.paying, id_)):
-                case "done":
-                    events.done(id_)
-                case "failed":
-                    events.failed(id_)
-                case "later":
-                    return
+            for queue in group:
+                self._attempt(queue.handler, queue.fill)
+            waiting = (queue for queue in group if queue.head is not None)
+            self._deliver_next(min(waiting, key=lambda queue: queue.position))
+
+    def _deliver_next(self, queue: EventQueue) -> None:
+        handler = queue.handler
+        events = queue.events
+        id_, event, _ = queue.pop()
+        if not events.is_confirmed(id_):  # a reorganisation since the event was queued
+            return
+        self._note(f"{handler.name}: got {event!r}")
+        call = partial(handler.function, event)
+        if not events.keyed:
+            events.done(id_)
+            self._backend.progress.save()
+            self._call(handler, call, is_last_try=True)
+            return
+        errors_before = handler.errors
+        call = partial(call, once=events.key(id_))
+        outcome = self._call(handler, call, partial(events.paying, id_))
+        if outcome == "later":
+            queue.is_postponed = True
+        elif handler.errors > errors_before:  # raised, or caught by `reporting`
+            events.failed(id_)
+        else:
+            events.done(id_)
 
     def _call(
         self,

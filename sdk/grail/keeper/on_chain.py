@@ -19,7 +19,7 @@ from grail.client.deployed_app import DeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.display.user_input import as_given
 from grail.errors import CoinsTaken, InvalidInput, NodeError, Refused, Unavailable
-from grail.keeper.backend import Log, PaymentState, wallet_in_use
+from grail.keeper.backend import Log, PaymentState, unknown_event, wallet_in_use
 from grail.keeper.failures import is_outage
 from grail.keeper.progress import ProgressFile
 from grail.payments import recovery
@@ -127,7 +127,9 @@ class OnChain:
             handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         except OSError as exc:
             raise unwritable(path, exc) from exc
-        with os.fdopen(handle, "rb"):
+        with os.fdopen(handle, "rb", buffering=0) as file, file_locks.unlocking(handle):
+            # A killed keeper cannot unlock, so its workers must not inherit the lock.
+            os.register_at_fork(after_in_child=file.close)
             try:
                 file_locks.lock(handle, wait=False)
             except BlockingIOError:
@@ -144,8 +146,7 @@ class OnChain:
         journal = app.inner.description.journal
         names = [] if journal is None else [each.name for each in journal.events]
         if event not in names:
-            hint = f"it emits: {', '.join(names) or 'nothing'}"
-            raise InvalidInput(f"{app.name} has no event {event!r:.60}", hint=hint)
+            raise unknown_event(app.name, event, names)
         return ChainFeed(app.inner.for_wallet(self._wallet), self.portal)
 
     @contextmanager

@@ -76,7 +76,7 @@ def test_an_event_waits_for_six_blocks_and_has_the_facts_of_its_call(scene):
     scene.net.mine(5)
     assert not events
     scene.net.mine()
-    rang, again, pealed = events
+    rang, pealed, again = events
     assert (rang.n, again.n, rang.sender, rang.action) == (7, 7, "fred", "peal")
     assert (rang.height, pealed.height) == (height + 1, height + 1_000)
 
@@ -266,10 +266,71 @@ def test_a_handler_that_could_not_work_is_refused(scene):
     assert len(keeper.handlers) == 1
 
 
-def test_only_a_chain_knows_the_names_of_events_and_can_wait_for_blocks(sim, chain):
+@pytest.mark.parametrize("name", ["Rung", "ring", "n"])
+def test_a_misspelled_event_is_rejected(scene, name):
     with pytest.raises(InvalidInput) as error:
-        chain.erin.keep().on_event(chain.bell, "Rung")
+        scene.erin.keep().on_event(scene.bell, name)
     assert "Rang" in error.value.hint
+
+
+def test_a_simulation_knows_computed_event_names(sim):
+    side = "Left"
+
+    class Door(grail.PooledApp):
+        @grail.action
+        def push(self, tx):
+            tx.emit(side + "Opened", who=tx.sender)
+
+    door = sim.fred.deploy(Door)
+    keeper = sim.erin.keep()
+    keeper.on_event(door, "LeftOpened")
+    with pytest.raises(InvalidInput):
+        keeper.on_event(door, "RightOpened")
+    side = "Right"  # the class no longer tells what the deployed app emits
+    with pytest.warns(UserWarning, match="RightOpened"):
+        keeper.on_event(door, "RightOpened")
+
+
+def test_a_reported_error_leaves_an_event_due_only_for_a_handler_with_a_key(scene):
+    keeper = scene.erin.keep()
+    large = 2 * scene.net.funds
+
+    @keeper.on_event(scene.bell, "Rang", confirmations=1)
+    def reward(_event, once):
+        for sats in (large, 1_000):
+            with keeper.reporting():
+                scene.erin.pay(sats, scene.zoe, once=f"{once}-{sats}")
+
+    @keeper.on_event(scene.bell, "Rang", confirmations=1)
+    def unkeyed(event):
+        with keeper.reporting():
+            raise ValueError(event)
+
+    scene.ring(1)
+    scene.net.mine()
+    scene.net.faucet(scene.erin, large)
+    scene.net.mine(2)
+    assert scene.paid == large + 1_000
+    assert [handler.calls for handler in keeper.handlers] == [2, 1]
+
+
+def test_handlers_named_underscore_all_run_also_after_their_cell_runs_again(sim):
+    keeper = sim.erin.keep()
+    calls = []
+    cell = "".join(f"@keeper.on_block\ndef _(): calls.append({n})\n" for n in (1, 2))
+    for file in ("cell 1", "cell 1", "cell 2"):
+        exec(compile(cell, file, "exec"), {"keeper": keeper, "calls": calls})
+        keeper.step()
+    assert calls == [1, 2] * 3
+
+
+def test_a_script_that_repeats_a_handlers_name_gets_a_warning(sim):
+    script = "@keeper.on_block\ndef sweep(): pass\n" * 2
+    with pytest.warns(UserWarning, match="sweep"):
+        exec(script, {"keeper": sim.erin.keep()})
+
+
+def test_only_a_chain_can_wait_for_blocks(sim):
     with pytest.raises(NotOnThisNetwork):
         sim.erin.keep().run()
 

@@ -1,5 +1,8 @@
 """A keeper loses nothing in kills, outages and reorganisations, and leaves others' calls alone."""
 
+import json
+import multiprocessing
+import os
 from contextlib import nullcontext
 from copy import copy
 from dataclasses import replace
@@ -10,9 +13,11 @@ import pytest
 from keeper_world import killed_at, rung, undo_call
 from programs import another, keeping_in
 
+from grail.commands import wallet as wallet_commands
 from grail.errors import InsufficientFunds, InvalidInput, Reorganised, Unavailable
 from grail.keeper import keeper as keeper_module
 from grail.keeper import process
+from grail.storage import file_locks
 
 pytestmark = pytest.mark.filterwarnings("ignore:a call was cut short before")
 
@@ -219,3 +224,40 @@ def test_another_program_cannot_keep_the_wallet_under_another_name(chain, tmp_pa
     with net.wallet("kim").keep(), pytest.raises(InvalidInput):
         twin.keep()
     twin.keep().stop()
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_worker_neither_keeps_nor_releases_the_lock(chain, tmp_path, monkeypatch):
+    monkeypatch.setattr(file_locks, "unlocking", nullcontext)  # a killed keeper only closes
+    kim = keeping_in(tmp_path / "state", chain.net).wallet("kim")
+    keeper = kim.keep()
+    with multiprocessing.get_context("fork").Pool(1) as pool:
+        pool.apply(os.getpid)
+        with pytest.raises(InvalidInput), keeper._backend.lock():
+            pass
+        keeper.stop()
+        kim.keep().stop()
+
+
+def test_a_lock_ends_with_its_block_although_a_handle_stays_open(tmp_path):
+    with (tmp_path / "lock").open("w") as first, (tmp_path / "lock").open() as second:
+        with file_locks.unlocking(first.fileno()):
+            file_locks.lock(first.fileno())
+            with pytest.raises(BlockingIOError):
+                file_locks.lock(second.fileno(), wait=False)
+        file_locks.lock(second.fileno(), wait=False)
+
+
+def test_prints_stay_out_of_the_commands_json(chain, tmp_path, monkeypatch, capsys):
+    file = tmp_path / "printing_keeper.py"
+    file.write_text(
+        "def setup(keeper, net):\n"
+        "    print('setup')\n"
+        "    keeper.on_block(lambda: print('handler'))\n"
+        "    keeper.on_block(keeper.stop)\n"
+    )
+    monkeypatch.setattr(wallet_commands, "opened", lambda _: nullcontext(chain.net))
+    wallet_commands.keep(str(file), wallet="erin", as_json=True)
+    output = capsys.readouterr()
+    assert [json.loads(line)["text"] for line in output.out.splitlines()][-1] == "stopped"
+    assert output.err.split() == ["setup", "handler"]

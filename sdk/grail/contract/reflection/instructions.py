@@ -8,6 +8,7 @@ from __future__ import annotations
 import dis
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
+from itertools import pairwise
 from types import CodeType, TracebackType
 from typing import NamedTuple
 
@@ -93,6 +94,15 @@ def own_summary(code: CodeType) -> Summary:
         imports=tuple(_imports(steps)),
         opnames=tuple(dict.fromkeys(each.opname for each in steps)),
     )
+
+
+def find_first_strings(code: CodeType, method: str) -> Iterator[str]:
+    """Yield each string literal with which the arguments of a call of this method begin."""
+    steps = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
+    for load, argument in pairwise(steps):
+        is_method = load.opname in _ATTRIBUTES and load.argval == method
+        if is_method and argument.opname == "LOAD_CONST" and isinstance(argument.argval, str):
+            yield argument.argval
 
 
 def is_at_raise(step: TracebackType) -> bool:

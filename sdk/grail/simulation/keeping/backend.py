@@ -11,6 +11,7 @@ from grail.keeper.progress import ProgressFile
 from grail.simulation.apps import Running, deployed_of
 from grail.simulation.arguments import Owned
 from grail.simulation.history import LoggedRows, count_up_to
+from grail.simulation.keeping.event_names import check_event_name
 from grail.simulation.lacking import lacks
 from grail.simulation.world import AppState, Deployed
 
@@ -80,9 +81,12 @@ class InSimulation:
         """Lock nothing: no other program has the wallet."""
         return nullcontext()
 
-    def feed(self, app: object, event: str) -> SimulatedFeed:  # noqa: ARG002
-        """See `Backend.feed`. Only the compiler knows the names of an app's events."""
-        return SimulatedFeed(self._simulation, deployed_of(self._wallet, app))
+    def feed(self, app: object, event: str) -> SimulatedFeed:
+        """See `Backend.feed`."""
+        deployed = deployed_of(self._wallet, app)
+        feed = SimulatedFeed(self._simulation, deployed)
+        check_event_name(deployed, feed.name, event)
+        return feed
 
     @contextmanager
     def sending(self, sent: Log, keyed: Log | None = None) -> Iterator[None]:  # noqa: ARG002

@@ -1,0 +1,48 @@
+"""`EventQueue`: the events that one handler still has to get in the current round."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from grail.keeper.handlers import RETRY, Delivery, Handler, Subscription
+
+
+class EventQueue:
+    """Reads one event ahead, so that a keeper can merge the queues of an app's handlers.
+
+    - `head`: the next event after `fill`, or None if there is none.
+    - `is_postponed`: whether the handler has met an outage or a full chain in this round.
+    """
+
+    def __init__(self, handler: Handler, events: Subscription) -> None:
+        self.handler = handler
+        self.events = events
+        self.head: Delivery | None = None
+        self.is_postponed = False
+        self._rest: Iterator[Delivery] = iter(())
+
+    def open(self, tip: int) -> None:
+        """Queue the events that are due at the height `tip`."""
+        self._rest = self.events.due(tip)
+
+    def fill(self) -> None:
+        """Read the next event into an empty `head`. A postponed handler skips its retries."""
+        if self.head is not None:
+            return
+        for delivery in self._rest:
+            if not self.is_postponed or delivery.position != RETRY:
+                self.head = delivery
+                return
+
+    @property
+    def position(self) -> tuple[float, int]:
+        """The position of `head` in the chain."""
+        assert self.head is not None
+        return self.head.position
+
+    def pop(self) -> Delivery:
+        """Remove and return `head`."""
+        delivery = self.head
+        assert delivery is not None
+        self.head = None
+        return delivery

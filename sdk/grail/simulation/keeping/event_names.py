@@ -1,0 +1,40 @@
+"""Checks the name of an event in a simulation, which has no compiled list of an app's events."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from contextvars import Context
+
+from grail.calls.user_warnings import warn
+from grail.contract.pooled_compiler import trace_event_names
+from grail.contract.reflection.instructions import find_first_strings
+from grail.contract.watching.stand_ins import chance_kept
+from grail.errors import GrailError
+from grail.keeper.backend import unknown_event
+from grail.simulation.compiling import is_edited
+from grail.simulation.world import Deployed
+
+
+def check_event_name(app: Deployed, app_name: str, event: str) -> None:
+    """Raise `InvalidInput` if an app never emits `event`. Warn if that is only likely."""
+    functions = app.plain.layout.code.functions
+    literals = {name for each in functions for name in find_first_strings(each.__code__, "emit")}
+    if event in literals:
+        return
+    names = _trace_names(app)  # slow, but it also finds computed names
+    if names is None:
+        message = (
+            f"{app_name} has no tx.emit({event!r:.60}), so this handler may never run. "
+            f"Check the spelling; it emits: {', '.join(sorted(literals)) or 'no literal name'}"
+        )
+        warn(UserWarning(message))
+    elif event not in names:
+        raise unknown_event(app_name, event, names)
+
+
+def _trace_names(app: Deployed) -> list[str] | None:
+    """Return all event names. None if the class does not compile, or changed after the deploy."""
+    with suppress(GrailError), chance_kept():
+        if not is_edited(app):
+            return Context().run(trace_event_names, app.plain.rules.app)
+    return None
