@@ -6,8 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from grail.client.apps.payees import collected_fields, report_loss
+from grail.client.apps.payees import collected_fields, reject_payment_to_app, report_loss
 from grail.contract.declarations.list_parameters import Items
+from grail.contract.held import own_tokens_of
 from grail.contract.own_tokens import identity
 from grail.contract.plain.around import reached
 from grail.contract.pooled_compiler import describe
@@ -25,10 +26,21 @@ def check_collected(plan: Plan) -> None:
     for each in (plan, *plan.called):
         for owner, token, units in each.payments():
             payee = world.apps.get(world.directory.apps.get(owner, b""))
+            if payee is not None:
+                _check_can_receive(payee.app, plan)
             if units and payee is not None and not _collects(payee, token):
                 paid = amount(units, world.shown(token))
                 is_given = owner in _given(plan.arguments) and not _is_stored(owner, plan)
                 report_loss(plan.what(), world.app_name(payee.app), paid, is_given=is_given)
+
+
+def _check_can_receive(payee: Deployed, plan: Plan) -> None:
+    """Raise as a chain does if an app of this call is paid, though no payment can wait for it."""
+    is_acting = any(each.state.app.key == payee.key for each in (plan, *plan.called))
+    calls_minter = bool(own_tokens_of(payee.plain.layout.app))
+    can_receive = calls_minter or payee.plain.layout.code.uses("call", "collect", "deploy")
+    if is_acting and not can_receive:
+        reject_payment_to_app(plan.what(), plan.world.app_name(payee))
 
 
 def _given(arguments: Sequence[Any]) -> Iterator[Any]:

@@ -6,6 +6,7 @@ A stranger may choose the payee: in a signed message, or as an owner in a coin t
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from typing import NoReturn
 
 from grail.bitcoin.script import is_payable
 from grail.calls.user_warnings import warn
@@ -15,7 +16,7 @@ from grail.display import amount
 from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, SpellIncorrect
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.bundle import Bundle
@@ -68,6 +69,8 @@ def check_collected(session: Session, planned: Planned, what: str, given: Collec
     """
     acting: list[Planned | Called] = [planned, *planned.called]
     paying = [each for each in acting if each.outcome.way.payments]
+    if paying:
+        _check_can_receive(session, acting, what)
     apps = receiving_apps(session.ledger) if paying else {}
     scripts, show = {script_fe(script): script for script in apps}, session.labels.show
     for each in paying:
@@ -83,6 +86,30 @@ def check_collected(session: Session, planned: Planned, what: str, given: Collec
                     lost = amount(units, "sats" if token is None else show(token))
                     is_given = owner in given and not _is_stored(owner, planned.app, acting)
                     report_loss(what, show(apps[script].token), lost, is_given=is_given)
+
+
+def _check_can_receive(session: Session, acting: Sequence[Planned | Called], what: str) -> None:
+    """Explain the rule that a payment to one of the call's own apps would break."""
+    ledger = session.ledger
+    outcomes = [each.outcome for each in acting]
+    payees = {each.value(payment.to) for each in outcomes for payment in each.way.payments}
+    for contract in (each.app.contract for each in acting):
+        bundle = ledger.bundles.get(contract.vk)
+        if bundle is not None and not bundle.receives:
+            scripts = ledger.record.guarded(contract, ledger.network)
+            if not payees.isdisjoint(map(script_fe, scripts)):
+                reject_payment_to_app(what, session.labels.show(contract.token))
+
+
+def reject_payment_to_app(what: str, app: str) -> NoReturn:
+    """Raise `SpellIncorrect` for a payment to an app of the call that cannot receive payments."""
+    raise SpellIncorrect(
+        "PortCount",
+        f"{what} pays the address of {app}, which has no tx.collect",
+        got="plain sats",
+        expected="none",
+        hint="to keep the amount in the pool, write to=self, and not a field that holds self",
+    )
 
 
 def _is_stored(owner: int, app: AppOnChain, acting: Sequence[Planned | Called]) -> bool:

@@ -279,3 +279,34 @@ def test_the_refusal_of_two_actions_shows_the_way_that_works(net):
         both.use(app.sell("FEE", 1))
         both.use(app.sell("FEE", 2))
     assert refused.value.hint == ONE_ACTION
+
+
+class PaysItself(PooledApp):
+    payee: Owner = grail.NOBODY
+
+    @action
+    def pay(self, tx, sats: U64):
+        self.payee = self
+        tx.pay_in(grail.SATS, 5_000)
+        tx.pay_out(grail.SATS, sats, to=self.payee)
+
+
+class CollectsFromItself(PaysItself):
+    @action
+    def sweep(self, tx):
+        return tx.collect(grail.SATS)
+
+
+@pytest.mark.parametrize("simulated", [True, False])
+def test_an_app_can_pay_its_stored_address_only_if_it_collects(chain, simulated):
+    with chain.undo():
+        alice = (grail.simulate() if simulated else chain).wallet("alice")
+        app = alice.deploy(PaysItself)
+        for sats in (5_000, 0):
+            with pytest.raises(grail.errors.SpellIncorrect) as caught:
+                alice.use(app.pay(sats))
+            assert caught.value.rule == "PortCount"
+            assert caught.value.hint
+        app = alice.deploy(CollectsFromItself)
+        alice.use(app.pay(5_000))
+        assert app.waiting == {"sats": 5_000}
