@@ -10,7 +10,7 @@ from types import FrameType
 from typing import Any
 
 from grail.calls import user_warnings
-from grail.contract.checks import ignored_code, pitfalls, same_meaning
+from grail.contract.checks import ignored_code, pitfalls, record_writes, same_meaning
 from grail.contract.description import Description
 from grail.contract.held import code_of
 from grail.contract.plain.app import PlainApp
@@ -84,10 +84,14 @@ def warn_if_undeployable(app: Deployed) -> None:
     _checked.add(version)
     for plain in (app.plain, *app.plain.children.values()):
         pitfalls.report(pitfalls.swapped_names(plain.layout.app))
+        pitfalls.report(pitfalls.find_swapped_results(plain.layout.app, {}))
     if (fault := Context().run(_quick_fault, rules.app)) is not None:
         hint = f". Hint: {fault.hint}" if fault.hint not in str(fault) else ""
         said = f"{rules.app.__name__} runs here, but could not be deployed: {fault}{hint}"
         user_warnings.warn(DeployWarning(said))
+    else:
+        for plain in (app.plain, *app.plain.children.values()):
+            pitfalls.report(record_writes.find_lost_writes(plain.layout))
     ignored_code.warn(app.plain.layout.code)
 
 

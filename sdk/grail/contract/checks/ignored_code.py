@@ -9,7 +9,6 @@ import ast
 import inspect
 import warnings
 from collections.abc import Iterator
-from dataclasses import is_dataclass
 from types import FunctionType
 from typing import Any, TypeGuard
 
@@ -17,7 +16,7 @@ from grail.contract import source
 from grail.contract.checks import differences
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Layout, attributes_of, is_action, is_invariant, place
+from grail.contract.held import attributes_of, is_action, is_invariant, place
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.maps import removing
@@ -59,34 +58,6 @@ def check(code: AppCode) -> None:
     """Raise the first of the `mistakes`."""
     for error in mistakes(code):
         raise error
-
-
-def check_record_writes(layout: Layout) -> None:
-    """Raise `InvalidInput` for a write that a stored dataclass would not notice, and so lose."""
-    for function in layout.code.named:
-        code = function.__code__
-        is_suspect = not {"__setattr__", "__dict__"}.isdisjoint(summary(code).names)
-        if not is_suspect or code.co_name in {"__init__", "__post_init__", "__setattr__"}:
-            continue
-        tree = source.tree_of(function)
-        if tree and any(is_dataclass(getattr(each, "RECORD", None)) for each in layout.forms):
-            for node in filter(_bypasses_assignment, ast.walk(tree)):
-                raise Doubt(
-                    (code.co_filename, node.lineno),
-                    f"a stored record may lose a write through `{ast.unparse(node)}`",
-                    "assign the part; for a frozen record, store dataclasses.replace(record, ..)",
-                ).refusal()
-
-
-def _bypasses_assignment(node: ast.AST) -> TypeGuard[ast.expr]:
-    match node:
-        case (
-            ast.Attribute(attr="__setattr__")
-            | ast.Attribute(ast.Attribute(attr="__dict__"), "update" | "__setitem__")
-            | ast.Subscript(ast.Attribute(attr="__dict__"), ctx=ast.Store())
-        ):
-            return True
-    return False
 
 
 def warn(code: AppCode) -> None:

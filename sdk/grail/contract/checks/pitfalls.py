@@ -11,7 +11,7 @@ from grail.calls.user_warnings import PrivacyWarning
 from grail.contract import source
 from grail.contract.checks import branch_advice, revealing_rules
 from grail.contract.held import Pooled, code_of, parameters
-from grail.contract.interfaces.signatures import offered_by
+from grail.contract.interfaces.signatures import annotated_shape, offered_by
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.instructions import summary
 from grail.contract.traced.call import TracedCall
@@ -30,6 +30,7 @@ def warn(
         (d.line, f"{d.what}. No check found a wrong rule. To be sure: {d.instead}") for d in doubts
     ]
     report([*_where(app), *_payments(runs), *_payees(runs), *swapped_names(app), *open_])
+    report(find_swapped_results(app, runs))
     report(revealing_rules.findings(app, runs), PrivacyWarning)
 
 
@@ -85,3 +86,18 @@ def swapped_names(app: type[Pooled]) -> Iterator[Finding]:
                 f"arrives as {gets}. List the parameters in the interface's order"
             )
             yield (code.co_filename, code.co_firstlineno), text
+
+
+def find_swapped_results(
+    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
+) -> Iterator[Finding]:
+    """Yield the actions that have a named result of their interface in another place.
+
+    An action without `runs` is judged by its annotation.
+    """
+    for name, signature in offered_by(app).items():
+        code = inspect.unwrap(getattr(app, name)).__code__
+        returned = [call.returned_type for call in runs.get(name, ())]
+        for shape in (annotated_shape(app, name), *returned):
+            if text := signature.explain_swapped_results(app, shape):
+                yield (code.co_filename, code.co_firstlineno), text

@@ -4,6 +4,9 @@ A function that names one of them gets new code, in which each *look* is guarded
 of the two with its arguments, or an `if` or a `for` that holds only looks. The compiler skips
 looks, so they add no constraint and no execution path. An expression that may change the app, such
 as `print(tx.burn_share(..))`, stays part of the app: only its output is guarded.
+
+Other side effects of a look, such as consuming an iterator, must not reach a simulation either.
+After a look that may have one, `PlainApp.run` takes its result from a second run without looks.
 """
 
 from __future__ import annotations
@@ -72,6 +75,7 @@ class Guard:
             return None
         at = look.__code__.co_filename, look.__code__.co_firstlineno
         variables, called, collected = _changeable(look), call.called, call.collected
+        call.check_look(look)
         with _looking(call):
             try:
                 return look()
@@ -103,8 +107,8 @@ class Guard:
 
 def _report(at: tuple[str, int], effect: str, hint: str) -> None:
     sys.stderr.write(
-        f"{location.place(*at)}: this print {effect}, but a circuit skips prints, so a simulation "
-        f"may differ from a chain. Hint: {hint}\n"
+        f"{location.place(*at)}: this print {effect}, but a print is no part of the app, so the "
+        f"call goes on without that effect. Hint: {hint}\n"
     )
 
 

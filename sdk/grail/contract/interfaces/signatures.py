@@ -83,6 +83,19 @@ class Signature(NamedTuple):
             )
         return found
 
+    def explain_swapped_results(self, app: type, returned: type) -> str:
+        """Return a warning if a `NamedTuple` has a declared result in another place, or else ""."""
+        names = getattr(returned, "_fields", ())
+        declared = getattr(self.shape, "_fields", ())
+        for sent, received in zip(names, declared, strict=False):
+            if sent != received and sent in declared:
+                return (
+                    f"{app.__name__}.{self.name} returns ({', '.join(names)}), but its interface "
+                    f"declares ({', '.join(declared)}). Results are passed by position, so its "
+                    f"{sent} arrives as {received}. Return the interface's {self.shape.__name__}"
+                )
+        return ""
+
     def result(self, values: Sequence[Any]) -> Any:
         """The reverse of `values`."""
         return next(iter(values), None) if self.shape is None else tuple.__new__(self.shape, values)
@@ -136,6 +149,11 @@ def _signature(declared: Any, method: Callable[..., object]) -> Signature:
             f"{what}: an app as a value has this name already", hint="choose another"
         )
     return Signature(name, types, results, shape)
+
+
+def annotated_shape(app: type, name: str) -> Any:
+    """Return the tuple class that an app's own external action is annotated to return, or None."""
+    return _signature(app, getattr(app, name)).shape
 
 
 def _parts(hint: Any) -> tuple[Sequence[Any], Any]:

@@ -15,6 +15,7 @@ from grail.contract.abi.results import leaves, packed, type_text
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.bytes32.halves import split
 from grail.contract.call import DEPLOY, STATE, check_asserts, checked_result
+from grail.contract.debug.printing import quits_debugger
 from grail.contract.debug.recorded import Recorded
 from grail.contract.debug.replay import Replay
 from grail.contract.declarations.list_parameters import ListType
@@ -37,6 +38,7 @@ from grail.contract.held import (
     questions_of,
 )
 from grail.contract.interfaces.signatures import children_of, read_into
+from grail.contract.interfaces.written_bounds import count_bounds
 from grail.contract.maps.removing import maps_in
 from grail.contract.other_apps.rules import check_fields
 from grail.contract.own_tokens import identity
@@ -128,6 +130,7 @@ class PlainApp:
         }
         """The classes that the app deploys, with the rules that they have now."""
         self.uses_others = bool(self.apps) or self.layout.is_open
+        self.bound_counts = count_bounds(self.layout.code.functions) if self.layout.is_open else {}
         same = {each: each for each in self.children}
         frozen, self._prices = Frozen({**_BASES, **pools, **same}, constants), prices
         self.types = field_types(name_of, frozen.copy_of)
@@ -321,17 +324,30 @@ class PlainApp:
                 other_apps.check_ending(tx)
             self._finish(tx)
         except Refusal:
-            raise
+            if not tx.has_impure_look:
+                raise
         except Exception as exc:
-            if refusal := refusal_for(exc):
-                raise refusal from None
-            if isinstance(exc, AttributeError | NameError | TypeError):
-                explain(exc)
-            raise
+            if not tx.has_impure_look or quits_debugger(exc):
+                if refusal := refusal_for(exc):
+                    raise refusal from None
+                if isinstance(exc, AttributeError | NameError | TypeError):
+                    explain(exc)
+                raise
         finally:
             in_python.reset(outer)
             release(tx)
             changed = self._remembered is not None and self._remembered.restore()
+        if tx.has_impure_look:  # a circuit skips prints, so only a run without them counts
+            return self.run(
+                name,
+                pool,
+                arguments,
+                maps,
+                height=height,
+                sender=sender,
+                scope=scope,
+                around=around,
+            )
         if changed:
             said = (
                 f"{self.layout.app.__name__}.{name} changes {changed[0]}, which is no field, so "

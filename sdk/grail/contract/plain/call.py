@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import cache, wraps
 from operator import index, sub
+from types import FunctionType
 from typing import Any
 
 from grail.contract import values
@@ -25,6 +26,7 @@ from grail.contract.plain.field_types import FieldTypes, class_of
 from grail.contract.plain.ids import PlainId, PlainOwner
 from grail.contract.plain.maps import PlainEntries
 from grail.contract.plain.numbers import ZERO, Quotient, Unsigned
+from grail.contract.plain.pure_prints import is_pure
 from grail.contract.plain.refusal import Refusal
 from grail.protocol.charms.fact_list import OWN
 from grail.zk import location
@@ -81,6 +83,8 @@ class PlainCall(Call):
     reads_sender = reads_height = False
     is_looking = False
     """Whether the method's values are only looked at now: see `refusal.is_looking`."""
+    has_impure_look = False
+    """Whether a print may have changed a value of the method, so that this run does not count."""
 
     places: Places
     own: tuple[int, int] = 0, 0
@@ -148,6 +152,11 @@ class PlainCall(Call):
         units[place] = Unsigned(int(units[place]) + amount)
         self.received = [*self.received, (-1 if place == self.places[SATS] else place, amount)]
         self._moved(self.pool, place)
+
+    def check_look(self, look: FunctionType) -> None:
+        """Set `has_impure_look`, unless this print certainly has no side effect."""
+        if not self.has_impure_look and not is_pure(look):
+            self.has_impure_look = True
 
     def __dir__(self) -> list[str]:
         """An editor's debugger reads all that is listed, and this read would restart the count."""

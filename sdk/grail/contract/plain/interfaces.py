@@ -6,6 +6,8 @@ As for an app field, the other app runs at once, and the caller's `PlainCall` ke
 
 from __future__ import annotations
 
+import inspect
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from typing import Any, cast
@@ -14,10 +16,11 @@ from grail.contract.bytes32.traced import Split
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.app_values import app_type
 from grail.contract.forms.enums import Choice
-from grail.contract.held import SATS
+from grail.contract.forms.runs import original
+from grail.contract.held import SATS, place
 from grail.contract.interfaces import rules
 from grail.contract.interfaces.rules import Invoking
-from grail.contract.interfaces.signatures import Signature
+from grail.contract.interfaces.signatures import Signature, annotated_shape
 from grail.contract.plain import numbers
 from grail.contract.plain.around import Called, Found, Reply, Request, callees
 from grail.contract.plain.call import PlainCall
@@ -54,7 +57,8 @@ def invoke(tx: PlainCall, pending: Invoking, pay: object, get: object) -> object
     what, signature, least = pending.written, pending.signature, dict[int | None, int]()
     bounds = rules.bounds(pay, get)
     keys = [None if b.token is SATS else PlainToken.assigned(b.token).number for b in bounds]
-    if len({*keys}) < len(keys):
+    written = tx.inputs[0].bound_counts.get(pending.line, 0)
+    if len({*keys}) < max(len(keys), written):
         raise Refusal(rules.TWICE.format(what))
     for key, each in zip(keys, bounds, strict=True):
         least[key] = int(numbers.u64(each.amount)) * (-1 if each.is_most else 1)
@@ -138,5 +142,24 @@ def check_children(runs: Sequence[PlainCall]) -> None:
 
 def answer(tx: PlainCall, signature: Signature) -> object:
     """Return the result of an external action with the types of its interface."""
+    if signature.shape is not None and tx.shows and type(tx.answer) is not signature.shape:
+        _warn_of_swapped_results(tx.inputs[0].layout.app, signature, type(tx.answer))
     pairs = zip(signature.results, signature.values(tx.answer), strict=True)
     return signature.result([tx.types[type_].assigned(value) for type_, value in pairs])
+
+
+def _warn_of_swapped_results(app: type, signature: Signature, returned: type) -> None:
+    """A simulated deploy checks only the annotation, and the action may return another class."""
+    text = signature.explain_swapped_results(app, returned)
+    if text and annotated_shape(app, signature.name) is not original(returned):
+        method = inspect.unwrap(getattr(app, signature.name))
+        code = method.__code__
+        # With its module's registry, Python shows the warning once, and not for each call.
+        registry = method.__globals__.setdefault("__warningregistry__", {})
+        warnings.warn_explicit(
+            f"{place(method)}: {text}",
+            UserWarning,
+            code.co_filename,
+            code.co_firstlineno,
+            registry=registry,
+        )

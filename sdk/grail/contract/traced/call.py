@@ -230,6 +230,8 @@ class TracedCall(Call):
         self.lengths: dict[str, int] = {}
         """The length of each list parameter on this execution path."""
         self.answer: object = None
+        self.returned_type: type = object
+        """The class of an external action's result, before it takes that of the interface."""
         self.method_name = ""
         self.others: Others | None = None
         """The calls and reads of other apps, if the app has app fields."""
@@ -320,6 +322,7 @@ class TracedCall(Call):
         result = self.invoke(self.plan, method, *about[is_static(app, name) :], **given)
         self.answer = checked_result(self._settled(result), ANSWERS, method, self)
         if self.others is not None and (offered := self._layout.offers.get(name)):
+            self.returned_type = type(self.answer)
             self.answer = self.others.answer(offered, given, self.answer)
 
     def _plan_of(self, name: str) -> plan.Plan | None:

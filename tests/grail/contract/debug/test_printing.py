@@ -15,6 +15,7 @@ from IPython.core.debugger import Pdb
 from grail import SATS, U64, Owner, PooledApp, action, simulate
 from grail.contract.language import edition
 from grail.contract.plain.app import PlainApp
+from grail.contract.plain.refusal import Refusal
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.display import notebook
 from grail.errors import InvalidInput
@@ -140,6 +141,37 @@ def test_a_look_that_collects_is_reported(capsys):
     alice.use(first.send(second))
     alice.use(second.sweep())
     assert "collects" in capsys.readouterr().err
+    assert second.waiting == {"sats": 5_000}
+
+
+@pytest.mark.parametrize(
+    "look",
+    [
+        "parts = iter((a, b))\nprint(list(parts))\nself.total = sum(parts)",
+        "parts = [iter((a, b))]\nprint(*parts[0])\nassert sum(parts[0]) == 13",
+        "parts = iter((a, b))\ndef rest():\n    return sum(parts)\nprint(rest())\nnext(parts)",
+        "d = {}\ndef fill(own):\n    own |= {1: 2}\nprint(fill(d))\nself.total = len(d)",
+        "import collections as c\nd = c.defaultdict(int)\nprint(d[1])\nself.total = len(d)",
+    ],
+)
+def test_a_side_effect_of_a_print_does_not_change_the_call(load, look, capsys):
+    app = load(look)
+    assert run(app, shows=True) == run(app, shows=False)
+    assert capsys.readouterr().out.count("\n") == 1
+
+
+def test_a_side_effect_of_a_print_does_not_bypass_a_rule(load):
+    app = load("parts = {1: iter((a, b))}\nprint(*parts[1])\nassert all(n < 5 for n in parts[1])")
+    with pytest.raises(Refusal):
+        run(app, shows=True)
+
+
+def test_a_print_of_numbers_and_fields_needs_no_second_run(load):
+    plain = PlainApp(
+        load("print(f'{a / b}', self.total, self.seen[a], self.holds(SATS), tx.sender)")
+    )
+    tx = plain.run("add", plain.first_pool({}, 100), (10, 3), [{}], height=105, shows=True)
+    assert tx.shows
 
 
 def test_looks_leave_the_id_as_it_is_and_do_nothing_in_the_compiler(load, capsys):
