@@ -48,6 +48,7 @@ from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: P
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
 from grail.contract.values import skipping
+from grail.contract.watching.caught_errors import CaughtError
 from grail.contract.watching.endless_loops import LoopTooLong
 from grail.contract.watching.mistakes import explained
 from grail.contract.watching.outside import ChangedOutside, Outside
@@ -150,7 +151,9 @@ def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
         and not layout.enums
         and source.tree_of(cast(Any, _method(layout, name)))
     ):
-        plan.of_layout.setdefault(layout, {})[name] = Plan(exact={*plan.Exact}, by_value=True)
+        plan.of_layout.setdefault(layout, {})[name] = Plan(
+            exact={*plan.Exact}, by_value=True, raises_in_try=isinstance(first, CaughtError)
+        )
         try:
             return _forked_or_merged(layout, name, trial=trial)
         except NeedsValue as error:
@@ -176,6 +179,23 @@ def _forked_or_merged(layout: Layout, name: str, *, trial: bool) -> Found:
 
 
 def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
+    try:
+        return _amend_until_traced(layout, name, trial=trial)
+    except TooManyWays:
+        failed = merge(layout, name)
+        if not failed.has_enum_tests or failed.merges_enum_tests:
+            raise
+    plan.of_layout[layout][name] = Plan(
+        exact=set(plan.Exact),
+        by_value=True,
+        enums=layout.enums,
+        raises_in_try=True,
+        merges_enum_tests=True,
+    )
+    return _amend_until_traced(layout, name, trial=trial)
+
+
+def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> Found:
     how, mistake = merge(layout, name), None
     trace = partial(without_leaks, how, partial(_for_all_lengths, layout, name, trial=trial))
     while True:

@@ -18,7 +18,14 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.formulas import formula, named
 from grail.contract.language.public_names import described, mistyped, type_name
 from grail.contract.language.running import answering as answering  # noqa: PLC0414
-from grail.contract.language.running import any_tokens, as_owner, by_kind, guard, needs_value
+from grail.contract.language.running import (
+    any_tokens,
+    as_owner,
+    by_kind,
+    guard,
+    needs_value,
+    record_error,
+)
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
 from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
 from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
@@ -51,7 +58,8 @@ DIVISION = "a division by zero, or by too small a number"
 
 def misused(what: str, instead: str) -> NoReturn:
     """Raise `InvalidInput` with the app's line that is running now, and a suggestion."""
-    raise InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+    error = InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+    raise record_error(error)
 
 
 def _no_key(_: object) -> NoReturn:

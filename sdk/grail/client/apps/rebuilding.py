@@ -22,7 +22,6 @@ from grail.contract import compression
 from grail.contract.description import Description
 from grail.contract.held import Pooled, own_tokens_of
 from grail.contract.keys.zkeys import rekeyed
-from grail.contract.language.edition import differing
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -144,8 +143,9 @@ async def _keep(session: Session, app: Description) -> None:
 
 def _editions(app: type[Pooled]) -> Iterator[Description]:
     """Yield what a class compiles to today, and then in earlier releases."""
+    from grail.contract.earlier_compilers import list_compilers
     from grail.contract.pooled_compiler import describe, describe_as_released
 
     with suppress(InvalidInput):
         yield describe(app)
-    yield from filter(None, (describe_as_released(app, release) for release in differing()))
+    yield from filter(None, (describe_as_released(app, release) for release in list_compilers(app)))

@@ -18,6 +18,7 @@ from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice, Flags
 from grail.contract.forms.packed import Packed
 from grail.contract.held import FIELD_CLASSES, coin_field, coins_of, own_tokens_of
+from grail.contract.language.edition import Correction
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import NOTE_PART, Hash, Note
 from grail.contract.maps.journal import ID_BITS, Numbers
@@ -157,6 +158,9 @@ class Samples:
         self._app, self._method, self._deploys = app, method, method.name == DEPLOY
         functions = (function for each in app.all() for function in each.plain.code.functions)
         written = [n for each in functions for n in summary(each.__code__).constants]
+        if Correction.CAUGHT_ERRORS.applies:  # an earlier edition must still compile its callees
+            enums = (enum for each in app.all() for enum in each.plain.layout.code.enums)
+            written += [member._value_ for enum in enums for member in enum.__members__.values()]
         self.draws = Draws([*written, *app.plain.rules.constants.values()])
         self._names: dict[Route, _Names] = {}
         self._unused: dict[Route, Found] = {}

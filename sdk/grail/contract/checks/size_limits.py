@@ -18,6 +18,7 @@ from grail import codec
 from grail.contract import compression
 from grail.contract.circuits import compact
 from grail.contract.held import Pooled, code_of
+from grail.contract.language.running import record_error
 from grail.contract.watching import endless_loops
 from grail.errors import TooLarge
 from grail.zk import location
@@ -80,7 +81,7 @@ class Sizes:
                 outer(circuit)
             if excess := self._excess(len(circuit.constraints), circuit.sizes):
                 growing.append(circuit)
-                raise TooLarge(excess)
+                raise record_error(TooLarge(excess))
             if len(circuit.statements) == codec.MAX_ITEMS // _CLAIM_ITEMS:
                 at = location.place(*location.app_line())
                 self._warn(f"{at} is in a loop of {method} that is very long, or never ends")

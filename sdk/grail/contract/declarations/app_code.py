@@ -11,7 +11,7 @@ import re
 import sys
 import typing
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from enum import EnumType
+from enum import Enum
 from functools import cached_property, partial, partialmethod
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
@@ -83,6 +83,11 @@ class AppCode:
         return self._whole_walk.functions
 
     @property
+    def objects(self) -> list[object]:
+        """All that the `functions` can reach, except numbers and strings."""
+        return list(self._walk.seen.values())
+
+    @property
     def sets(self) -> list[object]:
         """The sets that the `reachable` functions can reach."""
         return [v for v in self._whole_walk.seen.values() if isinstance(v, set | frozenset)]
@@ -93,9 +98,15 @@ class AppCode:
         return self._walk.other_apps
 
     @cached_property
+    def enums(self) -> list[type[Enum]]:
+        """The enums that the `functions` or the annotations reach."""
+        classes = (each for each in self.objects if isinstance(each, type))
+        return [each for each in classes if issubclass(each, Enum)]
+
+    @property
     def has_enums(self) -> bool:
-        """Whether the `functions` or the annotations reach an enum."""
-        return any(isinstance(each, EnumType) for each in self._walk.seen.values())
+        """Whether there are `enums`."""
+        return bool(self.enums)
 
     @property
     def files(self) -> set[str]:

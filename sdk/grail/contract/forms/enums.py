@@ -103,7 +103,7 @@ class Choice(Id):
         """`ENUM(value)` for a number or a text of the app."""
         if isinstance(value, Choice):
             return cls.assigned(value)
-        if _overrides(cls.ENUM, "_missing_"):
+        if overrides_method(cls.ENUM, "_missing_"):
             misused(f"{cls.ABI.written} has its own `_missing_`", "compare the value with `==`")
         tests = {n: (value == cls.member_at(n).value).element for n in cls.stored_numbers()}
         state_that(Condition(Bool(sum(tests.values(), _ZERO))), no_member(cls.ABI.written))
@@ -284,10 +284,20 @@ class Flags(Choice):
         return (member for member in self.ENUM if member in self)
 
 
-def _overrides(enum: type[Enum], name: str) -> bool:
+def overrides_method(enum: type[Enum], name: str) -> bool:
+    """Return whether the author of an enum has defined this method."""
     method = getattr(enum, name, None)
-    function = getattr(method, "__func__", method)
-    return isinstance(function, FunctionType) and function.__module__ != "enum"
+    return is_authors_method(getattr(method, "__func__", method))
+
+
+def is_authors_method(attribute: object) -> bool:
+    """Return whether an attribute of an enum is a function that its author wrote.
+
+    A simulation adds operators to an `IntFlag`. If they counted, it would change the app's id.
+    """
+    if not isinstance(attribute, FunctionType):
+        return False
+    return attribute.__module__ not in {"enum", "grail.contract.plain.numbers"}
 
 
 def _stable_text(value: object) -> str:
@@ -313,7 +323,7 @@ def _choice(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
         refuse(f"needs 1 to {MAX_MEMBERS} members, with identifiers as names", "or use a U64")
     of_flags = "and", "or", "xor", "invert", "contains", "bool", "iter"
     for name in ("eq", "ne", *(of_flags if is_flag else ())):
-        if _overrides(enum, f"__{name}__"):
+        if overrides_method(enum, f"__{name}__"):
             refuse(f"defines __{name}__", "give that method an ordinary name")
     for name in {*dir(Flags), "field", "ref", "ENUM", "ABI"}.difference(names):
         if name[0] != "_" and hasattr(members[0], name):

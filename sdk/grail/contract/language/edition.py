@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum, IntEnum
+from typing import NamedTuple
 
 
 class Edition(IntEnum):
@@ -29,6 +30,16 @@ class Edition(IntEnum):
     SIXTH = 6
     """Release 0.7, commit 43f0cde6."""
     CURRENT = 7
+
+
+class Variant(NamedTuple):
+    """An edition, with the circumstances on which its results wrongly depended."""
+
+    edition: Edition
+    forked_flags: tuple[type, ...] = ()
+    """The `IntFlag` classes that had been simulated. Release 0.7 did not merge their members."""
+    drops_enum_tests: bool = False
+    """Whether `number in SomeEnum` was always false, as on Python 3.12.10 and later 3.12."""
 
 
 class Correction(Enum):
@@ -57,6 +68,7 @@ class Correction(Enum):
     WHOLE_CLASS = Edition.SIXTH, "all code of a class counts, wherever it stands, and no other"
     SAME_MEANING = Edition.SIXTH, "all methods' circuits do what Python does on sample calls"
     EXACT_MERGING = Edition.SIXTH, "a branch merges only where that keeps Python's meaning"
+    CAUGHT_ERRORS = Edition.CURRENT, "no rule is lost to code that catches a compile error"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since
@@ -64,15 +76,22 @@ class Correction(Enum):
     @property
     def applies(self) -> bool:
         """Whether the edition that is compiling now has this correction."""
-        return _edition.get() >= self.since
+        return compiling() >= self.since
 
 
-_edition: ContextVar[Edition] = ContextVar("edition", default=Edition.CURRENT)
+_edition: ContextVar[Edition | Variant] = ContextVar("edition", default=Edition.CURRENT)
 
 
 def compiling() -> Edition:
     """Return the edition that is compiling now."""
-    return _edition.get()
+    compiler = _edition.get()
+    return compiler.edition if isinstance(compiler, Variant) else compiler
+
+
+def get_variant() -> Variant:
+    """Return the variant of the edition that is compiling now."""
+    compiler = _edition.get()
+    return compiler if isinstance(compiler, Variant) else Variant(compiler)
 
 
 def differing() -> list[Edition]:
@@ -81,7 +100,7 @@ def differing() -> list[Edition]:
 
 
 @contextmanager
-def earlier(edition: Edition = Edition.SECOND) -> Iterator[None]:
+def earlier(edition: Edition | Variant = Edition.SECOND) -> Iterator[None]:
     """Compile as an earlier release did."""
     token = _edition.set(edition)
     try:

@@ -9,6 +9,7 @@ import linecache
 from collections.abc import Callable
 from typing import Any, NoReturn, TypeGuard
 
+from grail.contract.language.running import record_error
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -86,7 +87,8 @@ def _constant(value: object, operator: str) -> int:
 
 
 def _refuse(what: str, instead: str) -> NoReturn:
-    raise InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+    error = InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+    raise record_error(error)
 
 
 def for_a_root() -> str:

@@ -46,10 +46,17 @@ class NeedsValue(InvalidInput):
     """Python needs a value that is unknown. The compiler then tries `merging.by_value`."""
 
 
+def record_error(error: InvalidInput) -> InvalidInput:
+    """Return a compile error to raise. The trace keeps it, to see whether other code catches it."""
+    if (call := running.get(None)) is not None:
+        call.compile_errors.append(error)
+    return error
+
+
 def needs_value(what: str, instead: str) -> NoReturn:
     """Raise `NeedsValue` with the app's line."""
     error = InvalidInput if answering.get(None) is None else NeedsValue
-    raise error(f"{location.place(*location.app_line())}: {what}", hint=instead)
+    raise record_error(error(f"{location.place(*location.app_line())}: {what}", hint=instead))
 
 
 def as_owner(value: Any) -> Any:

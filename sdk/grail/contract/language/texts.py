@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import answering, merging
+from grail.contract.language.running import answering, merging, record_error
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -60,19 +60,21 @@ def unmarked(message: str) -> str:
 def check_fixed(text: str) -> None:
     """Raise `InvalidInput` with the line if a text was formatted from a value of the app."""
     if MARK in text:
-        raise InvalidInput(
+        error = InvalidInput(
             f"{location.place(*location.app_line())}: {unmarked(text)!r:.60} has the name of a "
             "value, and not the value, which is unknown when the app is compiled",
             hint="use the value itself; a map's key may be a tuple: Map[tuple[str, U64], U64]",
         )
+        raise record_error(error)
 
 
 def no_length(_: object) -> NoReturn:
     """Replaces a text's `__len__`, which runs only where `text_length.as_len` has no effect."""
-    raise InvalidInput(
+    error = InvalidInput(
         f"{location.place(*location.app_line())}: the length of a text cannot be taken here",
         hint="write len(text) in a method of the app, and pass the number on",
     )
+    raise record_error(error)
 
 
 def text_number(text: str, most: int = MAX_TEXT) -> int:

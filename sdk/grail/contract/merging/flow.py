@@ -376,6 +376,10 @@ class Flow:
         """Return whether the error of a `raise` may reach an `except` in a helper of the app."""
         if isinstance(error, AssertionError) or not raised_by_author(error):
             return False
+        return self.is_in_try()
+
+    def is_in_try(self) -> bool:
+        """Return whether a running function of the app has a `try` or a `with`."""
         stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))  # noqa: SLF001
         return any(
             not location.is_of_language(frame) and summary(frame.f_code).has_handler

@@ -23,7 +23,7 @@ from grail.contract.language.running import NO_ITEM, merging
 from grail.contract.language.texts import unmarked
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
-from grail.contract.merging import bools, by_value, states
+from grail.contract.merging import bools, by_value, enum_tests, states
 from grail.contract.merging.flow import Block, Flow
 from grail.contract.merging.leaks import Cached
 from grail.contract.merging.numbers import Kind, Mixed, parts_of, unmasked
@@ -153,6 +153,8 @@ def _contains(item: Any, among: Any) -> Any:
         return boolean(flags.__contains__(item))
     if isinstance(item, Choice) and isinstance(among, set | frozenset | EnumType):
         return item._cases(among.__contains__)  # noqa: SLF001
+    if _is_merged_enum_test(item, among):
+        return _any(_equal(each, item) for each in enum_tests.list_values(among))
     if isinstance(among, Entries | OtherMap | FormedMap):
         return boolean(among.has(item))
     if isinstance(among, Cells) and among.items and isinstance(among[0], Id):
@@ -168,9 +170,23 @@ def _contains(item: Any, among: Any) -> Any:
     return item in among
 
 
+def _is_merged_enum_test(item: object, among: object) -> bool:
+    if type(among) is not EnumType or not _flow().plan.merges_enum_tests:
+        return False
+    return enum_tests.is_unknown_value(item) and enum_tests.has_fixed_values(among)
+
+
 def _is_lookup(table: object, key: object) -> bool:
     is_table = type(table) in {dict, tuple, list, range}
     return is_table and _flow().plan.by_value and by_value.is_unknown(key)
+
+
+def _check_key(table: Any, key: object) -> None:
+    """Raise as Python does, on an execution path for the calls whose key a table lacks."""
+    is_dict = type(table) is dict
+    present = dict.fromkeys(table, True) if is_dict else [True] * len(table)
+    if not by_value.look_up(present, key, _equal, bool):
+        raise KeyError(NO_ITEM) if is_dict else IndexError(NO_ITEM)
 
 
 def _get_item(table: dict[Any, Any], key: object, default: object = None, /) -> Any:
@@ -387,10 +403,19 @@ def _compared_members(name: str, a: Any, b: Any) -> Any:
     return member._cases(lambda m: _compared(name, *((m, b) if member is a else (a, m))))  # noqa: SLF001
 
 
+def _raises_if_missing() -> bool:
+    return _flow().plan.raises_in_try and _flow().is_in_try()
+
+
 def _member(enum: Any, value: Any) -> Any:
     """`enum(value)`."""
     if not isinstance(value, Number | Id):
         return enum(value)
+    if _raises_if_missing() and enum_tests.is_unknown_value(value):
+        if not enum_tests.has_fixed_values(enum):
+            return enum(value)  # a compile error: only Python knows which values it accepts
+        if not _contains(value, enum_tests.list_values(enum)):
+            return enum(object())  # Python's own `ValueError`
     member = choice_of(enum).with_value(value)
     return member if enum in _flow().plan.enums else member._cases(_same)  # noqa: SLF001
 
@@ -572,6 +597,8 @@ class Hooks:
     def item(items: Any, at: Any) -> Any:
         """`items[at]`. A merged `int` chooses among the items of a list, a tuple or a dict."""
         if _is_lookup(items, at):
+            if _raises_if_missing():
+                _check_key(items, at)
             return by_value.look_up(items, at, _equal)
         at = unmasked(at)[0] if isinstance(items, Cells | Entries) else at
         if not isinstance(at, Mixed) or [*parts_of(at)] != [Kind.INT]:

@@ -13,10 +13,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from enum import KEEP, Enum, Flag
 from functools import reduce
-from types import FunctionType
 from typing import Any, NamedTuple, NoReturn, cast
 
-from grail.contract.language.edition import Correction
+from grail.contract.forms.enums import is_authors_method
+from grail.contract.language.edition import Correction, get_variant
 from grail.contract.language.running import merging
 from grail.contract.language.texts import formatted
 from grail.contract.merging.bools import MergedBool
@@ -73,11 +73,13 @@ def enums_of(*numbers: object) -> Enums:
 
 def has_own_operators(enum: type[Enum]) -> bool:
     """Return whether the author of an enum has given it an operator, or a truth value."""
+    if enum in get_variant().forked_flags:
+        return True
     return any(
         name.startswith("__") and not name.startswith("__annotate") and name not in _NO_OPERATORS
         for base in enum.__mro__
         for name, member in vars(base).items()
-        if isinstance(member, FunctionType) and member.__module__ != "enum"
+        if is_authors_method(member)
     )
 
 

@@ -63,6 +63,12 @@ class Plan:
     """Whether the method needs `merging.by_value`."""
     enums: frozenset[type] = frozenset()
     """The enums whose members merge into a `Choice`."""
+    raises_in_try: bool = False
+    """Whether a failed lookup inside a `try` raises Python's exception, instead of refusing."""
+    has_enum_tests: bool = False
+    """Whether a run has forked for `value in SomeEnum`."""
+    merges_enum_tests: bool = False
+    """Whether those tests merge. They do only if their paths would be too many."""
     leaks: set[Site] = field(default_factory=set)
     """The sites of which a side has changed what no state saves."""
     constants: set[Site] = field(default_factory=set)

@@ -14,6 +14,7 @@ from grail.contract.merging import hooks
 from grail.contract.merging.flow import Flow
 from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, Plan, origins_of
 from grail.contract.traced.refusals import refusal_of
+from grail.contract.watching.caught_errors import raise_caught_errors
 from grail.contract.watching.outside import ChangedOutside
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
@@ -83,14 +84,16 @@ def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named
     if flow is None:
         forking = _is_forking.set(True)
         try:
-            return function(*given, **named)
+            with raise_caught_errors():
+                return function(*given, **named)
         finally:
             _is_forking.reset(forking)
             merging.reset(token)
     noting = signs.noting.set(None)  # a merged number has the sign that Python gives it
     flow.entry = sys._getframe()  # noqa: SLF001 -- inspect.stack() is slow
     try:
-        result = hooks.merged(function)(*given, **named)
+        with raise_caught_errors():
+            result = hooks.merged(function)(*given, **named)
         flow.finish()
     except (TooManyWays, TooLarge, ChangedOutside, Unsatisfied):
         raise

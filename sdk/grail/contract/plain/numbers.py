@@ -15,6 +15,7 @@ import math
 import operator
 import sys
 from collections.abc import Callable
+from enum import IntFlag
 from inspect import CO_OPTIMIZED
 from itertools import product
 from typing import Any, NoReturn
@@ -393,6 +394,14 @@ def _first_use(name: str) -> Callable[..., Any]:
     return apply
 
 
+_DEFERRED = (
+    *("add", "sub", "mul", "floordiv", "mod", "divmod"),
+    *("and", "or", "xor", "lshift", "rshift"),
+    *("lt", "le", "gt", "ge", "eq", "ne"),
+)
+"""The operators that a member of an enum leaves to a number of the app, as it does in a circuit."""
+
+
 def _deferring(own: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     return lambda member, other: (
         NotImplemented if isinstance(other, PlainNumber) else own(member, other)
@@ -403,15 +412,17 @@ def defer_arithmetic(flags: type[int]) -> None:
     """Let a number of the app compute `flags * number`, as `Member` does for an `IntEnum`.
 
     This changes the class itself, because `in` refuses the members of a copy. Beside any other
-    operand, the flags act as before.
+    operand, the flags act as before. The compiler ignores these methods: see `is_authors_method`.
     """
-    for word in ("add", "sub", "mul", "floordiv", "mod", "divmod", "lt", "le", "gt", "ge"):
-        if getattr(flags, name := f"__{word}__") is getattr(int, name):
-            setattr(flags, name, vars(Member)[name])
+    for word in _DEFERRED:
+        name = f"__{word}__"
+        method = getattr(flags, name)
+        if method is getattr(IntFlag, name):
+            setattr(flags, name, _deferring(method))
 
 
 def _add_operators() -> None:
-    for word in "add sub mul floordiv mod divmod and or xor lt le gt ge eq ne".split():  # noqa: SIM905
+    for word in _DEFERRED:
         setattr(Member, f"__{word}__", _deferring(getattr(int, f"__{word}__")))
     for word in ("add", "sub", "mul", "floordiv", "mod", "and", "or", "xor"):
         forward, reflected = _arithmetic(getattr(operator, f"__{word}__"))

@@ -39,3 +39,15 @@ def swapped(codes: Codes) -> Iterator[None]:
         finally:
             for function, code in own.items():
                 function.__code__ = code
+
+
+@contextmanager
+def replace_attribute(owner: type, name: str, replacement: object) -> Iterator[None]:
+    """Run a block in which a class has another attribute."""
+    with _swapping:
+        original = vars(owner)[name]
+        setattr(owner, name, replacement)
+        try:
+            yield
+        finally:
+            setattr(owner, name, original)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol, cast
@@ -55,7 +55,14 @@ from grail.contract.held import (
 )
 from grail.contract.language import signs
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import any_tokens, fork, guard, merging, with_apps
+from grail.contract.language.running import (
+    any_tokens,
+    fork,
+    guard,
+    merging,
+    record_error,
+    with_apps,
+)
 from grail.contract.language.texts import unmarked
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
@@ -65,6 +72,7 @@ from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.removing import maps_in
 from grail.contract.merging import hooks, numbers, plan
 from grail.contract.merging import running as merged
+from grail.contract.merging.enum_tests import replace_enum_contains
 from grail.contract.merging.flow import Flow, Log
 from grail.contract.merging.states import Attributes
 from grail.contract.other_apps import rules as other_apps
@@ -92,6 +100,7 @@ from grail.contract.values import (
     state_that,
 )
 from grail.contract.watching.outside import Outside
+from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
 from grail.protocol.charms.public_inputs import MAX_ROWS
 from grail.zk import location
@@ -244,6 +253,8 @@ class TracedCall(Call):
         self.recorder = Recorder(maps, facts.private_field)
         self.tokens = AnyTokens(layout, lambda: self.pool, self.own_token)
         self._own: dict[str, Token] = {}
+        self.compile_errors: list[InvalidInput] = []
+        """The errors that the compiler has raised inside the running function of the app."""
 
     @contextmanager
     def entered(self) -> Iterator[None]:
@@ -253,8 +264,10 @@ class TracedCall(Call):
         noting = signs.noting.set(self.signs)
         choosing = any_tokens.set(self.tokens if self._layout.any_token else None)
         calling = with_apps.set(self.others)
+        has_enums = self._layout.code.has_enums
         try:
-            yield
+            with replace_enum_contains() if has_enums else nullcontext():
+                yield
         except (RefusedHere, AssertionError):
             raise
         except Exception as exc:  # of a `raise`, or of `index` where no item is equal
@@ -739,7 +752,8 @@ class TracedCall(Call):
         self.asked.append(location.app_line())
         if at - self._encoded >= MAX_QUESTIONS:
             what = f"too many branches on one execution path, expected at most {MAX_QUESTIONS}"
-            raise merged.too_many(f"{location.place(*location.app_line())}: {what}", [self])
+            error = merged.too_many(f"{location.place(*location.app_line())}: {what}", [self])
+            raise record_error(error)
         answer = self._way[at] if at < len(self._way) else True
         condition.answer = answer
         self.went.append(answer)

@@ -46,6 +46,7 @@ from grail.contract.reflection.source_text import text_of
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Id, Number, Text
 from grail.contract.watching import stand_ins
+from grail.contract.watching.caught_errors import DISPLAY_PACKAGES
 from grail.contract.watching.stand_ins import PLAIN, changes
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
@@ -53,9 +54,6 @@ from grail.zk import location
 
 _ASKING = frozenset({"type", "hasattr", "__class__", "is_", "is_not"})
 """Names in an app's own functions that the syntax check cannot judge."""
-
-_SHOWING = frozenset({"logging", "warnings", "_pytest", "IPython", "ipykernel", "rich", "tqdm"})
-"""Packages that only show things. What they ask, also through other code, changes no rule."""
 
 _SIMPLE = (
     *(ast.Name, ast.Attribute, ast.Subscript, ast.Constant, ast.expr_context),
@@ -246,7 +244,7 @@ def _watched(run: Callable[[], object]) -> list[Finding]:
         file = frame.f_code.co_filename
         if showing:
             return None
-        if module.partition(".")[0] in _SHOWING:
+        if module.partition(".")[0] in DISPLAY_PACKAGES:
             showing.append(frame)
         elif source.is_foreign(module, file):
             return None
@@ -281,7 +279,7 @@ def _is_only_shown(asked: ast.AST, function: ast.AST, scope: Scope) -> bool:
 
 def _shows(called: object) -> bool:
     module = getattr(called, "__module__", None) or ""
-    return called is print or module.partition(".")[0] in {*_SHOWING, "_warnings"}
+    return called is print or module.partition(".")[0] in {*DISPLAY_PACKAGES, "_warnings"}
 
 
 def _is_all_read(layout: Layout) -> bool:

@@ -1,0 +1,59 @@
+"""Lists the ways in which earlier releases may have compiled a class."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from enum import IntFlag
+from itertools import combinations
+
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import Pooled, apps_of, code_of
+from grail.contract.interfaces.signatures import children_of
+from grail.contract.language.edition import Correction, Edition, Variant, differing
+from grail.contract.reflection.instructions import summary
+from grail.errors import InvalidInput
+
+_MAX_FLAG_CLASSES = 3
+"""Each subset of up to this many `IntFlag` classes is tried. Each costs one compilation."""
+
+
+def list_compilers(app: type[Pooled]) -> Iterator[Variant]:
+    """Yield each earlier edition, the newest first, in the variants that may affect this class."""
+    codes = _collect_code(app)
+    enums = dict.fromkeys(enum for code in codes for enum in code.enums)
+    flags = [enum for enum in enums if issubclass(enum, IntFlag)]
+    may_test_enums = any(map(_may_test_enum, codes))
+    for edition in differing():
+        subsets = _list_subsets(flags) if edition is Edition.SIXTH else []
+        for forked_flags in [(), *subsets]:
+            yield Variant(edition, forked_flags=forked_flags)
+            if may_test_enums and edition < Correction.CAUGHT_ERRORS.since:
+                yield Variant(edition, forked_flags=forked_flags, drops_enum_tests=True)
+
+
+def _collect_code(app: type[Pooled]) -> list[AppCode]:
+    """Return the code of a class, and of the callees and children that its id covers."""
+    classes = [app]
+    codes = []
+    for each in classes:
+        with suppress(InvalidInput):  # an earlier release may have accepted the class
+            codes.append(code_of(each))
+            others = dict.fromkeys([*apps_of(each).values(), *children_of(each)])
+            classes += [other for other in others if other not in classes]
+    return codes
+
+
+def _may_test_enum(code: AppCode) -> bool:
+    summaries = (summary(function.__code__) for function in code.functions)
+    return code.has_enums and any(
+        "CONTAINS_OP" in each.opnames or "contains" in each.names or "__contains__" in each.names
+        for each in summaries
+    )
+
+
+def _list_subsets(flags: list[type[IntFlag]]) -> list[tuple[type, ...]]:
+    """Return the sets of flags that may have been simulated before, the most likely first."""
+    if len(flags) > _MAX_FLAG_CLASSES:
+        return [tuple(flags), *combinations(flags, 1)]
+    return [subset for size in range(len(flags), 0, -1) for subset in combinations(flags, size)]

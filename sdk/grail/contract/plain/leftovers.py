@@ -1,0 +1,57 @@
+"""Removes the values that simulations and audits have left in objects of the app's author.
+
+A run as plain Python shares enums and `functools.cache`s with the original class. If the compiler
+found a simulated number there instead of an `int`, the app's id would depend on what ran earlier.
+"""
+
+from __future__ import annotations
+
+import gc
+from dataclasses import is_dataclass
+from enum import Flag
+from functools import cache
+from typing import Any
+
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.forms.runs import ORIGINAL
+from grail.contract.plain.constants import COLLECTIONS
+from grail.contract.plain.numbers import PlainNumber
+
+_CACHE = type(cache(int))
+
+
+def remove_leftovers(code: AppCode) -> None:
+    """Repair the flags that an app reaches, and clear its caches that hold a simulated value."""
+    for value in code.objects:
+        if isinstance(value, type) and issubclass(value, Flag):
+            _repair_combinations(value)
+        elif isinstance(value, _CACHE) and _holds_simulated_value(value):
+            value.cache_clear()
+
+
+def _repair_combinations(flags: type[Flag]) -> None:
+    """Python keeps each combination of flags, with the very number that first asked for it."""
+    members: Any = flags._value2member_map_
+    for key, member in list(members.items()):
+        if isinstance(member._value_, PlainNumber):
+            member._value_ = int(member._value_)
+        if isinstance(key, PlainNumber):
+            del members[key]
+            members[int(key)] = member
+
+
+def _holds_simulated_value(cached: object) -> bool:
+    # Only the garbage collector can list a cache's entries.
+    pending = gc.get_referents(cached)
+    seen = set()
+    while pending:
+        value = pending.pop()
+        kind = type(value)
+        if id(value) in seen:
+            continue
+        seen.add(id(value))
+        if kind.__module__.startswith("grail.contract.plain.") or ORIGINAL in vars(kind):
+            return True
+        if isinstance(value, (*COLLECTIONS, dict)) or is_dataclass(kind):
+            pending += gc.get_referents(value)
+    return False
