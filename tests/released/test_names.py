@@ -67,7 +67,7 @@ USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", 
 """No name of these packages may be removed."""
 
 
-@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e", "82f2060"])
+@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde"])
 def test_the_surface_of_a_release(release: str) -> None:
     command = [sys.executable, "-B", "surface.py", "check", f"../{release}/surface.json"]
     done = subprocess.run(
