@@ -98,6 +98,20 @@ class Source:
                 return None
         return sorted(found)
 
+    def trace_inputs(self, wires: Iterable[int]) -> set[int]:
+        """Return the inputs whose values flow into these wires, other than through a condition."""
+        seen = set[int]()
+        stack = [self.register(wire) for wire in wires if wire < self.wires]
+        while stack and len(seen) <= MAX_OPERATIONS:
+            if (register := stack.pop()) in seen:
+                continue
+            seen.add(register)
+            if register >= self._first:
+                code, operands, _ = self._operation(register)
+                if code not in (Op.LT, Op.EQ):
+                    stack += operands[1:] if code == Op.SELECT else operands
+        return {register for register in seen if register < self.inputs}
+
     def only(self, needed: Sequence[int], outputs: Sequence[int]) -> bytes:
         """Return the program that has only the registers `needed`, and `outputs` as its wires."""
         moved = {register: at for at, register in enumerate(needed)}

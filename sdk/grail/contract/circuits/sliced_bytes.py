@@ -7,7 +7,16 @@ from functools import cached_property
 
 from grail.contract.circuits.circuit_bytes import CircuitBytes, ShortBytes, sha256_of
 from grail.contract.circuits.compact import ShortSource
-from grail.zk.slices import Slice
+from grail.zk.slices import Slice, Source
+
+
+def read_program(circuit: CircuitBytes) -> Source:
+    """Return a reader of a circuit's witness program."""
+    if not circuit.is_own:
+        _ = circuit.loaded  # checks the format
+    if isinstance(circuit, ShortBytes):
+        return ShortSource(circuit.folded)
+    return Source(circuit.program)
 
 
 class SlicedBytes(CircuitBytes):
@@ -36,8 +45,6 @@ class SlicedBytes(CircuitBytes):
     def loaded(self) -> Slice:  # type: ignore[override]
         """The slice, made when it first runs."""
         whole = self._whole
-        if not whole.is_own:
-            _ = whole.loaded  # checks the format
+        program = read_program(whole)
         r1cs = whole.r1cs_until(max(self._constraints, default=-1) + 1)
-        program = ShortSource(whole.folded) if isinstance(whole, ShortBytes) else whole.program
         return Slice(lambda: whole.loaded, r1cs, program, self._wires, self._constraints)

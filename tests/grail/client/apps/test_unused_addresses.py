@@ -1,0 +1,153 @@
+"""A wallet warns of a never-used address that others must pay. Any other warning fails a test."""
+
+from contextlib import contextmanager
+from typing import NamedTuple
+
+import pytest
+
+import grail
+from grail import SATS, U64, Map, Owner, PooledApp, action
+from grail.bitcoin.addresses import to_address
+from grail.client.name_clashes import AppWarning
+
+UNUSED = to_address(b"\0\x14" + bytes(range(20)), "bcrt")
+
+
+class Roles(NamedTuple):
+    payee: Owner
+    rate: U64
+    auditor: Owner
+
+
+class Vault(PooledApp):
+    treasury: Owner
+    admin: Owner
+    heir: Owner
+    roles: Roles
+    backup: Owner | None
+
+    class Gift(grail.Guarded):
+        agent: Owner
+        receiver: Owner
+
+    @action
+    def deposit(self, tx, amount: U64):
+        tx.pay_in(SATS, amount)
+
+    @action
+    def appoint(self, _tx, treasury: Owner):
+        self.treasury = treasury
+
+    @action
+    def withdraw(self, tx, amount: U64):
+        tx.pay_out(SATS, 10, to=self.roles.payee if tx.sender == self.admin else self.treasury)
+        tx.pay_out(SATS, 10, to=self.backup or self.treasury)
+        tx.pay_out(SATS, amount)
+
+    @action
+    def bequeath(self, tx):
+        tx.pay_out(SATS, self.holds(SATS) // 2, to=self.heir)
+
+    @action
+    def give(self, tx, agent: Owner, receiver: Owner):
+        tx.open(self.Gift(agent=agent, receiver=receiver), {SATS: 5_000})
+
+    @action
+    def revoke(self, tx, gift: Gift):
+        tx.pay_out(SATS, 10, to=gift.agent, out_of=gift)
+        tx.close(gift)
+
+    @action
+    def deliver(self, tx, gift: Gift):
+        tx.pay_out(SATS, gift.holds(SATS), to=gift.receiver, out_of=gift)
+        tx.close(gift)
+
+
+class Referrals(PooledApp):
+    roles: Map[Owner, Roles] = Map(capacity=7)
+    treasuries: Map[U64, Owner]
+
+    @action
+    def refer(self, _tx, user: Owner, roles: Roles):
+        self.roles[user] = roles
+
+    @action
+    def deposit(self, tx, amount: U64):
+        tx.pay_in(SATS, amount)
+
+    @action
+    def withdraw(self, tx):
+        tx.pay_out(SATS, 10, to=self.roles[tx.sender].payee)
+        tx.pay_out(SATS, 10, to=self.treasuries[0])
+
+
+@pytest.fixture(scope="module")
+def _net():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield net
+
+
+@pytest.fixture
+def users(_net):
+    wallets = _net.wallet("alice"), _net.wallet("bob")
+    with _net.undo():
+        yield wallets
+
+
+@contextmanager
+def warns_of(slot):
+    with pytest.warns(AppWarning) as caught:
+        yield
+    [warning] = caught
+    assert slot in str(warning.message)
+    assert UNUSED in str(warning.message)
+
+
+def build_vault(used, **fields):
+    harmless = {"admin": UNUSED, "heir": UNUSED, "roles": Roles(used, 1, UNUSED), "backup": None}
+    return Vault(**{"treasury": used} | harmless | fields)
+
+
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [("treasury", UNUSED), ("backup", UNUSED), ("roles", Roles(UNUSED, 1, UNUSED))],
+)
+def test_deployer_and_depositor_are_warned_until_the_address_is_paid(users, field, value):
+    alice, bob = users
+    with warns_of(field):
+        vault = alice.deploy(build_vault(alice, **{field: value}))
+    with warns_of(field):
+        bob.use(vault.deposit(50_000))
+    alice.pay(1_000, UNUSED)
+    bob.use(vault.deposit(50_000))
+
+
+def test_only_a_call_that_stores_a_needed_address_is_warned(users):
+    alice, bob = users
+    vault = alice.deploy(build_vault(bob))
+    alice.use(vault.give(bob, UNUSED))
+    with warns_of("Gift.agent"):
+        alice.use(vault.give(UNUSED, bob))
+    bob.use(vault.deposit(50_000))
+    with warns_of("treasury"):
+        alice.use(vault.appoint(UNUSED))
+    alice.use(vault.appoint(bob))
+
+
+def test_an_entry_of_a_map_warns_only_the_users_who_depend_on_it(users):
+    alice, bob = users
+    app = alice.deploy(Referrals, treasuries={0: alice})
+    alice.use(app.refer(UNUSED, Roles(bob, 1, UNUSED)))
+    with warns_of("payee"):
+        alice.use(app.refer(bob, Roles(UNUSED, 1, bob)))
+    alice.use(app.deposit(50_000))
+    with warns_of("payee"):
+        bob.use(app.deposit(50_000))
+
+
+def test_a_first_entry_that_every_withdrawal_pays_warns_every_depositor(users):
+    alice, bob = users
+    with warns_of("treasuries"):
+        app = alice.deploy(Referrals, treasuries={0: UNUSED})
+    with warns_of("treasuries"):
+        bob.use(app.deposit(50_000))
