@@ -65,6 +65,8 @@ class Operation:
     - `other_apps`: further such apps, if the transaction uses several.
     - `chosen`: gets the transaction that will be sent, before it is proved. `build` may have made
       other drafts before and after it. It may warn, or raise an error.
+    - `stable_name`: takes the place of `name` in the intent, if `name` has an app's local name.
+      Local names can change before a retry, so `identity` refers to apps and tokens by id too.
     """
 
     name: str
@@ -76,6 +78,7 @@ class Operation:
     app: Contract | None = None
     other_apps: Sequence[Contract] = field(default=(), kw_only=True)
     chosen: Callable[[Assembled], object] | None = field(default=None, kw_only=True)
+    stable_name: str = field(default="", kw_only=True)
 
 
 def intent_of(what: str, details: Sequence[object], once: str | None = None) -> bytes:

@@ -59,6 +59,21 @@ async def resume(
     return None
 
 
+def list_retryable(session: SendContext, script: bytes, once: str | None) -> list[Outgoing]:
+    """Return the stored transactions that a call with this key may retry, the likeliest first."""
+    outbox = session.outbox
+    pending = outbox.find(script)
+    if once is not None:
+        paid = outbox.under_key(script, under_key(once, b""))
+        return pending if paid is None else [paid, *pending]
+
+    def is_settled(job: Outgoing) -> bool:
+        status = outbox.status(job, session.ledger)
+        return status.dead or status.depth > hints.REPEAT_BLOCKS
+
+    return sorted(pending + outbox.list_unpaid(script, session.ledger), key=is_settled)
+
+
 def _next_to_finish(
     session: SendContext, script: bytes, intent: bytes, allowed: Allowed, tried: set[Txid]
 ) -> Outgoing | None:
@@ -163,7 +178,8 @@ async def earlier_receipt(
     if (receipt := await _paid_under_key(session, script, intent)) is not None:
         return receipt
     for job in outbox.find(script):
-        if job.what != what or key_of(job.intent) != key_of(intent):
+        # A key alone identifies its call: `what` may have an app's name, which can change.
+        if key_of(job.intent) != key_of(intent) or (once is None and job.what != what):
             continue
         if outbox.status(job, session.ledger).sent and (spending is None or spending in job.spends):
             with contextlib.suppress(CoinsTaken):

@@ -132,6 +132,23 @@ class _Call:
         outbox, script = self.session.outbox, self.account.script
         return bool(outbox.find(script, self.intent) or outbox.under_key(script, self.intent))
 
+    def adopt_stored_intent(self) -> None:
+        """Continue under the stored intent, if this call retries one of version 0.7.0 or older.
+
+        Those versions put the app's local name into the intent. A record has that name in `what`.
+        """
+        if not self.operation.stable_name or self.made:
+            return
+        once = key_of(self.intent)
+        for job in recovery.list_retryable(self.session, self.account.script, once):
+            if job.intent == self.intent:
+                return
+            if job.intent == intent_of(job.what, self.operation.identity, once):
+                self.intent = job.intent
+                # A rebuilt transaction keeps the name too, so that the next retry matches it.
+                self.operation = replace(self.operation, name=job.what)
+                return
+
     def check_limits(self) -> None:
         if self.operation.check is not None:
             self.operation.check()
@@ -163,7 +180,7 @@ async def send(
     """
     session, account, fee_rate = wallet.session, wallet.account, limit(fee_rate, "sat/vB")
     check_has_once(once)
-    intent = intent_of(operation.name, operation.identity, once)
+    intent = intent_of(operation.stable_name or operation.name, operation.identity, once)
     await lock_key(session, account.script, intent)
     with showing(operation.name, STEPS, shown=wallet.shown) as step:
         call = _Call(
@@ -183,7 +200,7 @@ async def send(
                 splits, left = await splitting.set_apart(
                     session, exc, operation.fee_limit, other, purse
                 )
-        call.operation = replace(operation, fee_limit=left)
+        call.operation = replace(call.operation, fee_limit=left)
         await _confirmed(call, splits if needs_block else (), deadline)
         return await _carry_out(call, max(0, deadline - anyio.current_time()))
 
@@ -221,8 +238,10 @@ async def _in_turn(call: _Call, apps: Sequence[Contract], patience: float) -> Re
     async def has_room() -> None:
         if full is not None and not await _next_block(session, full[1], deadline):
             raise full[0]
-        if len(apps) > 1 and patience and not call.is_repeat:
-            await _wait_to_join(call, apps, deadline)
+        if len(apps) > 1 and patience:
+            call.adopt_stored_intent()
+            if not call.is_repeat:
+                await _wait_to_join(call, apps, deadline)
 
     while True:
         try:
@@ -321,6 +340,7 @@ async def waiting_for_coins(
 
 async def _attempt(call: _Call) -> Receipt | _Overtaken:
     """Finish an earlier transaction of the call, or take a new one through all steps."""
+    call.adopt_stored_intent()
     session, account, intent, step = call.session, call.account, call.intent, call.step
     name, fee_limit = call.operation.name, call.operation.fee_limit
     if receipt := await recovery.resume(session, account.script, intent, step, call.allows):

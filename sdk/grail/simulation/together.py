@@ -222,7 +222,7 @@ class SimulatedTogether(Block[SimulatedSum]):
         if step.shown is None and not self._limits.wants_gain and (said := size_warning(plan)):
             warn(UserWarning(said))
         seen = SimulatedPreview(plan)
-        gets, seen.returned = self._linked(seen.gets, seen.returned)
+        gets, seen.returned = self._linked(seen.gets, seen.returned, world.labels)
         seen.gets = Views(world, plan.state).named(gets)
         self._steps.append(step)
         self._planned_at.add((world, world.count, world.height))

@@ -16,6 +16,7 @@ from grail.contract.other_apps.rules import ONE_ACTION
 from grail.display import Renderable
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
+from grail.wallet.names import Labels
 
 NAME = "together"
 
@@ -160,7 +161,9 @@ class Block(Renderable, Generic[R]):
             and isinstance(method.types[name], Integer)
         }
 
-    def _linked(self, gets: Mapping[str, int], returned: Any) -> tuple[dict[str, int], Any]:
+    def _linked(
+        self, gets: Mapping[str, int], returned: Any, labels: Labels
+    ) -> tuple[dict[str, int], Any]:
         """A new step's amounts and result, such that later steps follow them."""
         at, parts = len(self._steps), count()
 
@@ -169,4 +172,8 @@ class Block(Renderable, Generic[R]):
             return Linked(value, source, self) if type(value) is int else value
 
         returned = mapped(returned, linked)
-        return {token: Linked(n, Source(at, token), self) for token, n in gets.items()}, returned
+        amounts: dict[str, int] = {}
+        for name, units in gets.items():
+            token = labels.known(name) or name  # an id stays valid if the token is renamed
+            amounts[name] = Linked(units, Source(at, str(token)), self)
+        return amounts, returned

@@ -9,15 +9,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import product
 
 from grail import codec
 from grail.bitcoin.tx import Tx
 from grail.client.app_reader import AppReader
 from grail.client.app_results import spent_coins
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.together.linked import list_tokens, rename_tokens
+from grail.client.together.steps import Step
 from grail.draft.app_call import AppOnChain
 from grail.draft.escrow import OpenEscrow, Terms
-from grail.payments import hints
+from grail.payments import hints, recovery
 from grail.payments.operation import intent_of, key_of
 from grail.payments.send import Payer
 from grail.protocol.charms import spell
@@ -25,6 +28,47 @@ from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
+from grail.wallet.names import Labels
+
+
+def identify_steps(
+    wallet: Payer, name: str, steps: Sequence[Step], once: str | None, *, is_prefix: bool = False
+) -> Sequence[object]:
+    """Return the identity of a block's steps. With `is_prefix`, more steps may follow.
+
+    Up to version 0.7.0, a linked amount referred to its token by the local name. The retry of such
+    a call gets the identity under which the call is stored.
+    """
+    if any(step.links for step in steps):
+        stored = recovery.list_retryable(wallet.session, wallet.account.script, once)
+        for intent in (job.intent for job in stored if job.what == name and job.intent):
+            for identity in _spell_identities(steps, wallet.labels):
+                if intent == intent_of(name, identity, once):
+                    return identity
+                if is_prefix and _starts_with(intent, name, identity):
+                    return identity
+    return [step.identity for step in steps]
+
+
+def _spell_identities(steps: Sequence[Step], labels: Labels) -> Iterator[Sequence[object]]:
+    """Yield the steps' identity for each combination of names that their linked tokens have had."""
+    formulas = [formula for step in steps for formula in step.links.values()]
+    ids = {token for formula in formulas for token in list_tokens(formula)}
+    tokens = list(filter(None, map(labels.known, ids)))
+    for combination in product(*map(labels.list_past_names, tokens)):
+        names = dict(zip(map(str, tokens), combination, strict=True))
+        identity = []
+        for step in steps:
+            links = {key: rename_tokens(formula, names) for key, formula in step.links.items()}
+            identity.append(replace(step, links=links).identity)
+        yield identity
+
+
+def _starts_with(intent: bytes, name: str, identity: Sequence[object]) -> bool:
+    """Whether an intent without a key is that of a block with these first steps."""
+    prefix = codec.decode(codec.encode([name, *identity]))
+    call = codec.decode(intent, max_bytes=len(intent))
+    return bool(call[: len(prefix)] == prefix)
 
 
 def earlier_transaction(
@@ -33,14 +77,14 @@ def earlier_transaction(
     """The published transaction that a call with these first steps would repeat, or None."""
     session, script = wallet.session, wallet.account.script
     intent, outbox = intent_of(name, identity, once), session.outbox
-    key, begins = key_of(intent), codec.decode(codec.encode([name, *identity]))
+    key = key_of(intent)
     for job in filter(None, [outbox.under_key(script, intent), *outbox.find(script)]):
         if job.what != name or not job.intent or key_of(job.intent) != key:
             continue
         now = outbox.status(job, session.ledger)
         if key is None:
-            called = codec.decode(job.intent, max_bytes=len(job.intent))
-            if now.depth > hints.REPEAT_BLOCKS or called[: len(begins)] != begins:
+            is_too_old = now.depth > hints.REPEAT_BLOCKS
+            if is_too_old or not _starts_with(job.intent, name, identity):
                 continue
         if now.sent:
             return job.psbt.tx

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 from numbers import Integral
 from typing import Any, Self
@@ -19,7 +19,7 @@ from grail.errors import InvalidInput
 from grail.wallet.named_values import Gets as Gets  # noqa: PLC0414 -- exports it
 
 RESULT = ""
-"""In place of a token's name: the value that the step's action returns."""
+"""In place of a token's id: the value that the step's action returns."""
 
 _OPERATORS: Mapping[str, Callable[[int, int], int]] = {
     "+": operator.add,
@@ -72,6 +72,24 @@ def evaluate(formula: Formula, read: Callable[[Source], int]) -> int:
     if isinstance(formula, Term):
         return _OPERATORS[formula.sign](evaluate(formula.left, read), evaluate(formula.right, read))
     return read(formula) if isinstance(formula, Source) else formula
+
+
+def list_tokens(formula: Formula) -> list[str]:
+    """Return the `token` of each source in a formula."""
+    if isinstance(formula, Term):
+        return list_tokens(formula.left) + list_tokens(formula.right)
+    return [formula.token] if isinstance(formula, Source) else []
+
+
+def rename_tokens(formula: Formula, names: Mapping[str, str]) -> Formula:
+    """Return a formula with these names in place of its tokens' ids."""
+    if isinstance(formula, Term):
+        left = rename_tokens(formula.left, names)
+        right = rename_tokens(formula.right, names)
+        return Term(formula.sign, left, right)
+    if isinstance(formula, Source) and formula.token in names:
+        return replace(formula, token=names[formula.token])
+    return formula
 
 
 def _operator(sign: str, *, reflected: bool = False) -> Callable[[Linked, Any], Any]:
