@@ -117,11 +117,12 @@ class Merging:
         return f"{self.once}/{number + 1}" if self.once and number else self.once
 
     def _worth_merging(self, purse: Purse) -> list[Coin]:
-        free = [coin for coin in purse.coins if coin.height is not None]
+        coins = coin_selection.exclude_at_risk(self.wallet.session, purse.coins)
+        free = [coin for coin in coins if coin.height is not None]
         token = self.token
         if token is None:
             return [coin for coin in plain(free) if coin.sats > INPUT_VSIZE * purse.rate]
-        free += [coin for coin in purse.coins if coin.height is None and len(coin.charms) > 1]
+        free += [coin for coin in coins if coin.height is None and len(coin.charms) > 1]
         held = [coin for coin in free if coin.units(token)]
         return sorted(held, key=lambda coin: (len(coin.charms), -coin.units(token), coin.outpoint))
 

@@ -8,13 +8,13 @@ confirm.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
 from grail.bitcoin.tx import Tx
 from grail.draft.draft import Purse
-from grail.errors import CoinsTaken
+from grail.errors import CoinsTaken, InsufficientFunds, TooManyTokens
 from grail.payments import hints
 from grail.payments.operation import Coins, key_of
 from grail.payments.outbox import KEEPER, Outbox
@@ -97,6 +97,63 @@ def purse(
     return Purse(free, script, rate, waiting, first)
 
 
+def list_at_risk(session: WalletState, *, cancel: bool = False) -> list[frozenset[OutPoint]]:
+    """Return the inputs of each payment that may still confirm, though `purse` offers its coins."""
+    outbox = session.outbox
+    inputs = [sent.spends for sent in outbox.list_dropped(session.ledger)]
+    if cancel:
+        unsettled = outbox.unsettled(session.ledger)
+        inputs += [job.coins for job, status in unsettled if not status.displaced]
+    return inputs
+
+
+def exclude_at_risk(session: WalletState, coins: Iterable[Coin]) -> list[Coin]:
+    """Return those of the coins that no dropped payment needs."""
+    needed = set[OutPoint]().union(*list_at_risk(session))
+    return [coin for coin in coins if coin.outpoint not in needed]
+
+
+def protect_payments(
+    session: WalletState, funding: Purse, build: Callable[[Purse], object], *, cancel: bool = False
+) -> Purse:
+    """Return `funding` without the coins of each other payment that `build` can do without.
+
+    Spending such a coin cancels its payment. While another call of the wallet runs, all of them are
+    left out, because that call's change may be enough.
+    """
+    forced = {coin.outpoint for coin in funding.first}
+    payments = [
+        inputs
+        for inputs in list_at_risk(session, cancel=cancel)
+        if forced.isdisjoint(inputs) and any(coin.outpoint in inputs for coin in funding.coins)
+    ]
+    if not payments:
+        return funding
+    harmless = _remove_coins(funding, frozenset[OutPoint]().union(*payments))
+    if busy(session, funding.keep_at) or _can_fund(build, harmless):
+        return harmless
+    for inputs in payments:
+        smaller = _remove_coins(funding, inputs)
+        if _can_fund(build, smaller):
+            funding = smaller
+    return funding
+
+
+def _remove_coins(funding: Purse, outpoints: frozenset[OutPoint]) -> Purse:
+    coins = [coin for coin in funding.coins if coin.outpoint not in outpoints]
+    return replace(funding, coins=coins)
+
+
+def _can_fund(build: Callable[[Purse], object], funding: Purse) -> bool:
+    try:
+        build(funding)
+    except InsufficientFunds:
+        return False
+    except TooManyTokens as error:  # `send` splits these coins, and then they pay
+        return {coin.outpoint for coin in funding.coins}.issuperset(error.coins)
+    return True
+
+
 def _split(
     session: SendContext, script: bytes, held: Iterable[Coin], allowed: Coins
 ) -> tuple[list[Coin], list[Coin]]:
@@ -133,7 +190,8 @@ def to_respend(
 ) -> list[Coin]:
     """Return coins by which a new transaction conflicts with its earlier attempts, if any can."""
     attempts = earlier_attempts(session, script, intent)
-    return _cover([_conflicting(each, script, free, reserved, session.ledger) for each in attempts])
+    groups = [_conflicting(each, script, free, reserved, session.ledger) for each in attempts]
+    return _cover([exclude_at_risk(session, group) or group for group in groups])
 
 
 def _conflicting(

@@ -26,6 +26,7 @@ from grail.draft.draft import Draft, Payment
 from grail.draft.fee_limit import ANY_USUAL, SMALL_FEE, FeeLimit
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import MempoolEntry
+from grail.payments import coin_selection, hints
 from grail.payments.ancestor_fees import size_and_fees
 from grail.payments.block_state import charms_at
 from grail.payments.operation import intent_of
@@ -43,7 +44,7 @@ from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin, plain
 
-WHAT = "fee raise"
+WHAT = hints.FEE_RAISE
 
 INCREMENT = 1
 """A replacement pays at least this many sat/vB more than the replaced transaction (BIP 125)."""
@@ -240,6 +241,12 @@ class _FeeBump:
             return None
         return sum(out.sats for out in self.tx.outputs if out.script != self.account.script) or None
 
+    def _list_spare_coins(self) -> list[Coin]:
+        """Return the confirmed coins without tokens that no other payment needs."""
+        coins = self.session.purse(self.account.script).coins
+        free = coin_selection.exclude_at_risk(self.session, coins)
+        return plain(coin for coin in free if coin.height is not None)
+
     # ---- by a child
 
     async def child(self) -> Receipt:
@@ -259,14 +266,14 @@ class _FeeBump:
                 hint="ask for a higher rate",
             )
         # Add only confirmed coins, because another unconfirmed parent would need a fee of its own.
-        purse = self.session.purse(self.account.script)
-        spare = plain(coin for coin in purse.coins if coin.height is not None)
+        spare = self._list_spare_coins()
         for count in range(len(spare) + 1):
             built = self._child(first, spare[:count])
             if built is not None:
                 self._check(built.fee, self.entry.ancestor_vsize + built.vsize)
                 if count and (private := self._private_ancestor()):
                     warn(PrivacyWarning(LINKS.format(txid=private)))
+                hints.note_dropped(self.session, self.account.script, built)
                 most = FeeLimit(built.fee)
                 return await self.session.complete(
                     WHAT, built, self.account, fee_limit=most, intent=self.intent
@@ -369,7 +376,7 @@ class _FeeBump:
         """Replace a payment by one with more inputs, whose output `change` takes the rest."""
         old, own = self.tx, self.account.script
         # BIP 125 allows no new input that is unconfirmed.
-        spare = plain(coin for coin in self.session.purse(own).coins if coin.height is not None)
+        spare = self._list_spare_coins()
         before, after = old.outputs[:change], old.outputs[change + 1 :]
         for count in range(1, len(spare) + 1):
             spent = (*prevouts, *(coin.output for coin in spare[:count]))

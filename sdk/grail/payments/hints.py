@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 import warnings
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from grail.calls import open_payments
 from grail.display import amount, notebook, progress
@@ -17,6 +18,8 @@ from grail.payments.send_context import SendContext
 from grail.payments.status import DROPPED, TxStatus
 from grail.types import Txid
 
+LOGGER = logging.getLogger("grail.payments")
+
 REPEAT_BLOCKS = 144
 """Confirmations (a day) of an interrupted call's transaction, after which an equal call is a new
 payment. Without this limit, the call for next month's rent would count as a repetition of this
@@ -27,6 +30,9 @@ RECOVERY = "recovery"
 
 GIVEN_UP = "given up"
 """In receipts, the name of the transaction that cancels unfinished ones."""
+
+FEE_RAISE = "fee raise"
+"""In receipts, the name of a child or a replacement that raises another transaction's fee."""
 
 CANCEL_HINT = (
     "wallet.give_up(), or `grail give-up`, cancels it for a fee, unless it has completed by then"
@@ -102,31 +108,44 @@ def warn_of_others(session: SendContext, script: bytes, intent: bytes, built: As
         warnings.warn(f"a call was cut short before: {what}. {job.txid}: {outcome}", stacklevel=2)
 
 
+def _log_warning(text: str, show: Callable[[str], None]) -> None:
+    """Log a warning. A filter could turn `warnings.warn` into an error of a call that has paid."""
+    LOGGER.warning(text)
+    # Without handlers, `logging` prints to stderr. With them, the log may be out of sight.
+    if LOGGER.hasHandlers():
+        show(text)
+
+
 def note_dropped(session: SendContext, script: bytes, built: Assembled) -> None:
     """Say if a transaction takes the wallet's coins from a payment whose caller has a receipt."""
     own = {each.coin.outpoint for each in built.spends if each.coin.output.script == script}
     for sent in session.outbox.dropped_rivals(session.ledger, own):
         if session.outbox.pending.get(sent.txid) is None:
-            progress.say(  # not a warning, which a program's filter could turn into an error
+            _log_warning(
                 f"the node has dropped an earlier {sent.what}, {sent.txid}, and does not take it "
                 "again. The present call spends its coins, so only one of the two can confirm. "
-                'Repeat the earlier call if net.fate(receipt) then says "lost"'
+                'Repeat the earlier call if net.fate(receipt) then says "lost"',
+                progress.say,
             )
 
 
 def note_finished(what: str, receipt: Receipt) -> None:
     """Tell a user that this call finished an interrupted one, and is not a second payment."""
-    notebook.note(
+    _log_warning(
         f"an equal {what} was cut short before. This call has finished it, and nothing is paid "
-        f"twice: {receipt.txid}. Make the call again if you want a second {what}"
+        f"twice: {receipt.txid}. Make the call again if you want a second {what}",
+        notebook.note,
     )
 
 
-def note_repeated(what: str, earlier: Txid) -> None:
+def note_repeated(what: str, receipt: Receipt) -> None:
     """Tell a user that this call took the place of an equal one, and is not a second payment."""
-    notebook.note(
-        f"an equal {what} did not take place: {earlier}. This call counts as its repeat, so only "
-        f"one of the two pays. Make the call again if you want a second {what}"
+    earlier = ", ".join(map(str, receipt.retry_of))
+    _log_warning(
+        f"an equal {what} did not take place: {earlier}. This call, {receipt.txid}, counts as its "
+        f"retry, so only one of them pays. Make the call again if you want a second {what}. To "
+        "keep equal calls apart, give each its own key: once=KEY or --once KEY",
+        notebook.note,
     )
 
 

@@ -29,6 +29,8 @@ class Receipt(Renderable, Immutable):
     - `outlook`: the state of the transaction as of the last refresh.
     - `earlier`: whether this call only finished a transaction that an earlier, interrupted call had
       begun. The payment was still made only once.
+    - `retry_of`: the txids of equal, earlier payments that did not take place. This call had no
+      `once` key and counted as their retry, so the payee gets one payment for all of them.
     """
 
     what: str
@@ -43,6 +45,7 @@ class Receipt(Renderable, Immutable):
     flow: Flow | None = field(default=None, compare=False, kw_only=True)
     outlook: LiveStatus | None = field(default=None, compare=False, kw_only=True)
     earlier: bool = field(default=False, compare=False, kw_only=True)
+    retry_of: tuple[Txid, ...] = field(default=(), compare=False, kw_only=True)
 
     @property
     def told(self) -> str:
@@ -63,6 +66,7 @@ class Receipt(Renderable, Immutable):
             "signing_ms": round(1000 * self.signing_seconds, 1),
             "signers": self.signers,
             "absent": dict(self.absent),
+            **serialize_retry(self.retry_of),
         }
 
     def _title(self) -> str:
@@ -85,7 +89,7 @@ class Receipt(Renderable, Immutable):
         return [*rows[:1], *begun, *rows[1:]]
 
     def _transaction_rows(self) -> list[Sequence[Cell]]:
-        rows: list[Sequence[Cell]] = [("txid", Id(self.txid))]
+        rows: list[Sequence[Cell]] = [("txid", Id(self.txid)), *format_retry(self.retry_of)]
         if self.outlook:
             now = self.outlook.now
             rows.append(("final", now.finality))
@@ -111,6 +115,16 @@ class Receipt(Renderable, Immutable):
         absent = ((name, said.partition(":")[0]) for name, said in self.absent.items())
         rows += [("no help", f"{name}: {said}") for name, said in absent]
         return rows
+
+
+def serialize_retry(retry_of: Sequence[Txid]) -> dict[str, list[str]]:
+    """Return the JSON member for `Receipt.retry_of`. Only a retry has it."""
+    return {"retry_of": [str(each) for each in retry_of]} if retry_of else {}
+
+
+def format_retry(retry_of: Sequence[Txid]) -> list[tuple[Cell, Cell]]:
+    """Return the table rows for `Receipt.retry_of`."""
+    return [("retry of", Id(each)) for each in retry_of]
 
 
 def _id(made: App | Contract) -> str:

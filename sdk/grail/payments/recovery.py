@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
+from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
 from grail.errors import CoinsTaken, NodeError, QuorumNotReached, Refused, Superseded
 from grail.payments import ancestor_fees, coin_selection, hints, signing, steps
@@ -252,8 +253,14 @@ async def _pay_back(
 ) -> Receipt:
     """Spend coins of pending transactions to their owner. `purse` adds what the fee needs."""
     purse = session.at_rate(purse, fee_rate, cancel=True)
-    draft = Draft(session.context())
-    draft.spend(*coins)
-    draft.keep_apart(account.script)
-    draft.fund(replace(purse, coins=[*coins, *(c for c in purse.coins if c not in coins)]))
-    return await steps.complete(session, hints.GIVEN_UP, draft.assemble(), [account], cancel=True)
+
+    def build(funding: Purse) -> Assembled:
+        draft = Draft(session.context())
+        draft.spend(*coins)
+        draft.keep_apart(account.script)
+        others = [coin for coin in funding.coins if coin not in coins]
+        draft.fund(replace(funding, coins=[*coins, *others]))
+        return draft.assemble()
+
+    built = build(coin_selection.protect_payments(session, purse, build))
+    return await steps.complete(session, hints.GIVEN_UP, built, [account], cancel=True)

@@ -357,12 +357,9 @@ async def _attempt(call: _Call) -> Receipt | _Overtaken:
             await steps.store(session, job)
             tx, signatures = await steps.sign(session, job, step)
             await steps.broadcast(session, tx, step, shared=signatures is not None)
-            receipt = steps.mark_broadcast(session, job, tx, signatures)
+            return steps.mark_broadcast(session, job, tx, signatures, attempts=call.made)
     except (Refused, NodeError) as refusal:
         return await _overtaken(session, job or _unproven(built), refusal)
-    if key_of(intent) is None and (earlier := session.outbox.same_payment([tx.txid]) - call.made):
-        hints.note_repeated(name, min(earlier))
-    return receipt
 
 
 async def _build(call: _Call) -> Assembled:
@@ -382,7 +379,11 @@ async def _build(call: _Call) -> Assembled:
         return session.at_rate(coins, call.fee_rate, cancel=call.cancel)
 
     built = None
-    if call.shortlist is not None and not earlier:
+    if (
+        call.shortlist is not None
+        and not earlier
+        and not coin_selection.list_at_risk(session, cancel=call.cancel)
+    ):
         with suppress(InsufficientFunds):
             purse = select(among=call.shortlist.largest(ledger))
             built = await ancestor_fees.built(
@@ -392,6 +393,7 @@ async def _build(call: _Call) -> Assembled:
         purse = select()
         if call.shortlist is not None:
             call.shortlist.fill(purse.coins)
+        purse = coin_selection.protect_payments(session, purse, operation.build, cancel=call.cancel)
         built = await ancestor_fees.built(ledger, operation.build, purse, operation.fee_limit, last)
     coin_selection.check_conflicts(built.tx, earlier)
     await _check_no_twin(session, built.tx, [attempt.job.txid for attempt in earlier])

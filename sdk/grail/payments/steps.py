@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 
 import anyio
@@ -19,11 +20,12 @@ from grail.draft.assembled import Assembled
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
 from grail.errors import ChainFull, InvalidInput, NodeError, QuorumNotReached, Refused, Unavailable
 from grail.node.node_errors import least_fee
-from grail.payments import ancestor_fees, coin_selection
+from grail.payments import ancestor_fees, coin_selection, hints
 from grail.payments.checks import operators_rules, stored_apps
 from grail.payments.flow import flow_of
 from grail.payments.hints import KEPT_HINT, OUTDATED_HINT, REPEAT_HINT, ROOM_HINT, if_stopped
 from grail.payments.keys import acceptance, files
+from grail.payments.operation import key_of
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import SendContext, Step, no_progress
@@ -32,6 +34,7 @@ from grail.payments.status import unconfirmed_ancestors
 from grail.protocol.charms.app import Contract
 from grail.protocol.requests.evidence import MAX_REQUEST, MAX_TRANSACTION
 from grail.quorum.client import Collected
+from grail.types import Txid
 from grail.wallet.account import Account
 
 
@@ -179,18 +182,25 @@ def mark_broadcast(
     tx: Tx,
     signatures: Collected | None = None,
     fee: int | None = None,
+    *,
+    attempts: Collection[Txid] = (),
 ) -> Receipt:
     """Record a broadcast transaction, and return its receipt.
 
     `tx` may be a replacement of `job`'s transaction, with another `fee`. `job` stays pending until
     the caller has the receipt. Raises `Unavailable` if the disk is full; the error says that the
-    payment was made.
+    payment was made. `attempts` are the transactions that the running call itself has built.
     """
     outbox, fee = session.outbox, job.fee if fee is None else fee
     open_payments.sent(str(tx.txid))
     outbox.mark_broadcast(job, tx, fee, session.ledger)
     open_payments.on_acknowledged(str(tx.txid), partial(outbox.acknowledge, job.txid))
     receipt = receipt_of(session, job, tx, fee, signatures)
+    if job.intent and key_of(job.intent) is None and job.what != hints.FEE_RAISE:
+        replaced = outbox.same_payment([tx.txid]) - {tx.txid, job.txid, *attempts}
+        if replaced:
+            receipt = replace(receipt, retry_of=tuple(sorted(replaced)))
+            hints.note_repeated(job.what, receipt)
     if tx.txid == job.txid:
         session.receipts.append(receipt)
     return receipt

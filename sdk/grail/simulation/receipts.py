@@ -62,6 +62,7 @@ class Simulated:
         for name in found.keys() & OF_A_TRANSACTION:
             setattr(cls, name, property(_absent))
             del found[name]
+        found.pop("retry_of", None)  # it is always empty, because no simulated payment is lost
         cls.__dataclass_fields__ = found  # type: ignore[attr-defined]
 
     def __getattr__(self, name: str) -> Any:
