@@ -46,3 +46,21 @@ def define_club():
             self.rights = rights
 
     return Club
+
+
+def define_printer():
+    class Base(PooledApp):
+        total: U64 = 0
+
+        @action
+        def go(self, tx, n: U64):
+            print("large" if n > 5 else "small")
+            self.total += n
+
+    class Capped(Base):
+        @action
+        def go(self, tx, n: U64):
+            assert n < 100, "too much"
+            super().go(tx, n)
+
+    return Capped

@@ -154,7 +154,7 @@ def check(app: type[Pooled]) -> list[Doubt]:
 
 def mistakes(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
     """Yield an error for each line with a form that an app may not use, and its function."""
-    printing.guard(code.named)
+    printing.guard(code)
     for function in _compiled_functions(code):
         tree = source.tree_of(function)
         try:

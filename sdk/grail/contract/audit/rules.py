@@ -70,7 +70,7 @@ def rules(app: type[Pooled]) -> list[Rule]:
 
 def _functions(code: AppCode) -> Iterator[FunctionType]:
     """Yield the functions that may have rules. A constructor only sets its object up."""
-    printing.guard(code.named)
+    printing.guard(code)
     printed = printing.only_printed(code.named)
     app: Any = code.app
     called = code.called_by(*source.OWN, *actions_of(app), *questions_of(app))

@@ -24,6 +24,7 @@ from typing import Any
 
 from grail.contract import source
 from grail.contract.debug.recompile import hook, is_rewritten, placed, recompiled, text_of_file
+from grail.contract.declarations.app_code import AppCode
 from grail.contract.language.edition import Correction
 from grail.contract.reflection.instructions import own_summary, summary
 from grail.contract.values import answering, in_python
@@ -176,15 +177,33 @@ def unguarded(name: str) -> Callable[..., None]:
     return look
 
 
-def guard(functions: Functions) -> None:
-    """Give each of `AppCode.named` that names a look its guarded code.
+def guard(code: AppCode) -> None:
+    """Give each function of an app that names a look its guarded code.
 
     Outside an app's calls, such a function works as before. One without source stays as it is.
     """
+    _guard_functions(code.named, code.named)
+    # Another app may name and guard these, so this app's id must not rest on their original code.
+    _guard_functions(_list_unnamed(code), code.functions)
+
+
+def list_released_code(code: AppCode) -> dict[FunctionType, CodeType]:
+    """Return the original code of the functions that the compiling edition did not guard."""
+    if Correction.ALL_PRINTS.applies:
+        return {}
+    guarded = (each for each in _list_unnamed(code) if guard_of(each.__code__))
+    return {function: original_of(function.__code__) for function in guarded}
+
+
+def _list_unnamed(code: AppCode) -> list[FunctionType]:
+    return [each for each in code.functions if each not in code.named]
+
+
+def _guard_functions(functions: Iterable[FunctionType], callees: Iterable[FunctionType]) -> None:
     looking = [each for each in functions if names_a_look(each.__code__)]
     if not looking:
         return
-    effects = _effects([original_of(each.__code__) for each in functions])
+    effects = _effects([original_of(each.__code__) for each in callees])
     for function in looking:
         code, before = original_of(function.__code__), guard_of(function.__code__)
         if before is None or before.effects != effects:

@@ -69,6 +69,7 @@ class Correction(Enum):
     SAME_MEANING = Edition.SIXTH, "all methods' circuits do what Python does on sample calls"
     EXACT_MERGING = Edition.SIXTH, "a branch merges only where that keeps Python's meaning"
     CAUGHT_ERRORS = Edition.CURRENT, "no rule is lost to code that catches a compile error"
+    ALL_PRINTS = Edition.CURRENT, "a `print` behind `super()` or an object is no part of the app"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

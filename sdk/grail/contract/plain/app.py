@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from enum import IntEnum
+from enum import IntEnum, IntFlag
 from functools import cached_property, partial
 from itertools import chain
 from operator import call
@@ -63,9 +63,11 @@ from grail.contract.plain.frozen import Code, Frozen
 from grail.contract.plain.ids import NameOf, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
+from grail.contract.plain.numbers import defer_arithmetic
 from grail.contract.plain.refusal import TOO_MUCH, Refusal, refusal_for
 from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
+from grail.contract.source import library_of
 from grail.contract.values import MAX_AMOUNT, in_python
 from grail.contract.watching import endless_loops
 from grail.contract.watching.mistakes import explain
@@ -125,6 +127,9 @@ class PlainApp:
         pools: dict[type, type] = {each: PlainPool for each in own if issubclass(each, Pooled)}
         self.layout, self._messages = Layout(app), messages
         read_into(self.layout)
+        for enum in self.layout.code.enums:  # also those that only uncopied code reaches
+            if issubclass(enum, IntFlag) and not library_of(enum):
+                defer_arithmetic(enum)
         self.children = {
             each: PlainApp(each, name_of) for each in children_of(app, self.layout.code)
         }

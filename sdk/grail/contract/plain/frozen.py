@@ -194,7 +194,7 @@ class Frozen:
         if old is object or (not is_own and not issubclass(old, self._roots)):
             return old
         if not self.functions and not self._originals and issubclass(old, Pooled):
-            printing.guard(code_of(old).named)
+            printing.guard(code_of(old))
         self._modules.add(old.__module__)
         bases = tuple(map(self.of, old.__bases__))
         if id(old) not in self._made:  # a function of a base class may have named it

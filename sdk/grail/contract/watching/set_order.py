@@ -55,6 +55,7 @@ def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
     if not any(map(_has_set, reached)):
         return []
     codes = {each: each.__code__ for each in reached if isinstance(each, FunctionType)}
+    codes |= printing.list_released_code(layout.code)
     sorting = {function: _sorting(code) for function, code in codes.items()}
     before = traced_code.of_layout.get(layout, {})
     traced_code.of_layout[layout] = sorting

@@ -4,13 +4,16 @@
 import operator
 from enum import IntEnum, IntFlag
 from functools import cache, lru_cache, partial
+from typing import NamedTuple
 
 import pytest
-from history_apps import define_club
+from history_apps import define_club, define_printer
+from released_ids import run_short_audit
 
 import grail
 from grail import U64, PooledApp, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.language.edition import Edition
+from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.errors import Unsatisfied
 
 
@@ -49,7 +52,7 @@ def define_user(helper):
     return User
 
 
-@pytest.mark.parametrize("run", [simulate_call, describe])
+@pytest.mark.parametrize("run", [simulate_call, run_short_audit, describe])
 def test_a_choice_among_flags_has_one_id(run):
     club = define_club()
     run(club)
@@ -72,6 +75,17 @@ def test_a_cache_keeps_no_simulated_number(decorator):
     simulate_call(define_user(partial(used, 2)))
     expected = compile_id(define_tiers(lambda: fresh(2, 3)))
     assert compile_id(define_tiers(lambda: used(2, 3))) == expected
+
+
+def test_a_print_in_a_base_class_that_was_simulated_leaves_the_id():
+    capped = define_printer()
+    simulate_call(capped.__base__)
+    assert compile_id(capped) == compile_id(define_printer())
+    # 0.7.0 gave the first id after a run of the base class, and the second without one.
+    assert compile_id(capped).hex().startswith("ab46edab09b86ea6")
+    assert (
+        describe_as_released(capped, Edition.SIXTH).compiled.vk.hex().startswith("1bb99078547fd682")
+    )
 
 
 def test_a_cache_of_constants_is_kept():
@@ -99,6 +113,19 @@ def test_a_member_and_a_number_give_a_number_of_the_app(base, name):
     with pytest.raises(Unsatisfied) as compiled:
         describe(Fare).method("go").follow({}, {"n": 3})
     assert simulated.value.kind == compiled.value.kind
+
+
+def test_flags_in_a_method_of_a_record_give_a_number_of_the_app():
+    extra = IntFlag("Extra", "SEAT MEAL")
+
+    class Ticket(NamedTuple):
+        count: int
+
+        def compute_price(self):
+            return extra.MEAL * self.count - 100 + 100
+
+    with pytest.raises(Unsatisfied):
+        simulate_call(define_user(lambda n: Ticket(n).compute_price()))
 
 
 def test_simulated_flags_work_as_before_outside_apps():
