@@ -1,4 +1,4 @@
-"""What the campaigns `environments` and `arm64` share: their tools, their apps, and the apps' ids."""
+"""What the campaigns on other systems and Pythons share: their tools, their apps, and the apps' ids."""
 
 import ast
 import json
@@ -91,10 +91,16 @@ def run(*command, env=None, cwd=ROOT, code=0):
     return done.stdout
 
 
-def from_conda_forge(*packages, platform="linux-64"):
-    """Install packages into a folder that later runs use again, and return the folder."""
+def from_conda_forge(*packages, platform="linux-64", newest=False):
+    """Install packages into a folder that later runs use again, and return the folder.
+
+    With `newest`, each run installs them again, in a folder that no other campaign uses.
+    """
     folder = CACHE / f"{packages[0].replace('=', '-')}-{platform}"
-    if not (installed := folder / "installed").exists():
+    if newest:
+        folder = folder.with_name(f"{folder.name}-newest")
+    installed = folder / "installed"
+    if newest or not installed.exists():
         micromamba = shutil.which("micromamba") or shutil.which(UV.with_name("micromamba"))
         if not micromamba:
             pytest.skip("micromamba is missing: `make nightly` installs it")

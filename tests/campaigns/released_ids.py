@@ -2,6 +2,7 @@
 
     python tests/campaigns/released_ids.py                  all classes
     python tests/campaigns/released_ids.py --small merging  the small ones whose names match
+    python tests/campaigns/released_ids.py --after audit    audits each first; or `simulation`
     python tests/campaigns/released_ids.py --write          records them; run it on the release
 
 It takes the release's files from git. A class whose rules a fix has corrected gets a `correction`
@@ -22,11 +23,13 @@ import sys
 import tempfile
 import tomllib
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import redirect_stdout, suppress
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from types import ModuleType
+from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/support"))
@@ -38,7 +41,9 @@ from tqdm import tqdm
 
 import grail
 from grail.contract.compiler import compile_app
+from grail.contract.held import KEPT, actions_of, defaults_of, fields_of, parameters
 from grail.contract.pooled_compiler import describe
+from grail.contract.values import Condition, Number, Owner, Text, Token
 from grail.contract.zkapp import ZkApp
 
 FILES = (
@@ -155,13 +160,67 @@ def record(folder: Path) -> Iterator[dict]:
                 yield {"place": place, "class": name, **identify(app), "source": source}
 
 
-def changes(folder: Path, rows: list[dict], corrected: dict[str, str]) -> list[str]:
+def run_simulation(app: type) -> None:
+    """Deploy a class in a simulation, and try each action once."""
+    alice = grail.simulate().wallet("alice")
+    examples = {Number: 3, Owner: alice, Text: "text", Condition: True}
+    values = {}
+    for at, (name, kind) in enumerate([*fields_of(app).items(), *parameters(app.start, app)]):
+        if name in KEPT or name in defaults_of(app):
+            continue
+        if kind is Token:
+            values[name] = f"T{at}"
+            alice.issue(10**9, values[name])
+        elif kind in examples:
+            values[name] = examples[kind]
+    deployed = alice.deploy(app, **values)
+    for name, method in actions_of(app).items():
+        arguments = {name: examples.get(kind, 3) for name, kind in parameters(method, app)}
+        with suppress(grail.GrailError):
+            alice.use(getattr(deployed, name)(**arguments))
+
+
+def run_short_audit(app: type) -> None:
+    """Run all steps of an audit, with few calls in each."""
+    from grail.contract.audit import report, search
+
+    budgets = ("GAMES", "CLIMBS", "REPEATS", "TRIPS", "REPLAYED", "AFTERWARDS", "VARIATIONS")
+    with (
+        patch.multiple(search, BEGINNINGS=20, **dict.fromkeys(budgets, 2)),
+        patch.multiple(report, SEEDS=1),
+    ):
+        app.audit(progress=False)
+
+
+@dataclass
+class EarlierRun:
+    """Runs a class before it is compiled, and counts the runs that ended without an error."""
+
+    run: Callable[[type], None]
+    completed: int = 0
+
+    def __call__(self, app: type) -> None:
+        if issubclass(app, grail.PooledApp):
+            with suppress(grail.GrailError):  # a failed run must not change the id either
+                self.run(app)
+                self.completed += 1
+
+
+RUNS = {"simulation": run_simulation, "audit": run_short_audit}
+
+
+def changes(
+    folder: Path, rows: list[dict], corrected: dict[str, str], before: EarlierRun | None = None
+) -> list[str]:
     """A line for each class whose id is neither the recorded one nor that of its correction."""
     lines = []
     for row in tqdm(rows, disable=None):
         name, detail = f"{row['place']}:{row['class']}", ""
         try:
-            now = identify(classes_at(folder, row["place"], row["source"])[row["class"]])["id"][:16]
+            app = classes_at(folder, row["place"], row["source"])[row["class"]]
+            if before is not None:
+                before(app)
+            now = identify(app)["id"][:16]
         except Exception as error:  # noqa: BLE001 -- all changes are listed
             now, detail = type(error).__name__, f"  # {error}"
         if now != corrected.get(name, row["id"][:16]):
@@ -173,6 +232,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="a regular expression")
     parser.add_argument("--small", action="store_true")
+    parser.add_argument("--after", choices=RUNS)
     parser.add_argument("--write", action="store_true")
     options, release = parser.parse_args(), RELEASES[0]
     folder = released_install.files_of(release)
@@ -192,11 +252,16 @@ def main() -> int:
     ]
     listed = tomllib.loads((ROOT / "tests/released/differences.toml").read_text())
     corrections = (each.get(release, {}) for each in listed.get("correction", ()))
+    before = EarlierRun(RUNS[options.after]) if options.after else None
     with redirect_stdout(None):
         lines = changes(
-            folder, rows, {name: to for each in corrections for name, to in each.items()}
+            folder, rows, {name: to for each in corrections for name, to in each.items()}, before
         )
     print(*lines, f"{len(rows)} classes of {release}, {len(lines)} with another id", sep="\n")
+    if before is not None:
+        print(f"the {options.after} of {before.completed} ran to its end")
+        if not before.completed:
+            return 1
     return int(bool(lines) or not rows)
 
 

@@ -90,3 +90,16 @@ def test_a_class_with_another_id_is_listed_unless_a_correction_names_that_id():
     other, name = row | {"id": "0" * 64}, f"{row['place']}:{row['class']}"
     assert len(released_ids.changes(Path(), [row, other], {})) == 1
     assert released_ids.changes(Path(), [other], {name: row["id"][:16]}) == []
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("run", [None, *released_ids.RUNS])
+def test_some_recorded_ids_do_not_depend_on_an_earlier_run(run):
+    lines = (Path(__file__).parent / "records/82f2060/all_ids.jsonl").read_text().splitlines()
+    written = [row for row in map(json.loads, lines) if row["source"]]
+    small = [row for row in written if row["constraints"] < released_ids.SMALL]
+    rows = small[:: len(small) // 3]
+    released_ids.classes_in.cache_clear()  # classes that no other test has run
+    before = released_ids.EarlierRun(released_ids.RUNS[run]) if run else None
+    assert released_ids.changes(Path(), rows, {}, before) == []
+    assert before is None or before.completed
