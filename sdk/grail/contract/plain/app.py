@@ -165,7 +165,8 @@ class PlainApp:
         endless_loops.count_rounds(frozen.functions)
         self.rules: Rules = Rules(app, frozen.constants, digest, edits.PYTHON)
         if then is not None and then.code != digest:
-            edits.warn_if_edited(then, self.portable_rules)
+            has_looks = any(code.has_looks for code in self._codes())
+            edits.warn_if_edited(then, self.portable_rules, has_looks=has_looks)
         pool = self.kinds[0]
         self.token_fields = [
             at for at, type_ in enumerate(pool.classes.values()) if type_ is values.Token

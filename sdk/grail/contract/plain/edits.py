@@ -78,10 +78,14 @@ def _digest(parts: Iterable[object]) -> bytes:
     return hashlib.sha256("".join(sorted(map(repr, parts))).encode()).digest()
 
 
-def warn_if_edited(then: Rules, now: Rules) -> None:
-    """Warn of rules whose bytecode differs, unless the version of Python is the only cause."""
+def warn_if_edited(then: Rules, now: Rules, *, has_looks: bool = False) -> None:
+    """Warn of rules whose bytecode differs, unless the version of Python is the only cause.
+
+    If the app `has_looks`, its bytecode also depends on which prints a release has guarded.
+    """
     is_same_python = then.python == now.python
-    if not is_same_python and then.syntax is not None and then.syntax == now.syntax:
+    may_differ = has_looks or not is_same_python
+    if may_differ and then.syntax is not None and then.syntax == now.syntax:
         return
     is_certain = is_same_python or None not in (then.syntax, now.syntax)
     doubt = "" if is_certain else ", or pickled by another version of Python"

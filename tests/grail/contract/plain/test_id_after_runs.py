@@ -12,7 +12,9 @@ from released_ids import run_short_audit
 
 import grail
 from grail import U64, PooledApp, action
+from grail.contract.debug import printing
 from grail.contract.language.edition import Edition
+from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.errors import Unsatisfied
 
@@ -86,6 +88,14 @@ def test_a_print_in_a_base_class_that_was_simulated_leaves_the_id():
     assert (
         describe_as_released(capped, Edition.SIXTH).compiled.vk.hex().startswith("1bb99078547fd682")
     )
+
+
+def test_rules_that_were_stored_with_an_unguarded_print_are_not_edited(monkeypatch, recwarn):
+    with monkeypatch.context() as release:
+        release.setattr(printing, "guard", lambda _: None)
+        stored = PlainApp(define_printer()).portable_rules
+    assert PlainApp(stored).rules.code != stored.code
+    assert not recwarn
 
 
 def test_a_cache_of_constants_is_kept():
