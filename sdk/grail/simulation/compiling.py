@@ -14,8 +14,7 @@ from grail.contract.checks import ignored_code, pitfalls, record_writes, same_me
 from grail.contract.description import Description
 from grail.contract.held import code_of
 from grail.contract.plain.app import PlainApp
-from grail.contract.plain.constants import content
-from grail.contract.pooled_compiler import add_mistakes, check_without_keys, describe
+from grail.contract.pooled_compiler import add_mistakes, check_without_keys, describe, trace_rules
 from grail.contract.reflection import debuggers
 from grail.contract.reflection.instructions import summary
 from grail.contract.watching.stand_ins import chance_kept
@@ -77,6 +76,8 @@ def warn_if_undeployable(app: Deployed) -> None:
     read are one version, so that a sweep pays for one check.
     """
     rules = app.plain.rules
+    for plain in (app.plain, *app.plain.children.values()):
+        pitfalls.report(_explain_duplicates(plain))
     parameters = [(name, *each.parameters.items()) for name, each in app.outline.methods.items()]
     version = rules.app.__qualname__, rules.code, *parameters
     if version in _checked or rules.app.__module__.startswith("grail.apps."):
@@ -93,6 +94,20 @@ def warn_if_undeployable(app: Deployed) -> None:
         for plain in (app.plain, *app.plain.children.values()):
             pitfalls.report(record_writes.find_lost_writes(plain.layout))
     ignored_code.warn(app.plain.layout.code)
+
+
+def _explain_duplicates(plain: PlainApp) -> Iterator[pitfalls.Finding]:
+    functions = plain.code.functions
+    for kind, function in plain.duplicates.items() if functions else ():
+        name = kind.__name__
+        naming = (each for each in functions if name in summary(each.__code__).names)
+        code = (function or next(naming, functions[0])).__code__
+        text = (
+            f"a simulation runs a copy of {name}, but {code.co_name} can also get the original, so "
+            f"`is` and `==` between them may be wrongly false. Hint: import {name} by its name at "
+            "the top of the file, and use it in ordinary functions and classes"
+        )
+        yield (code.co_filename, code.co_firstlineno), text
 
 
 @contextmanager
@@ -164,9 +179,24 @@ def _work(circuit: Circuit) -> int:
 
 def is_edited(app: Deployed, now: Any = None) -> bool:
     """Return whether a class, by default the app's own, has other rules than the deployed app."""
-    then = app.plain.rules
-    rules = PlainApp(now or then.app).rules
-    return rules.code != then.code or content(rules.constants) != content(then.constants)
+    return not has_same_rules(app.plain, PlainApp(now or app.plain.rules.app))
+
+
+def has_same_rules(deployed: PlainApp, new: PlainApp) -> bool:
+    """Return whether a class has the methods and constants of a deployed app, or else its id."""
+    if deployed.fingerprint == new.fingerprint:
+        return True
+    # Only the compiler knows all that is no part of an id, such as the name of a private helper.
+    # It reads a class as it is now, so the deployed class must be unchanged.
+    old_class = deployed.rules.app
+    new_class = new.rules.app
+    try:
+        if old_class is new_class or PlainApp(old_class).fingerprint != deployed.fingerprint:
+            return False
+        with warnings.catch_warnings(action="ignore"), chance_kept():
+            return Context().run(trace_rules, old_class) == Context().run(trace_rules, new_class)
+    except GrailError:  # a class that does not compile has no id
+        return False
 
 
 def is_replaced(world: World, app: Deployed) -> bool:

@@ -207,6 +207,8 @@ class Simulation(MarketViews, Renderable):
                 f"{written_as.__name__} is not the class that {which!s:.60} was made of",
                 hint="give the unchanged class, or deploy the changed one",
             )
+        elif written_as is not None:
+            return SimulatedApp(self, state.app.with_class(written_as))
         return SimulatedApp(self, state.app)
 
     # ---- time

@@ -9,11 +9,10 @@ from typing import Any, TypeVar
 from grail.calls import block_hooks
 from grail.contract.abi.message_shape import SIGNATURE
 from grail.contract.call import DEPLOY
-from grail.contract.plain.app import PlainApp
-from grail.contract.plain.constants import content
 from grail.payments.operation import check_has_once, key_taken, once_required, read_key
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import HELD, Change, commit
+from grail.simulation.compiling import has_same_rules
 from grail.simulation.world import Deployed, World
 
 T = TypeVar("T")
@@ -89,7 +88,7 @@ def earlier_deploy(
     world, old, (_, old_name, old_arguments) = wallet.simulation.world, done[1], done[0]
     if old.outline.name != app.outline.name:
         difference = "which is another class"
-    elif old.outline != app.outline or not _has_same_rules(old.plain, app.plain):
+    elif old.outline != app.outline or not has_same_rules(old.plain, app.plain):
         difference = "whose class, or a constant that it reads, was edited since"
     elif old_arguments != arguments:
         difference = "with other arguments"
@@ -98,19 +97,8 @@ def earlier_deploy(
     else:
         if name is not None and name != old_name:
             world.labels.give(name, old.contract.token)
-        return old
+        return old.with_class(app.plain.rules.app)
     raise key_taken(read_key(key), f"a deploy of {old.outline.name}, {difference}")
-
-
-def _has_same_rules(old: PlainApp, new: PlainApp) -> bool:
-    then, now = old.portable_rules, new.portable_rules
-    has_two_sources = then.app is not now.app and None not in (then.syntax, now.syntax)
-    return (
-        then.code == now.code
-        and (not has_two_sources or then.syntax == now.syntax)  # `code` has only some literals
-        and content(then.constants) == content(now.constants)
-        and all(map(_has_same_rules, old.children.values(), new.children.values()))
-    )
 
 
 def _paid(world: World, pay: Callable[[], T]) -> T:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from grail.contract.description import Description
+from grail.contract.held import Pooled
 from grail.contract.interfaces.signatures import app_fields_of, check_offers
 from grail.contract.own_tokens.fields import MINTER, own_tokens_in
 from grail.contract.plain.app import PlainApp
@@ -17,7 +18,7 @@ from grail.contract.plain.around import Around, Found
 from grail.contract.plain.maps import Stored
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
-from grail.simulation.compiling import is_edited
+from grail.simulation.compiling import has_same_rules
 from grail.simulation.world import NO_RULES, SATS_NUMBER, AppState, Deployed, Directory, World
 
 _origins: WeakKeyDictionary[Directory, dict[int, bytes]] = WeakKeyDictionary()
@@ -109,9 +110,20 @@ def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
                 hint=f"deploy a {name} first, and give the result",
             )
         theirs = other.app.outline.name
-        if theirs != name or is_edited(other.app, wanted):
+        if theirs != name or not _can_stand_for(other.app, PlainApp(wanted), caller=app):
             kind = theirs if theirs != name else f"{name} with other rules"
             raise InvalidInput(
                 f"{what}: {world.app_name(other.app)} is a {kind}, expected exactly a {name}",
                 hint=f"deploy a {name} as its class is now, or change the type of the field",
             )
+
+
+def _can_stand_for(callee: Deployed, declared: PlainApp, *, caller: Deployed) -> bool:
+    """Return whether a deployed app acts for its caller as the class of the app field would."""
+    # An id omits properties and constants, but a simulated caller reads those of the deployed app.
+    pool = declared.kinds[0]
+    in_id = {*declared.methods, *pool.names, *pool.lists, *(each.name for each in declared.maps)}
+    outside_id = set(dir(declared.layout.app)) - in_id - set(dir(Pooled))
+    if caller.plain.layout.code.uses(*outside_id):
+        return callee.plain.fingerprint == declared.fingerprint
+    return has_same_rules(callee.plain, declared)

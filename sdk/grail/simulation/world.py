@@ -111,6 +111,12 @@ class Deployed(Immutable):
         self.scope = contract.fe, fe(directory.network_id)
         self.as_deployed = DeployedClass(self.plain.rules.app)
 
+    def with_class(self, app: Any) -> Deployed:
+        """Return this app for a handle that has the properties of a class with equal rules."""
+        if app is self.plain.rules.app and not self.as_deployed.change():
+            return self
+        return Deployed(app, self.contract, self.directory)
+
     def __reduce__(self) -> tuple[Any, ...]:
         return Deployed, (self.plain.portable_rules, self.contract, self.directory)
 

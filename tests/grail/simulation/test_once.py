@@ -89,3 +89,101 @@ def test_a_key_in_a_pickle_returns_its_app():
     for name in "AB":
         sim.wallet("alice").issue(10**15, name)
     assert deploy(sim) == deploy(pickle.loads(pickle.dumps(sim)))
+
+
+JAR = """
+import enum, grail
+
+LIMIT = 100
+
+class Step(enum.Enum):
+    SMALL = 2
+
+def scale(n):
+    result = n * Step.SMALL.value
+    return result
+
+def is_small(n):
+    return n < LIMIT
+
+class Jar(grail.PooledApp):
+    total: grail.U64 = 0
+    marks: list[grail.U64] = [0] * 2
+
+    @grail.action
+    def add(self, tx, n: grail.U64):
+        if n == 13:
+            raise ValueError("unlucky")
+        self.total += self._extra() + scale(n)
+
+    def _extra(self):
+        return 1
+
+    @property
+    def label(self):
+        return 7
+
+    @grail.invariant
+    def stays_small(self, step):
+        return is_small(self.total)
+    # more
+
+shop = alice.deploy(Jar, name="JAR", once="jar")
+"""
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [
+        ("# more", "@grail.invariant\n    def is_odd(self, step): return self.total % 2"),
+        ("LIMIT = 100", "LIMIT = 200"),
+        ("n < LIMIT", "n <= LIMIT"),
+        ("result", "product"),
+        ("    return result", "    print(n, is_small(n))\n    return result"),
+        ("def scale(n):", "def scale(n):\n    'Scale it.'"),
+        ("_extra", "_bonus"),
+        ("# more", "UNUSED = 5"),
+        ("return 7", "return 8"),
+    ],
+    ids=lambda edit: edit[1],
+)
+def test_an_edit_that_is_no_part_of_the_id_returns_the_first_app(run, edit):
+    first = run(JAR)
+    assert run(f"\n{JAR.replace(*edit)}alice.use(shop.add(3))") == first
+    assert run("shop = alice.simulation.app('JAR', Jar)\nassert shop.state.total == 7") == first
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [("SMALL = 2", "SMALL = 3"), ("[0] * 2", "[1] * 2"), ("return 1", "return 2"), ("unl", "l")],
+    ids=lambda edit: edit[1],
+)
+def test_an_edit_that_changes_the_id_is_refused(run, edit):
+    run(JAR)
+    with pytest.raises(InvalidInput, match="once='jar'"):
+        run(JAR.replace(*edit))
+
+
+def test_the_handle_of_a_repeat_has_the_edited_property(run):
+    run(JAR)
+    run(f"{JAR.replace('return 7', 'return 8')}assert shop.label == 8")
+    run("assert alice.simulation.app('JAR', Jar).label == 8")
+
+
+READER = """
+class Reader(grail.PooledApp):
+    jar: Jar
+
+    @grail.action
+    def read(self, tx):
+        return self.jar.total
+
+alice.deploy(Reader(jar=shop))
+"""
+
+
+def test_a_repeat_fits_an_app_field_unless_the_caller_would_read_an_old_property(run):
+    run(JAR)
+    run(JAR.replace("return 7", "return 8") + READER)
+    with pytest.raises(InvalidInput):
+        run(READER.replace("total", "label"))

@@ -27,7 +27,7 @@ from grail.contract.audit.simulation import (
 from grail.contract.bytes32.long_texts import class_for
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
-from grail.contract.forms.runs import original
+from grail.contract.forms.runs import member_in, original
 from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, own_tokens_of, several_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
@@ -241,7 +241,7 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
 def _from_app(chain: Chain, value: Any) -> Any:
     """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
     if is_member(value):
-        return original(type(value))(value.value)
+        return member_in(original(type(value)), value)
     if isinstance(value, numbers.PlainNumber):
         return int(value)
     if isinstance(value, numbers.Truth):

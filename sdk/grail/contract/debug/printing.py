@@ -404,6 +404,23 @@ def _names(tree: ast.AST) -> Iterator[ast.Name]:
     return (each for each in ast.walk(tree) if isinstance(each, ast.Name))
 
 
+def remove_looks(code: CodeType, text: str) -> CodeType:
+    """Return a function's code without the statements that only look. `text` is its file's."""
+    guard = guard_of(code)
+    if guard is None:
+        return code
+
+    def change(tree: ast.FunctionDef) -> None:
+        looks = Looks(tree, guard.effects).nodes()
+        for node in ast.walk(tree):
+            for _, block in ast.iter_fields(node):
+                for at, each in enumerate(block) if isinstance(block, list) else ():
+                    if isinstance(each, ast.stmt) and each in looks:
+                        block[at] = placed(ast.Pass(), each)
+
+    return recompiled(guard.original, text, change, None) or guard.original
+
+
 def skipped_in(function: FunctionType, tree: source.Function) -> set[ast.AST]:
     """Return the nodes of a function's syntax tree that the compiler does not run."""
     found = guard_of(function.__code__)

@@ -60,7 +60,7 @@ def incoming(result: object) -> Any:
 
 
 def own_members(value: Any) -> Any:
-    """Return what a plain run has read of another app, with its own copy of each `IntEnum`."""
+    """Return what a plain run has read of another app, with its own copy of each enum."""
     if isinstance(value, Enum):
-        return runs.in_this_run(runs.original(type(value)))(value.value)
+        return runs.member_in(runs.in_this_run(runs.original(type(value))), value)
     return mapped(value, own_members) if isinstance(value, tuple) else value

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from enum import Enum, Flag
 from typing import Any
 
 from grail.contract.language.running import in_python, merging
@@ -23,6 +24,11 @@ def in_this_run(kind: type) -> Any:
     """Return an author's class as the running method knows it. A plain run has a copy."""
     plain = in_python.get()
     return kind if plain is None else plain.types.copy_of(kind)
+
+
+def member_in(enum: Any, member: Enum) -> Any:
+    """Return the same member of a copy of its enum, or of the original."""
+    return enum(member.value) if isinstance(member, Flag) else enum[member._name_]
 
 
 def is_instance(value: object, kind: type) -> bool:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from enum import IntEnum, IntFlag
+from enum import IntFlag
 from functools import cached_property, partial
 from itertools import chain
 from operator import call
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from grail.contract import values
 from grail.contract.abi.results import leaves, packed, type_text
@@ -56,10 +56,12 @@ from grail.contract.plain.coins import (
     PlainPool,
     first_value,
 )
+from grail.contract.plain.deep_copy import find_duplicates, freeze, list_forms
 from grail.contract.plain.divisions import Divisions
 from grail.contract.plain.edits import Rules as Rules  # noqa: PLC0414 -- pickles name it here
 from grail.contract.plain.field_types import class_of, field_types
-from grail.contract.plain.frozen import Code, Frozen
+from grail.contract.plain.fingerprint import fingerprint
+from grail.contract.plain.frozen import Code
 from grail.contract.plain.ids import NameOf, unnamed
 from grail.contract.plain.maps import Content, MapType, PlainEntries
 from grail.contract.plain.messages import PlainSigned
@@ -137,19 +139,19 @@ class PlainApp:
         self.uses_others = bool(self.apps) or self.layout.is_open
         self.bound_counts = count_bounds(self.layout.code.functions) if self.layout.is_open else {}
         same = {each: each for each in self.children}
-        frozen, self._prices = Frozen({**_BASES, **pools, **same}, constants), prices
+        self._prices = prices
+        left = escrow_class(app)
+        maps = maps_in(self.layout).values()
+        classes = *self.layout.classes, left, *(of.record for of in maps)
+        shallow, frozen = freeze(self.layout, {**_BASES, **pools, **same}, constants, classes)
+        self.duplicates = {} if frozen is shallow else find_duplicates(frozen)
+        """The classes of which a method can meet both the copy and the original."""
         self.types = field_types(name_of, frozen.copy_of)
-        frozen.copies_records = any(issubclass(each, IntEnum) for each in self.layout.enums)
-        frozen.of(app)
-        for form in self.layout.forms:
-            frozen.of(form.RECORD if issubclass(form, Packed) else form.ENUM)
         self.kinds = [
             Kind(number, each, frozen.of(each), self.types)
             for number, each in enumerate(self.layout.classes)
         ]
-        left = escrow_class(app)
         self.escrow = None if left is None else Kind(ESCROW, left, frozen.of(left), self.types)
-        maps = maps_in(self.layout).values()
         self.maps = [MapType(of, self.types, frozen.of(of.record)) for of in maps]
         self.methods = {DEPLOY: self._method("start", is_action=True)}
         self.methods |= {name: self._method(name, is_action=True) for name in actions_of(app)}
@@ -160,7 +162,8 @@ class PlainApp:
         }
         """Questions that no description has, since they would change the ids of apps."""
         self.code = frozen.code()
-        digest = edits.bytecode_digest(self.code)
+        self._digested = self.code if frozen is shallow else shallow.code()
+        digest = edits.bytecode_digest(self._digested)
         digest += b"".join(child.rules.code for child in self.children.values())
         endless_loops.count_rounds(frozen.functions)
         self.rules: Rules = Rules(app, frozen.constants, digest, edits.PYTHON)
@@ -179,7 +182,7 @@ class PlainApp:
         self._remembered = Remembered(frozen.mutable.values()) if frozen.mutable else None
 
     def _codes(self) -> Iterator[Code]:
-        yield self.code
+        yield self._digested
         for each in self.children.values():
             yield from each._codes()  # noqa: SLF001 -- the same class
 
@@ -187,6 +190,15 @@ class PlainApp:
     def portable_rules(self) -> Rules:
         """The rules for a pickle, which another version of Python may load."""
         return self.rules._replace(syntax=edits.syntax_digest(self._codes()))
+
+    @cached_property
+    def fingerprint(self) -> object:
+        """Equal for two apps whose methods and constants are. See `plain.fingerprint`."""
+        kinds = filter(None, (*self.kinds, self.escrow))
+        roots: list[object] = [(each.plain, each.defaults) for each in kinds]
+        roots += map(cast(Any, self.types).copy_of, list_forms(self.layout))
+        own = fingerprint(roots, self.code, self.layout.classes)
+        return own, [child.fingerprint for child in self.children.values()]
 
     @cached_property
     def others(self) -> Mapping[str, PlainApp]:

@@ -13,6 +13,7 @@ from grail.contract.bytes32.traced import Bytes32
 from grail.contract.declarations.app_values import AppId
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, PlainPacked
+from grail.contract.forms.runs import member_in
 from grail.contract.maps.declared import Root, Size
 from grail.contract.maps.hashes import Hash
 from grail.contract.plain import ids, numbers
@@ -46,7 +47,7 @@ class _Table(dict[type, FieldType]):
 
     def _members(self, form: Any) -> FieldType:
         enum, number = self.copy_of(form.ENUM), cache(form.number_of)
-        read = cache(lambda n: enum(form.member_at(n).value))
+        read = cache(lambda n: member_in(enum, form.member_at(n)))
 
         def assigned(value: Any) -> Any:
             if type(value) is enum:

@@ -16,6 +16,7 @@ from functools import cached_property, partial
 from types import (
     CellType,
     FunctionType,
+    MemberDescriptorType,
     MethodType,
     ModuleType,
     SimpleNamespace,
@@ -47,7 +48,7 @@ class Code(NamedTuple):
     has_looks: bool
     """Whether a function names `print` or `breakpoint`."""
     copies: Mapping[FunctionType, FunctionType]
-    """The copy of each function that has one. A method of a `NamedTuple` has none."""
+    """The copy of each function that has one. A method of a `NamedTuple` may have none."""
 
 
 class Frozen:
@@ -68,6 +69,10 @@ class Frozen:
         """The copies of the app's functions."""
         self.mutable: dict[int, tuple[str, Any]] = {}
         """The copied containers that a function could change, with their variables' names."""
+        self.shared: list[object] = []
+        """The values that the copy shares with the original. See `deep_copy`."""
+        self.holders: dict[int, str] = {}
+        """The names under which `constants` has the data of functions and objects, by `id`."""
         self._variable = ""
         self.copies_records = False
         """Whether a `NamedTuple` and a dataclass with slots get copies, as their `IntEnum`s do."""
@@ -86,12 +91,12 @@ class Frozen:
         kind = type(value)
         if kind is FunctionType:
             # Python 3.14 keeps annotations in a function. The classes that they name are no rules.
-            is_own = self._is_own(value.__module__) and value.__name__ != "__annotate__"
-            return self._function(value) if is_own else value
+            is_own = self.is_own(value.__module__) and value.__name__ != "__annotate__"
+            return self._function(value) if is_own else self._share(value)
         if isinstance(value, type) and issubclass(value, Exception):
             return value  # the caller compares a refusal's cause with his own class
         named = value if issubclass(kind, type) else kind
-        if issubclass(named, IntFlag) and self._is_own(named.__module__):
+        if issubclass(named, IntFlag) and self.is_own(named.__module__):
             defer_arithmetic(named)
         if isinstance(value, type):
             return (
@@ -129,7 +134,16 @@ class Frozen:
         """Return the copy of a class if there is one, and else the class."""
         return self._made.get(id(kind), kind)
 
-    def _is_own(self, module: str | None) -> bool:
+    def _share(self, value: Any) -> Any:
+        if type(value) not in SCALARS:
+            self.shared.append(value)
+        return value
+
+    def _name_holder(self, value: object, name: str) -> str:
+        return self.holders.setdefault(id(value), name)
+
+    def is_own(self, module: str | None) -> bool:
+        """Return whether the code of a module is copied."""
         return source.is_authors(module, self._modules)
 
     def _enum(self, old: type[IntEnum]) -> Any:
@@ -137,16 +151,29 @@ class Frozen:
         members = {name: int(member) for name, member in old.__members__.items()}
         self.constants[old.__qualname__, "__members__"] = members  # so that an edit is seen
         make: Any = Enum
-        new = self._keep(old, make(old.__name__, members, type=Member, module=old.__module__))
+        return self._fill_enum(old, make(old.__name__, members, type=Member, module=old.__module__))
+
+    def _fill_enum(self, old: type[Enum], new: Any) -> Any:
+        """Give the copy of an enum its methods and attributes."""
+        self._keep(old, new)
         setattr(new, ORIGINAL, old)
+        for name in ("__str__", "__format__"):  # those of an `IntEnum` differ from an `Enum`'s
+            setattr(new, name, getattr(old, name))
         for base in (each for each in old.__mro__[::-1] if each.__module__ != "enum"):
             for name, value in vars(base).items():
                 function = source.function_in(value)
                 if function and function.__module__ != "enum" and "_new_" not in name:
                     setattr(new, name, self.of(value))
-        for member in old:
-            vars(new[member.name]).update({n: v for n, v in vars(member).items() if n[-1] != "_"})
+                elif is_python_class(base) and is_enum_attribute(old, name):
+                    setattr(new, name, self._copy_enum_attribute(value))
+        for name, member in old.__members__.items():
+            for attribute, value in vars(member).items():
+                if not is_reserved(attribute):
+                    vars(new[name])[attribute] = self._copy_enum_attribute(value)
         return new
+
+    def _copy_enum_attribute(self, value: object) -> object:
+        return self._share(value)
 
     def _keep(self, old: object, new: Any) -> Any:
         self._originals.append(old)
@@ -170,39 +197,48 @@ class Frozen:
         """Copy an object with settings, such as an instance of the author's dataclass."""
         kind = type(value)
         # Classes that `exec` has made are in the module `builtins`, as Python's own are.
-        is_written = type(kind) is type and kind.__flags__ & _HEAP_TYPE
-        is_own = kind is SimpleNamespace or (is_written and self._is_own(kind.__module__))
+        is_written = type(kind) is type and is_python_class(kind)
+        is_own = kind is SimpleNamespace or (is_written and self.is_own(kind.__module__))
         if not is_own:
+            self._share(value)
             return self._keep(value, self._watched(copy.copy(value))) if is_table(value) else value
-        if isinstance(value, cached_property) or not (parts := source.attributes(value)):
-            return value
+        if isinstance(value, cached_property) or not source.attributes(value):
+            return self._share(value)
         made = self._keep(value, copy.copy(value))
-        if not any(isinstance(m, cached_property) for c in kind.__mro__ for m in vars(c).values()):
-            self._watched(getattr(made, "__dict__", None))
-        holder = f"{kind.__qualname__} {len(self.constants)}"
-        for name, each in parts.items():
-            object.__setattr__(made, name, self._named(holder, name, each))
+        self._fill_instance(value, made)
         if self.of(kind) is not kind:  # its methods read globals too
             object.__setattr__(made, "__class__", self.of(kind))
         return made
 
+    def _fill_instance(self, old: object, new: object) -> None:
+        kind = type(old)
+        if not any(isinstance(m, cached_property) for c in kind.__mro__ for m in vars(c).values()):
+            self._watched(getattr(new, "__dict__", None))
+        holder = self._name_holder(old, f"{kind.__qualname__} {len(self.constants)}")
+        for name, each in source.attributes(old).items():
+            object.__setattr__(new, name, self._named(holder, name, each))
+
     def _class(self, old: type) -> type:
         is_plain = all(type(base) is type and "__slots__" not in vars(base) for base in old.__mro__)
-        is_own = is_plain and self._is_own(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
+        is_own = is_plain and self.is_own(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
         if self.copies_records and not is_plain and is_record(old) and ORIGINAL not in vars(old):
             return self._record(old)
         if old is object or (not is_own and not issubclass(old, self._roots)):
-            return old
+            return cast(type, self._share(old))
         if not self.functions and not self._originals and issubclass(old, Pooled):
             printing.guard(code_of(old))
+        return self._copy_class(old, {ORIGINAL: old} if is_dataclass(old) else {})
+
+    def _copy_class(self, old: type, namespace: Mapping[str, object]) -> type:
         self._modules.add(old.__module__)
         bases = tuple(map(self.of, old.__bases__))
         if id(old) not in self._made:  # a function of a base class may have named it
             about: dict[str, Any] = {"__module__": old.__module__, "__qualname__": old.__qualname__}
-            about |= {ORIGINAL: old} if is_dataclass(old) else {}
+            about |= namespace
             new = self._keep(old, type(old)(old.__name__, bases, about))
             for name, value in vars(old).items():
-                if name not in _NOT_COPIED:
+                is_slot = isinstance(vars(new).get(name), MemberDescriptorType)
+                if name not in _NOT_COPIED and not is_slot:
                     is_special = name.startswith("__") and not callable(value)
                     held = value if is_special else self._named(old.__qualname__, name, value)
                     setattr(new, name, held)
@@ -219,6 +255,8 @@ class Frozen:
             for name, value in vars(base).items():
                 if source.function_in(value) or isinstance(value, IntEnum):
                     setattr(new, name, self.of(value))
+                elif not is_reserved(name):
+                    self._share(value)
         if getattr(old.__new__, "__defaults__", None):
             new.__new__ = self._made.get(id(old.__new__)) or self._function(old.__new__)
         return cast(type, new)
@@ -238,7 +276,8 @@ class Frozen:
         closure = tuple(self._made[id(cell)] for cell in cells)
         new: FunctionType = self._keep(old, FunctionType(old.__code__, inner, None, None, closure))
         self.functions.append(new)
-        holder = f"{old.__qualname__} {len(self.functions)}"  # closures share their name
+        # Closures share their name.
+        holder = self._name_holder(old, f"{old.__qualname__} {len(self.functions)}")
         defaults = old.__defaults__, old.__kwdefaults__
         new.__defaults__, new.__kwdefaults__ = self._named(holder, "__defaults__", defaults)
         new.__qualname__, new.__doc__ = old.__qualname__, old.__doc__
@@ -253,6 +292,8 @@ class Frozen:
         for name in used.globals:
             if name in outer:
                 inner[name] = self._used(old.__module__, name, outer[name], names)
+        for imported in source.imported_by(old, self._modules):
+            self.shared += list_named(imported, names)
         for name in used.stored_globals:
             self._watched(inner, name)
         if "len" in names:
@@ -265,15 +306,42 @@ class Frozen:
 
     def _used(self, holder: str, name: str, value: object, names: Sequence[str]) -> Any:
         """Copy a variable of a function, which may use these `names` as attributes of a module."""
-        if not isinstance(value, ModuleType) or not self._is_own(value.__name__):
+        if not isinstance(value, ModuleType):
             return self._named(holder, name, value)
+        if not self.is_own(value.__name__):
+            self.shared += list_named(value, names)
+            return value
         if id(value) not in self._made:
             vars(self._keep(value, ModuleType(value.__name__))).update(vars(value))
         made = self._made[id(value)]
         for each in names:
             if each in vars(value):
                 vars(made)[each] = self._named(value.__name__, each, vars(value)[each])
+                if isinstance(vars(value)[each], ModuleType):
+                    self.shared += list_named(vars(value)[each], names)
         return made
+
+
+def list_named(value: object, names: Sequence[str]) -> list[object]:
+    """Return a value; or of a module, the attributes with these names."""
+    if not isinstance(value, ModuleType):
+        return [value]
+    return [vars(value)[name] for name in names if name in vars(value)]
+
+
+def is_python_class(kind: type) -> bool:
+    """Return whether a class was created at run time, unlike `int` or `dict`."""
+    return bool(kind.__flags__ & _HEAP_TYPE)
+
+
+def is_reserved(name: str) -> bool:
+    """Return whether Python or its `enum` module keeps its own data under such a name."""
+    return name.startswith("_") and name.endswith("_")
+
+
+def is_enum_attribute(enum: type[Enum], name: str) -> bool:
+    """Return whether a name in an enum's class is the author's, and no member."""
+    return not is_reserved(name) and name not in enum.__members__
 
 
 _OBJECT_SIZE = type("Empty", (), {}).__basicsize__

@@ -105,7 +105,7 @@ class OtherApp:
             constant = getattr(plain.kinds[0].plain, name, None)
             if not isinstance(constant, int | str | tuple):
                 rules.unknown(plain.layout.app, name)
-            return constant
+            return own_members(constant) if self._caller._layout.code.has_enums else constant
         return _value(self._look(name, lambda run: raw(run.pool, name)))
 
     def _look(self, what: str, read: Callable[[PlainCall], Any]) -> Any:

@@ -6,6 +6,7 @@ Bytecode is there even where the source is not. Other modules ask `summary`, and
 from __future__ import annotations
 
 import dis
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from itertools import pairwise
@@ -20,6 +21,7 @@ It begins with "" if its first value is computed, or is a variable of an inner f
 
 _GLOBALS = ("LOAD_GLOBAL", "LOAD_NAME")
 _VARIABLES = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST", *_GLOBALS)
+_WITHOUT_EFFECT = ("NOP", "EXTENDED_ARG")
 _ATTRIBUTES = ("LOAD_ATTR", "LOAD_METHOD")
 
 
@@ -103,6 +105,25 @@ def find_first_strings(code: CodeType, method: str) -> Iterator[str]:
         is_method = load.opname in _ATTRIBUTES and load.argval == method
         if is_method and argument.opname == "LOAD_CONST" and isinstance(argument.argval, str):
             yield argument.argval
+
+
+def normalize(code: CodeType) -> list[object]:
+    """Return what a function does, without its lines, its docstring and the names of its locals."""
+    steps = [each for each in dis.get_instructions(code) if each.opname not in _WITHOUT_EFFECT]
+    offsets = [each.offset for each in steps]
+    parameters = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    normalized: list[object] = [parameters, code.co_argcount, code.co_freevars]
+    for step in steps:
+        operand: object = step.arg
+        if step.opcode in dis.hasconst:
+            constant = code.co_consts[step.arg or 0]
+            operand = normalize(constant) if isinstance(constant, CodeType) else repr(constant)
+        elif step.opcode in dis.hasname:
+            operand = step.argrepr
+        elif step.opcode in dis.hasjrel:
+            operand = bisect_left(offsets, step.argval)
+        normalized.append((step.opname, operand))
+    return normalized
 
 
 def is_at_raise(step: TracebackType) -> bool:
